@@ -2,6 +2,7 @@
 
 mod logs;
 mod moment;
+mod quota;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

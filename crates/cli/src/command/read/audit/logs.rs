@@ -9,6 +9,7 @@ use antiphon_gateway::{
 };
 use tokio::time::Instant;
 
+use super::quota::Quota;
 use crate::{
     Failure,
     output::{human, screen::message},
@@ -24,6 +25,8 @@ const SLOW: Duration = Duration::from_secs(10);
 /// The audit logs of several gateways.
 pub(super) struct Logs {
     asked: AdminConnection,
+    /// The region of the asked gateway.
+    own_region: RegionId,
     timeout: Duration,
     logs: Vec<Log>,
     /// Gateways that did not answer.
@@ -52,7 +55,8 @@ impl Logs {
         timeout: Duration,
     ) -> Self {
         let logs = gateways(report, region).into_iter().map(Log::new).collect();
-        Self { asked, timeout, logs, silent: Vec::new(), begun: Some(Instant::now()) }
+        let own_region = report.core.region.clone();
+        Self { asked, own_region, timeout, logs, silent: Vec::new(), begun: Some(Instant::now()) }
     }
 
     /// Returns true if any gateway answered.
@@ -70,8 +74,9 @@ impl Logs {
             log.next = Some(query.clone());
         }
         let mut events = Events::default();
+        let mut quota = Quota::new(self.own_region.clone(), limit);
         while events.count() < limit {
-            self.fill().await?;
+            self.fill(&mut quota).await?;
             let newest = self.logs.iter_mut().filter(|log| !log.lines.is_empty());
             let newest = newest.max_by(|log, other| log.time().cmp(&other.time()));
             let Some(log) = newest else { break };
@@ -90,7 +95,7 @@ impl Logs {
     }
 
     /// Fetches pages until each log has a line, or has ended.
-    async fn fill(&mut self) -> Result<(), Failure> {
+    async fn fill(&mut self, quota: &mut Quota) -> Result<(), Failure> {
         loop {
             let empty = self.logs.iter().filter(|log| log.lines.is_empty() && log.next.is_some());
             let empty: Vec<Target> = empty.map(|log| log.target.clone()).collect();
@@ -115,7 +120,7 @@ impl Logs {
             .await?;
             for (target, page) in pages {
                 let log = self.logs.iter_mut().find(|log| log.target == target);
-                if let Some(Err(reason)) = log.map(|log| log.add(page)) {
+                if let Some(Err(reason)) = log.map(|log| log.add(page, quota)) {
                     silent.push(Silent::new(target, reason));
                 }
             }
@@ -134,8 +139,9 @@ impl Log {
     /// Adds the next page. Its lines count as lines of this gateway, whatever they contain.
     ///
     /// # Errors
-    /// Fails if the log would never end.
-    fn add(&mut self, page: AuditPage) -> Result<(), &'static str> {
+    /// Fails if the log would never end, or if its region has used up its quota.
+    fn add(&mut self, page: AuditPage, quota: &mut Quota) -> Result<(), &'static str> {
+        quota.charge(&self.target.region, &page)?;
         let query = self.next.take().unwrap_or_default();
         self.idle_pages += 1;
         if page.next.is_some() {
@@ -174,6 +180,10 @@ mod tests {
         Log::new(Target { gateway, region })
     }
 
+    fn quota() -> Quota {
+        Quota::new("eu".parse().unwrap(), 50)
+    }
+
     /// Returns a page with one line, which continues at this offset of a file.
     fn page(next: Option<u32>) -> AuditPage {
         let next = next.map(|offset| json!({ "file": 1, "offset": offset }));
@@ -187,7 +197,7 @@ mod tests {
     #[test]
     fn the_lines_of_a_log_are_those_of_its_gateway() {
         let mut log = log();
-        log.add(page(None)).unwrap();
+        log.add(page(None), &mut quota()).unwrap();
         let line = log.lines.pop_front().unwrap();
         assert_eq!((line.region.as_str(), line.gateway.as_str()), ("us", "us-1"));
         assert!(log.next.is_none());
@@ -196,11 +206,27 @@ mod tests {
     #[test]
     fn a_log_ends_even_if_its_gateway_does_not_end_it() {
         let mut repeating = log();
-        repeating.add(page(Some(7))).unwrap();
-        assert!(repeating.add(page(Some(7))).is_err());
+        repeating.add(page(Some(7)), &mut quota()).unwrap();
+        assert!(repeating.add(page(Some(7)), &mut quota()).is_err());
 
         let mut endless = log();
-        let ended = (0..=IDLE_PAGES_MAX).find(|offset| endless.add(page(Some(*offset))).is_err());
+        let ended = (0..=IDLE_PAGES_MAX)
+            .find(|offset| endless.add(page(Some(*offset)), &mut quota()).is_err());
         assert!(ended.is_some());
+    }
+
+    #[test]
+    fn another_region_cannot_fill_the_memory_with_large_lines() {
+        let (mut log, mut quota) = (log(), quota());
+        let large = |offset| {
+            let mut page = page(Some(offset));
+            page.lines.iter_mut().for_each(|line| line.timestamp = "x".repeat(8 << 20));
+            page
+        };
+
+        let reason = (0..20).find_map(|offset| log.add(large(offset), &mut quota).err());
+
+        assert!(reason.unwrap().contains("too much data"));
+        assert_eq!(log.lines.len(), 8, "64 MiB");
     }
 }
