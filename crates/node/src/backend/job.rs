@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `input` | the standard input of the program, until it starts |
 //! | `lock` | a file that is locked while the program runs |
+//! | `starting` | an empty file that exists until the program starts |
 //! | `stdout` `stderr` `exitcode` | the output and the exit code; `exitcode` is written last |
 //! | `stopped` | an empty file that exists after a request to stop the program |
 
@@ -17,6 +18,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use rustix::fs::OFlags;
+use rustix::io::Errno;
 use rustix::process::{Pid, Signal, getpgid, kill_process_group};
 use tempfile::TempDir;
 
@@ -70,7 +72,7 @@ pub(crate) fn finish_folder(new: TempDir, folder: &Path, user: Option<&User>) ->
 
 /// Writes the files that exist before the start of a program. Returns the locked file.
 pub(crate) fn write_files(folder: &Path, input: &[u8]) -> io::Result<File> {
-    for (name, text) in [("input", input), ("stdout", &[]), ("stderr", &[])] {
+    for (name, text) in [("input", input), ("starting", &[]), ("stdout", &[]), ("stderr", &[])] {
         let path = folder.join(name);
         fs::write(&path, text)?;
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640))?;
@@ -110,26 +112,40 @@ pub(crate) fn read(path: &Path, offset: u64, bytes_max: u64) -> io::Result<(Vec<
     Ok((text, size))
 }
 
-/// Sends SIGTERM to the program in a folder and to the processes that it started. Does nothing if
-/// the program has ended.
-///
-/// The process is found by its arguments. A stored process id could belong to another program by
-/// now.
+/// Stops the program in a folder: sends SIGTERM to it and to the processes that it started, or keeps
+/// it from starting. Does nothing if the program has ended.
 pub(crate) fn terminate(folder: &Path) -> io::Result<()> {
-    // This file keeps a program from starting after the signal. An existing file is left alone,
-    // because the folder may belong to the user who runs the program.
+    // An existing file is left alone, because the folder may belong to the user who runs the
+    // program.
     let stopped = File::options().write(true).create_new(true).open(folder.join("stopped"));
     if let Err(error) = stopped
         && error.kind() != io::ErrorKind::AlreadyExists
     {
         return Err(error);
     }
+    // The shell looks for `stopped` after it has removed `starting`, so it will not start the
+    // program. A signal now could kill the shell before it catches SIGTERM, and lose the exit code.
+    if folder.join("starting").exists() {
+        return Ok(());
+    }
+    send_sigterm(folder)
+}
+
+/// Sends SIGTERM to the process group of the shell that runs the program in a folder.
+///
+/// The shell is found by its arguments. A stored process id could belong to another program by now.
+fn send_sigterm(folder: &Path) -> io::Result<()> {
     for process in fs::read_dir("/proc")?.flatten() {
         let id = process.file_name().to_str().and_then(|name| name.parse().ok());
         let Some(id) = id.and_then(Pid::from_raw) else { continue };
         let arguments = fs::read(process.path().join("cmdline")).unwrap_or_default();
-        if launch::is_job(&arguments, folder) {
-            return Ok(kill_process_group(getpgid(Some(id))?, Signal::TERM)?);
+        if !launch::is_job(&arguments, folder) {
+            continue;
+        }
+        match getpgid(Some(id)).and_then(|group| kill_process_group(group, Signal::TERM)) {
+            // The process has ended since its arguments were read.
+            Err(Errno::SRCH) => {}
+            sent => return Ok(sent?),
         }
     }
     Ok(())

@@ -21,16 +21,21 @@ const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
 ///
 /// The shell waits for the program instead of this process, so the exit code is recorded even if
 /// the node is restarted in the meantime. The standard input of the shell is the locked file, which
-/// stays locked until the shell ends. The shell catches SIGTERM, so that the signal ends only the
-/// program. If the signal comes before the program has started, the file `stopped` keeps it from
-/// starting. The input may contain secrets, so its file is removed as soon as it is open.
-/// `exitcode` gets its name when it is complete. The search path is that of the program,
-/// and may have no `rm` and `mv`.
+/// stays locked until the shell ends.
+///
+/// - SIGTERM must end only the program. The shell catches the signal before it removes `starting`,
+///   and [`terminate`](super::terminate) sends none while that file exists. After the program has
+///   ended, the shell ignores the signal, so that `mv` ignores it too.
+/// - The file `stopped` keeps the program from starting.
+/// - The input may contain secrets, so its file is removed as soon as it is open.
+/// - `exitcode` gets its name when it is complete.
+/// - `rm` and `mv` have full paths, because the search path is that of the program.
 const WRAPPER: &str = r#"
 trap : TERM
-(/bin/rm -f "$0/input"; test ! -e "$0/stopped" || exit 143; exec "$@") \
+(/bin/rm -f "$0/input" "$0/starting"; test ! -e "$0/stopped" || exit 143; exec "$@") \
     < "$0/input" > "$0/stdout" 2> "$0/stderr"
 code=$?
+trap '' TERM
 echo "$code" > "$0/exitcode.new" && /bin/mv "$0/exitcode.new" "$0/exitcode"
 "#;
 
@@ -110,8 +115,45 @@ fn is_locale(name: &OsString) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read as _;
+    use std::os::unix::process::CommandExt as _;
+
     use super::*;
     use crate::backend::job::{Progress, new_folder, progress, terminate, write_files};
+
+    /// Shell commands that print a line, and then wait until the standard input is closed.
+    const PAUSE: &str = "echo; read -r line";
+
+    /// Runs a program that exits with 3 under a variant of the wrapper, and stops the job when the
+    /// script reaches [`PAUSE`]. Returns the progress after the shell has ended.
+    fn stop_at_pause(script: &str) -> Progress {
+        let folder = tempfile::tempdir().unwrap();
+        drop(write_files(folder.path(), b"").unwrap());
+        let mut shell = std::process::Command::new(SHELL);
+        shell.args(["-c", script]).arg(folder.path()).args([SHELL, "-c", "exit 3"]);
+        shell.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
+        let mut shell = shell.spawn().unwrap();
+        shell.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+
+        terminate(folder.path()).unwrap();
+
+        // `wait` closes the standard input, which ends the pause.
+        shell.wait().unwrap();
+        progress(folder.path()).unwrap()
+    }
+
+    #[test]
+    fn a_stop_before_the_shell_catches_sigterm_is_recorded() {
+        let progress = stop_at_pause(&format!("{PAUSE}; {WRAPPER}"));
+        assert!(matches!(progress, Progress::Ended { code: 143, .. }), "{progress:?}");
+    }
+
+    #[test]
+    fn a_stop_while_the_exit_code_is_recorded_keeps_the_code() {
+        let slow_mv = format!(r#"{SHELL} -c '{PAUSE}; /bin/mv "$@"' mv"#);
+        let progress = stop_at_pause(&WRAPPER.replace("/bin/mv", &slow_mv));
+        assert!(matches!(progress, Progress::Ended { code: 3, .. }), "{progress:?}");
+    }
 
     #[tokio::test]
     async fn a_program_that_is_stopped_before_it_begins_never_begins() {

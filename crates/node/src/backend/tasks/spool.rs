@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `files/<module>/tasks/<program>`, `files/<module>/<folder>/<path>` | the task's files |
 //! | `choria.json` | the name of the task, the caller, and the time |
-//! | `input` `lock` `stdout` `stderr` `exitcode` | the files of a [`job`](crate::backend::job) |
+//! | `input` `starting` `lock` `stdout` `stderr` `exitcode` | the files of a [`job`](crate::backend::job) |
 //!
 //! A folder gets its name only when it is complete. If an id has a folder, its task was started,
 //! and otherwise it was not, even if the node stopped in between.
