@@ -482,7 +482,7 @@ pub struct ExpectSpec {
     /// the latest time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<Span>,
-    /// The name of an invariant, as information for readers. All invariants are always checked.
+    /// The name of an invariant, as information for readers. It does not change what is checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub always: Option<String>,
     /// Regions that reach each other: a request from each of them is answered by every node of all

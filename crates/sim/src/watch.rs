@@ -50,7 +50,8 @@ pub enum Invariant {
     /// Gateways respect the policies. This includes exports, transit, the subjects of replies, and
     /// the names of callers from other regions. Gateways that only observe deliver nothing.
     Policy,
-    /// A drained gateway loses no messages.
+    /// A drained gateway loses no messages. Scenarios may name this rule, but only their entries
+    /// `complete` and `in_doubt` check it.
     Drain,
     /// Queues and collections stay within their limits.
     Bounds,

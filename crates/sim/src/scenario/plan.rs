@@ -328,8 +328,8 @@ fn one_traffic(
     })
 }
 
-/// Parses an expected result. Returns `None` for an invariant, because all invariants are always
-/// checked.
+/// Parses an expected result. Returns `None` for the name of an invariant, which is only
+/// information for readers.
 fn expectation(
     spec: &Spanned<ExpectSpec>,
     names: &Topology,
