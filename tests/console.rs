@@ -6,7 +6,7 @@
 use std::{path::PathBuf, process::Stdio, time::Duration};
 
 use antiphon_lab::{Gateway, Relayed};
-use antiphon_tests::{Fabric, program, run, workspace_root};
+use antiphon_tests::{Fabric, even_costs, program, run, workspace_root};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     process::{Child, Command},
@@ -19,7 +19,11 @@ const PATIENCE: Duration = Duration::from_secs(240);
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console_shows_a_fabric_that_goes_from_trouble_to_trouble() {
     let tools = std::env::var_os("CONSOLE_TOOLS").expect("run make test-console");
-    let mut fabric = Fabric::up(|options| options.relayed = Relayed::Links).await;
+    let mut fabric = Fabric::up(|options| {
+        options.relayed = Relayed::Links;
+        options.gateway_settings = even_costs();
+    })
+    .await;
     let admin = fabric.lab.gateway("eu-1").map(Gateway::admin).unwrap();
     let (_console, address) = console(&["--admin", &admin]).await;
     let mut script = Command::new("node")
