@@ -133,6 +133,27 @@ await test("switching off a link changes the routes", async () => {
   assert.ok((await used.count()) > 0);
 });
 
+await test("a late update of the previous page does not undo a choice", async () => {
+  const tab = await context.newPage();
+  // Holds back the requests that match, and returns the first one.
+  const hold = (pattern) => new Promise((resolve) => tab.route(pattern, resolve));
+  const [stream, nextPage] = [hold(/\/live\?/), hold(/\/explain\?from=us/)];
+  await tab.goto(at("/explain"));
+  const update = await stream;
+  const form = await tab.locator("#form").evaluate((part) => part.outerHTML);
+  const region = tab.getByRole("combobox", { name: "From region" });
+
+  await region.selectOption("us");
+  await update.fulfill({ contentType: "text/event-stream", body: `data: ${form}\n\n` });
+  // There is no response if the page has closed the stream.
+  await (await update.request().response())?.finished();
+
+  assert.equal(await region.inputValue(), "us");
+  await (await nextPage).continue();
+  await tab.locator("#answer code", { hasText: "--from us" }).waitFor();
+  await tab.close();
+});
+
 await test("messages and requests appear without a reload", async () => {
   await page.getByRole("link", { name: "Requests" }).click();
   assert.equal(await lab("antiphon ping --lab LAB --region eu --timeout 5"), "0");

@@ -2,6 +2,8 @@
 // new data appears by itself: the server sends changed parts of the page, each as an element with its id.
 
 let events;
+// The address of the page that is shown. The browser's address differs while the next page loads.
+let shown = location.pathname + location.search;
 
 // Changes an element to equal another one. Unchanged nodes stay in place and keep focus, selection and scrolling.
 function morph(old, fresh) {
@@ -61,9 +63,9 @@ function receive({ data }) {
   }
 }
 
+// Opens the stream of updates for the page that is shown.
 function listen() {
-  events?.close();
-  events = new EventSource("/live?page=" + encodeURIComponent(location.pathname + location.search));
+  events = new EventSource("/live?page=" + encodeURIComponent(shown));
   events.onmessage = (event) => {
     delete document.body.dataset.lost;
     receive(event);
@@ -71,30 +73,34 @@ function listen() {
   events.onerror = () => (document.body.dataset.lost = "");
 }
 
-let latest = 0;
-async function show(address) {
-  const mine = ++latest;
-  let answer;
+// Returns the page at an address. Returns nothing if the server is unreachable, or if it answers with an error,
+// which the browser then shows.
+async function load(address) {
   try {
-    answer = await fetch(address);
+    const answer = await fetch(address);
+    if (answer.ok) return new DOMParser().parseFromString(await answer.text(), "text/html");
+    location.assign(address);
   } catch {
     document.body.dataset.lost = "";
-    return false;
   }
-  if (!answer.ok) return location.assign(address);
-  const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
-  if (mine !== latest) return false;
-  document.title = fresh.title;
-  morph(document.body, fresh.body);
-  return true;
 }
 
+let latest = 0;
 async function go(address, how = "pushState") {
+  const mine = ++latest;
   const from = location.pathname;
+  // An update of the previous page would reset the field that the user has just changed.
+  events.close();
   history[how](null, "", address);
-  if (!(await show(address))) return;
+  const fresh = await load(address);
+  if (mine !== latest) return;
+  if (fresh) {
+    shown = location.pathname + location.search;
+    document.title = fresh.title;
+    morph(document.body, fresh.body);
+    if (how === "pushState" && from !== location.pathname) scrollTo(0, 0);
+  }
   listen();
-  if (how === "pushState" && from !== location.pathname) scrollTo(0, 0);
 }
 
 const ours = (address) => new URL(address, location.href).origin === location.origin;
