@@ -87,11 +87,12 @@ async function load(address) {
 
 let latest = 0;
 async function go(address, how = "pushState") {
-  const mine = ++latest;
   const from = location.pathname;
+  // This comes first, because a browser may throw if the address changes too often. The page then stays live.
+  history[how](null, "", address);
+  const mine = ++latest;
   // An update of the previous page would reset the field that the user has just changed.
   events.close();
-  history[how](null, "", address);
   const fresh = await load(address);
   if (mine !== latest) return;
   if (fresh) {
