@@ -193,6 +193,7 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
         broker: true,
         transit: true,
         transit_ruled: false,
+        silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
         adjacencies: [("eu-1".parse().unwrap(), 1)].into(),

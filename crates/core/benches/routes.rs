@@ -93,6 +93,7 @@ impl Fabric {
             broker: true,
             transit: self.home(gateway) != OPAQUE && self.unwilling != Some(gateway),
             transit_ruled: false,
+            silent: Default::default(),
             origin_key: None,
             grouped_replies: true,
             adjacencies: linked.iter().map(|(to, cost)| (name(*to), *cost)).collect(),

@@ -59,7 +59,7 @@ pub use model::id::{
     BarrierId, Endpoint, EndpointError, Epoch, GatewayId, Incarnation, LinkId, QuestionId,
     RegionId, SubscriptionId, TicketId, UnitId,
 };
-pub use model::link::{LinkFact, LinkOrder, Sequenced};
+pub use model::link::{CONNECT_TIMEOUT, LinkFact, LinkOrder, SETUP_MAX, Sequenced, setup_stall};
 pub use model::node_event::{
     NODE_EVENT_BYTES_MAX, NodeChangeView, NodeChangesQuery, NodeChangesView, NodeEvent,
     NodeEventsConfig, Registered, WantedEvents,
@@ -77,11 +77,11 @@ pub use model::question::{
     Answer, AnswerPart, AskFailure, PART_BYTES_MAX, PARTS_MAX, QUESTION_BYTES_MAX, Question,
     QuestionKey, TOPIC_BYTES_MAX,
 };
-pub use model::route::Route;
+pub use model::route::{LINK_COST_MAX, Route, SUSPECT_COST};
 pub use model::snapshot::{
-    AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView, LinkView,
-    LocalView, MemberView, ObservedView, PolicyTrial, PolicyView, QueueView, RegionView, Snapshot,
-    TallyView,
+    AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView, LineView,
+    LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView, QueueView, RegionView,
+    Snapshot, TallyView,
 };
 pub use model::tally::{Tally, TallyKey, UnitKind};
 

@@ -204,8 +204,7 @@ impl Shell {
                 self.replace_expiring_links();
                 self.try_one_way_peers();
                 self.warn_of_expiry();
-                let (now, links) = (self.clock.now().mono, &self.links);
-                self.state.rates.sample(now, || links.stats());
+                self.sample_links();
                 self.drive(Event::Tick);
             }
             Input::Broker(event) => self.on_broker(event.ok_or(ShellError::BrokerEnded)?),
@@ -285,6 +284,8 @@ impl Shell {
                 let (endpoint, via) = (self.endpoint_of(&target), self.via(&target));
                 self.links.submit(LinkCommand::Dial { target, endpoint, via });
             }
+            Action::AbandonDial { target } => self.links.submit(LinkCommand::Abandon { target }),
+            Action::Suspect { gateway, suspect } => self.on_suspect(&gateway, suspect),
             Action::Link(order) => self.links.submit(LinkCommand::Order(order)),
             Action::Dropped(dropped) => report::log_dropped(&dropped),
             Action::StaysLocal(request) => report::log_local(&request),

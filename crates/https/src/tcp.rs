@@ -5,7 +5,7 @@ use std::io::{Error, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -90,20 +90,31 @@ pub async fn open_with<T, F>(
 where
     F: Future<Output = T>,
 {
-    open_any(resolve(place, 0, limit).await?, limit, handshake).await
+    open_any(resolve(place, 0, limit).await?, limit, |_| Ok(()), handshake).await
 }
 
-async fn open_any<T, F>(
+/// Connects as [`open_with`] does, to addresses that are already known. `prepare` sets the options
+/// of each socket before it connects.
+///
+/// # Errors
+/// Returns the same errors as [`open`].
+pub async fn open_any<T, F>(
     mut addresses: VecDeque<SocketAddr>,
     limit: Duration,
+    prepare: impl Fn(&TcpSocket) -> Result<(), Error> + Copy + Send + 'static,
     handshake: impl Fn(TcpStream) -> F,
 ) -> Result<T, Error>
 where
     F: Future<Output = T>,
 {
+    let attempt = move |address: SocketAddr| async move {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        prepare(&socket)?;
+        within(limit, socket.connect(address)).await
+    };
     let mut failed = Vec::new();
     loop {
-        let (stream, address) = match connect(&mut addresses, limit).await {
+        let (stream, address) = match first(&mut addresses, attempt).await {
             Ok(connected) => connected,
             Err(others) => {
                 failed.extend(others);
@@ -196,7 +207,7 @@ where
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::{TcpListener, TcpSocket};
+    use tokio::net::TcpListener;
 
     use super::*;
 
@@ -255,7 +266,7 @@ mod tests {
             stream.peer_addr().unwrap()
         };
         let addresses = VecDeque::from([silent, alive]);
-        let answered = open_any(addresses, Duration::from_millis(100), handshake).await;
+        let answered = open_any(addresses, Duration::from_millis(100), |_| Ok(()), handshake).await;
         assert_eq!(answered.unwrap(), alive);
     }
 

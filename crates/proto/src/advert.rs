@@ -82,6 +82,7 @@ impl From<&Topology> for v1::Topology {
             transit: topology.transit,
             transit_ruled: topology.transit_ruled,
             adjacencies: topology.adjacencies.iter().map(adjacency).collect(),
+            silent: topology.silent.iter().map(ToString::to_string).collect(),
             native: topology.native.iter().map(ToString::to_string).collect(),
             origin_key: topology.origin_key.map(|key| key.0.to_vec().into()).unwrap_or_default(),
             grouped_replies: topology.grouped_replies,
@@ -99,6 +100,7 @@ impl TryFrom<v1::Topology> for Topology {
             transit: topology.transit,
             transit_ruled: topology.transit_ruled,
             adjacencies: adjacencies(topology.adjacencies)?,
+            silent: set("silent", &topology.silent, ADJACENCIES_MAX)?,
             native: set("native", &topology.native, ADJACENCIES_MAX)?,
             grouped_replies: topology.grouped_replies,
             // An invalid key becomes a key of zeros. No signature matches it, so the gateway's

@@ -84,6 +84,7 @@ impl From<&Greeting> for v1::Hello {
             protocol_oldest: greeting.protocol_oldest,
             features: greeting.features.iter().cloned().chain(grouped).collect(),
             endpoint: endpoint.to_string(),
+            padding: bytes::Bytes::new(),
         }
     }
 }

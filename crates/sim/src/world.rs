@@ -384,6 +384,7 @@ impl World {
                 );
             }
             Action::Dial { target } => self.dial(slot, target),
+            Action::AbandonDial { .. } | Action::Suspect { .. } => {}
             Action::Link(LinkOrder::CloseLink { link, .. }) => self.close_link(slot, link),
             Action::Link(LinkOrder::Ping { link, connection, nonce }) => {
                 if !self.fold(slot, link, connection, nonce) {

@@ -252,6 +252,7 @@ fn topology(region: usize, regions: usize, cost: u32) -> AdvertContent {
         broker: true,
         transit: true,
         transit_ruled: false,
+        silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
         adjacencies: others.map(adjacency).collect(),

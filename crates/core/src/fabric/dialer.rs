@@ -140,6 +140,26 @@ impl Dialer {
             .min()
     }
 
+    /// Returns the attempts in progress that are expected to reach this gateway. `endpoint` is its
+    /// address as a member.
+    pub(crate) fn attempts_for(
+        &self,
+        gateway: &GatewayId,
+        endpoint: Option<&Endpoint>,
+    ) -> Vec<DialTarget> {
+        let seeds = self
+            .seeds
+            .iter()
+            .filter(|(_, seed)| seed.attempts.dialing && seed.answered.as_ref() == Some(gateway));
+        let seeds = seeds.map(|(endpoint, _)| DialTarget::Seed { endpoint: endpoint.clone() });
+        let is_dialled = self.members.get(gateway).is_some_and(|attempts| attempts.dialing);
+        let member = endpoint.filter(|_| is_dialled).map(|endpoint| DialTarget::Member {
+            gateway: gateway.clone(),
+            endpoint: endpoint.clone(),
+        });
+        seeds.chain(member).collect()
+    }
+
     /// Records that an attempt led to a link.
     pub(crate) fn on_linked(&mut self, target: &DialTarget, gateway: &GatewayId) {
         if let DialTarget::Seed { endpoint } = target
@@ -152,7 +172,7 @@ impl Dialer {
         }
     }
 
-    /// Schedules the next attempt after a link was lost: soon if the link was stable, otherwise
+    /// Schedules the next attempt after a link was lost or became suspect: soon if the link was stable, otherwise
     /// with backoff.
     pub(crate) fn on_lost(&mut self, gateway: &GatewayId, lived: Duration, not_before: Duration) {
         let (min, max) = (self.min, self.max);
@@ -189,6 +209,7 @@ impl Dialer {
         attempts.dialing = false;
         attempts.backoff = match failure {
             DialFailure::Unreachable { .. } => (attempts.backoff * 2).clamp(min, max),
+            DialFailure::Abandoned => attempts.backoff,
             // A short pause does not help: the name or the peer's certificate has to change first.
             DialFailure::Ourselves | DialFailure::Refused { .. } => max,
         };

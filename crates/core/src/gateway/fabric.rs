@@ -1,10 +1,11 @@
 //! The other gateways: links and sessions with them, adverts, routes, and how this gateway leaves.
 
 pub(crate) mod adverts;
-pub(crate) mod cost;
 pub(crate) mod drain;
 pub(crate) mod duplicates;
+pub(crate) mod health;
 pub(crate) mod hints;
+pub(crate) mod line;
 pub(crate) mod links;
 pub(crate) mod members;
 pub(crate) mod names;

@@ -23,6 +23,7 @@ mod federated;
 mod flapping;
 mod grouped;
 mod handover;
+mod health;
 mod hinted;
 mod hostile;
 mod joining;
@@ -229,6 +230,7 @@ fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
         broker: true,
         transit: true,
         transit_ruled: false,
+        silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
         adjacencies: [(adjacent.parse().unwrap(), 1)].into(),

@@ -82,6 +82,12 @@ pub enum Action {
         /// The gateway or address to dial.
         target: DialTarget,
     },
+    /// End an attempt to open a link, unless the peer may already regard the link as up. The
+    /// attempt has a result in either case: [`crate::DialFailure::Abandoned`], or its usual one.
+    AbandonDial {
+        /// The target of the attempt.
+        target: DialTarget,
+    },
     /// Sign an advert, then report [`crate::Event::Originated`].
     Originate {
         /// The advert to sign.
@@ -130,6 +136,13 @@ pub enum Action {
         alarm: Alarm,
         /// True if the alarm was raised, false if it was cleared.
         raised: bool,
+    },
+    /// The link with a peer has become suspect, or works again. This action is for logs.
+    Suspect {
+        /// The peer.
+        gateway: GatewayId,
+        /// True if the link has become suspect.
+        suspect: bool,
     },
     /// The readiness of the gateway changed. A gateway is ready while it is in its region's queue
     /// groups.

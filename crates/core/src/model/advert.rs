@@ -16,6 +16,7 @@ use crate::model::{
     id::{GatewayId, Incarnation, RegionId},
     node_event::WantedEvents,
     order::Orders,
+    route::SUSPECT_COST,
 };
 
 /// One advert: its decoded content, and the signed bytes, which are relayed verbatim.
@@ -110,11 +111,22 @@ pub struct Topology {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub grouped_replies: bool,
     /// Its open links with their costs. A link is used only if both ends advertise it. A link that
-    /// flaps has a very high cost.
+    /// flaps or is suspect has a very high cost.
     pub adjacencies: BTreeMap<GatewayId, u32>,
+    /// The peers with an open link on which it hears nothing.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub silent: BTreeSet<GatewayId>,
     /// Regions whose brokers are joined with its own: messages pass between them without the
     /// fabric.
     pub native: BTreeSet<RegionId>,
+}
+
+impl Topology {
+    /// Returns the adjacencies that are not suspect, with their costs.
+    pub(crate) fn working_adjacencies(&self) -> impl Iterator<Item = (&GatewayId, u32)> {
+        let all = self.adjacencies.iter().map(|(peer, cost)| (peer, *cost));
+        all.filter(|(_, cost)| *cost < SUSPECT_COST)
+    }
 }
 
 /// The collectives that a region exports, as one of its gateways advertises them.

@@ -248,9 +248,14 @@ pub struct Periods {
     /// The interval between updates of measured link costs. Default 10 s: the shortest of ten round
     /// trips depends on the path, not on a busy machine.
     pub cost_review: Duration,
-    /// The silence after which a link is down.
+    /// The least silence after which a link is suspect. A link with a long or uneven round trip is
+    /// allowed more.
     pub link_timeout: Duration,
-    /// The time for which a session waits for its link to come back.
+    /// The silence after which a link is closed, but at least twice that which makes it suspect.
+    /// Default 60 s: no frame that waits in the link lives longer.
+    pub link_close: Duration,
+    /// The time for which a session waits for its link to come back, in addition to the round trips
+    /// that a new link needs.
     pub resume: Duration,
     /// The longest delay before received frames are acknowledged.
     pub ack_delay: Duration,
@@ -338,6 +343,7 @@ impl Default for Periods {
             ping: Duration::from_secs(1),
             cost_review: Duration::from_secs(10),
             link_timeout: Duration::from_secs(3),
+            link_close: Duration::from_secs(60),
             resume: Duration::from_secs(10),
             ack_delay: Duration::from_millis(5),
             advert_refresh: Duration::from_secs(30),

@@ -254,6 +254,8 @@ pub struct Member {
 pub enum DialFailure {
     /// We reached ourselves. This happens if a seed is a name that several gateways share.
     Ourselves,
+    /// The attempt was ended by [`crate::Action::AbandonDial`].
+    Abandoned,
     /// No gateway answered, or the connection broke.
     Unreachable {
         /// The reason, as text for people.

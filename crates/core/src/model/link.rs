@@ -1,6 +1,6 @@
 //! Link events and link commands, which the state machine and its driver exchange.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,19 @@ use crate::model::{
     frame::Frame,
     id::{Epoch, LinkId},
 };
+
+/// Time limit for a TCP connection to a peer. It allows for a full queue of some seconds in the
+/// network, and for a lost packet.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time limit for the whole setup of a link, however steady its progress is.
+pub const SETUP_MAX: Duration = Duration::from_secs(120);
+
+/// Returns the time for which a setup may receive nothing, on a line with this round trip. TCP can
+/// repeat a packet at least once in that time.
+#[must_use]
+pub fn setup_stall(rtt: Duration) -> Duration {
+    Duration::from_secs(10).max(rtt * 8)
+}
 
 /// An event from an established link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +53,16 @@ pub enum LinkFact {
         connection: Connection,
         /// The number that we sent.
         nonce: u64,
+    },
+    /// TCP's counts for both connections, since they were opened. The driver reports them every
+    /// 2 s, if the system provides them.
+    Segments {
+        /// The link.
+        link: LinkId,
+        /// The number of segments with data that were sent, including repeated ones.
+        sent: u64,
+        /// The number of those that were repeated because they were lost.
+        repeated: u64,
     },
     /// A control message arrived. Its adverts are verified, and those that failed have been
     /// removed.
@@ -120,9 +143,12 @@ pub struct Sequenced<F> {
 }
 
 impl LinkFact {
-    /// Returns true if the event only shows that the peer is alive.
+    /// Returns true if the event only shows that the peer is alive, or how good the line is.
     #[must_use]
     pub const fn is_sign_of_life(&self) -> bool {
-        matches!(self, Self::Heard { .. } | Self::Ping { .. } | Self::Pong { .. })
+        matches!(
+            self,
+            Self::Heard { .. } | Self::Ping { .. } | Self::Pong { .. } | Self::Segments { .. }
+        )
     }
 }

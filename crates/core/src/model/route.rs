@@ -6,6 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::id::GatewayId;
 
+/// Limit on the cost of a link that works, so that no sum of such costs reaches [`SUSPECT_COST`].
+pub const LINK_COST_MAX: u32 = 100_000_000;
+/// Extra cost of a suspect link. Any route over working links is better, but this one is better
+/// than none.
+pub const SUSPECT_COST: u32 = 1_000_000_000;
+
 /// The route to a gateway or to a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Route {
@@ -20,6 +26,14 @@ pub struct Route {
     /// send frames back.
     #[serde(default)]
     pub backup: Option<Backup>,
+}
+
+impl Route {
+    /// Returns true if the route leads over a suspect link, because there is no other.
+    #[must_use]
+    pub fn is_suspect(&self) -> bool {
+        self.cost >= SUSPECT_COST
+    }
 }
 
 /// A loop-free alternate: a peer whose own shortest paths to the destination avoid this gateway

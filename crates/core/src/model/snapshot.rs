@@ -171,12 +171,19 @@ pub struct LinkView {
     pub endpoint: String,
     /// The state of the link: `up`, `opening` or `down`.
     pub state: String,
+    /// True if the link is `down` only because one end does not hear the other. Its connections are
+    /// open, and carry the messages that have no other route.
+    #[serde(default)]
+    pub suspect: bool,
     /// The time for which the link has been in this state.
     pub since: Duration,
     /// The side that dialled: `us` or `them`; empty without a link.
     pub dialed: String,
     /// The smoothed round-trip time.
     pub rtt: Option<Duration>,
+    /// The other measurements of the line to the peer.
+    #[serde(default)]
+    pub line: LineView,
     /// The cost of the link in our adverts.
     pub cost: u32,
     /// The bytes that may be sent before the peer grants more credit.
@@ -205,6 +212,21 @@ pub struct LinkView {
     /// True if an operator, of our region or of the peer's region, has taken the link out of use.
     #[serde(default)]
     pub held_down: bool,
+}
+
+/// The quality of the line to a peer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LineView {
+    /// The shortest round trip of the last 30 to 60 minutes.
+    pub rtt_floor: Option<Duration>,
+    /// The share of the packets to the peer that TCP had to repeat in the last 30 s, in thousandths.
+    /// `None` in the first seconds, and if the system does not report it.
+    pub loss_permille: Option<u32>,
+    /// True if that loss is high and lasting enough to raise the cost.
+    pub lossy: bool,
+    /// The number of times that the peer fell silent in the last 80 s.
+    pub silences: u32,
 }
 
 /// One gateway.
@@ -238,7 +260,8 @@ pub struct MemberView {
     pub observes: bool,
     /// True if gossip knows the gateway.
     pub gossip: bool,
-    /// The route to it; `None` for this gateway, and for gateways that cannot be reached.
+    /// The route to it; `None` for this gateway, and for gateways that cannot be reached, or
+    /// only over a suspect link.
     pub route: Option<Route>,
 }
 
@@ -261,6 +284,10 @@ pub struct RegionView {
     pub observed: Vec<String>,
     /// The route to it; `None` if there is none. For our own region, the route to a sibling.
     pub route: Option<Route>,
+    /// True if `route` is `None` because every route leads over a suspect link. Messages are still
+    /// sent there.
+    #[serde(default)]
+    pub suspect: bool,
     /// True if its broker is joined with ours.
     pub native: bool,
     /// True if it carries traffic of other regions.

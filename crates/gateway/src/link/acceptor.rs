@@ -14,6 +14,7 @@ use antiphon_proto::{
     Greeting, Token,
     v1::{self, ControlMessage, DataMessage, control_message, data_message, link_server::Link},
 };
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -116,6 +117,7 @@ impl Acceptor {
         inbound: Streaming<ControlMessage>,
     ) -> Result<ControlOutbox, SetupError> {
         let context = &self.context;
+        let padding = if hello.padding.is_empty() { Bytes::new() } else { self.wire.padding() };
         let peer = accept_hello(&context.own, hello, &self.peer)?;
         let (queue, control_queue) = mpsc::channel(context.config.control_queue_max);
         let (data, data_queue) = mpsc::channel(context.config.data_queue_max);
@@ -140,7 +142,7 @@ impl Acceptor {
         };
         self.hello_accepted.cancel();
         context.tasks.spawn("link", waiting.run(Arc::clone(context), join));
-        let hello = Some((&context.own).into());
+        let hello = Some(v1::Hello { padding, ..(&context.own).into() });
         let welcome = v1::Welcome { hello, token: token.into() };
         let notary = Arc::clone(&context.notary);
         Ok(ControlOutbox::new(control_message::Body::Welcome(welcome), control_queue, notary))

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_core::{Endpoint, GatewayId, Limits, Periods};
+use antiphon_core::{CONNECT_TIMEOUT, Endpoint, GatewayId, Limits, Periods, SETUP_MAX};
 
 use super::proxy::LinkProxy;
 
@@ -16,7 +16,8 @@ pub struct LinkConfig {
     pub proxy: Option<LinkProxy>,
     /// Shortest interval between two `Heard` events of one connection.
     pub heard_period: Duration,
-    /// Time limit from the first packet until the link is up.
+    /// Time limit from the first packet until the link is up. A setup that makes no progress ends
+    /// earlier: see [`antiphon_core::setup_stall`].
     pub setup_timeout: Duration,
     /// Time limit for one address of an endpoint to answer.
     pub connect_timeout: Duration,
@@ -68,8 +69,8 @@ impl LinkConfig {
             dial: BTreeMap::new(),
             proxy: None,
             heard_period: periods.ping,
-            setup_timeout: Duration::from_secs(10),
-            connect_timeout: Duration::from_secs(3),
+            setup_timeout: SETUP_MAX,
+            connect_timeout: CONNECT_TIMEOUT,
             close_grace: Duration::from_secs(2),
             setups_max: 256,
             pending_max: 1024,

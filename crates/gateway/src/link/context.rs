@@ -6,8 +6,8 @@ use antiphon_proto::Greeting;
 use tokio::sync::Semaphore;
 
 use super::{
-    config::LinkConfig, events::EventSink, pending::PendingLinks, port::Notary, registry::Registry,
-    setup_error::SetupError, tasks::LinkTasks,
+    config::LinkConfig, events::EventSink, packet_sizes::PacketSizes, pending::PendingLinks,
+    port::Notary, registry::Registry, setup_error::SetupError, tasks::LinkTasks,
 };
 
 /// The state that all connections of the links share.
@@ -19,6 +19,7 @@ pub(crate) struct LinkContext {
     pub(crate) events: EventSink,
     pub(crate) registry: Arc<Registry>,
     pub(crate) pending: PendingLinks,
+    pub(crate) packet_sizes: PacketSizes,
     pub(crate) tasks: LinkTasks,
     /// Limits the number of messages whose adverts are verified at the same time.
     pub(crate) verifying: Semaphore,

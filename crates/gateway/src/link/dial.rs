@@ -1,6 +1,6 @@
 //! Dials a gateway, and opens both connections of a link.
 
-use std::{future::Future, sync::Arc};
+use std::{future::Future, sync::Arc, time::Duration};
 
 use antiphon_core::{DialTarget, Endpoint};
 use antiphon_proto::{
@@ -8,7 +8,11 @@ use antiphon_proto::{
     v1::{self, ControlMessage, DataMessage, control_message, data_message},
 };
 use bytes::Bytes;
-use tokio::{sync::mpsc, time::timeout};
+use tokio::{
+    sync::mpsc,
+    time::{sleep, timeout},
+};
+use tokio_util::sync::CancellationToken;
 use tonic::{Response, Status, Streaming};
 
 use super::{
@@ -22,9 +26,13 @@ use super::{
     port::{LinkEvent, Via},
     setup_error::SetupError,
     stats::Meter,
-    stream::WireState,
-    transport::{Authenticated, Dialer},
+    stream::{Side, WireState},
+    transport::{Authenticated, Destination, Dialer},
 };
+
+/// Time after which a link with small packets tries full ones: first, and after each failure.
+const FULL_SIZE_FIRST: Duration = Duration::from_secs(5);
+const FULL_SIZE_AGAIN: Duration = Duration::from_secs(300);
 
 /// A request to dial.
 #[derive(Debug)]
@@ -33,6 +41,8 @@ pub(crate) struct Dial {
     pub(crate) endpoint: Endpoint,
     pub(crate) via: Via,
     pub(crate) purpose: Purpose,
+    /// Cancelled when the link is no longer needed, and when the setup has ended.
+    pub(crate) over: CancellationToken,
 }
 
 /// The purpose of a dial.
@@ -67,55 +77,122 @@ impl Dial {
     /// Connects, and disconnects at once. Reports whether the address could be reached. A peer that
     /// answers but is rejected can be reached.
     async fn only_try(self, context: &LinkContext, dialer: &Dialer) {
-        let DialTarget::Member { gateway, .. } = self.target else { return };
-        let dialled = dialer.dial(&self.endpoint, self.via);
-        let connected = timeout(context.config.setup_timeout, dialled).await;
-        let failure = match connected {
-            Ok(Err(SetupError::Unreachable { reason })) => Some(reason),
+        let DialTarget::Member { gateway, .. } = &self.target else { return };
+        let dialled = dialer.dial(self.destination(self.segment_bytes_max(context)));
+        let failure = match timeout(context.config.setup_timeout, dialled).await {
+            Ok(Err(error @ (SetupError::Unreachable { .. } | SetupError::Hung { .. }))) => {
+                Some(error.to_string())
+            }
             Ok(_) => None,
             Err(_) => Some("timed out".to_owned()),
         };
-        context.events.control(LinkEvent::Tried { gateway, failure }).await;
+        self.over.cancel();
+        context.events.control(LinkEvent::Tried { gateway: gateway.clone(), failure }).await;
     }
 
     /// Opens a link, and runs it if it comes up.
     async fn open_link(self, context: Arc<LinkContext>, dialer: Dialer) {
-        let limit = context.config.setup_timeout;
+        let destination = self.destination(self.segment_bytes_max(&context));
         // Boxed, so that the memory of the setup is freed before the link runs in this future.
-        let setup = Box::pin(timeout(limit, self.link(&context, &dialer)));
-        let outcome = match setup.await {
-            Ok(outcome) => outcome,
-            Err(_) => Err(SetupError::unreachable("link setup timed out")),
-        };
-        match outcome {
-            Ok(link) => link.run(context).await,
-            Err(error) => {
+        let outcome = Box::pin(self.set_up(&context, &dialer, destination, &self.over)).await;
+        self.over.cancel();
+        match (outcome, destination.segment_bytes_max) {
+            (Ok(link), None) => link.run(context).await,
+            (Ok(link), Some(bytes)) => {
+                let meter = Arc::clone(&link.data.meter);
+                let on_hung = || meter.note_small_segments(bytes);
+                tokio::select! {
+                    () = link.run(Arc::clone(&context)) => {}
+                    () = Box::pin(self.regain_full_size(&context, &dialer, on_hung)) => {}
+                }
+            }
+            (Err(error), _) => {
+                if matches!(error, SetupError::Hung { .. }) {
+                    context.packet_sizes.on_hung(&self.endpoint);
+                }
                 context.report(&error, &self.endpoint.to_string()).await;
                 let failure = error.dial_failure();
-                let event = LinkEvent::DialFailed { target: self.target, failure };
+                let event = LinkEvent::DialFailed { target: self.target.clone(), failure };
                 context.events.control(event).await;
             }
         }
     }
 
-    async fn link(
+    /// Dials with packets of full size beside a link that has small ones, until that works. The new
+    /// link then replaces the old one. Never returns.
+    ///
+    /// Setups also hang if the peer is stopped. Only one that hangs beside a working link shows
+    /// that the line drops large packets; `on_hung` is called for each.
+    async fn regain_full_size(
+        &self,
+        context: &Arc<LinkContext>,
+        dialer: &Dialer,
+        on_hung: impl Fn(),
+    ) {
+        sleep(FULL_SIZE_FIRST).await;
+        let never = CancellationToken::new();
+        let link = loop {
+            match self.set_up(context, dialer, self.destination(None), &never).await {
+                Ok(link) => break link,
+                Err(SetupError::Hung { .. }) => on_hung(),
+                Err(error) => tracing::debug!(%error, "cannot try packets of full size"),
+            }
+            sleep(FULL_SIZE_AGAIN).await;
+        };
+        context.packet_sizes.on_repaired(&self.endpoint);
+        context.tasks.spawn("link", link.run(Arc::clone(context)));
+        std::future::pending().await
+    }
+
+    fn segment_bytes_max(&self, context: &LinkContext) -> Option<u32> {
+        context.packet_sizes.segment_bytes_max(&self.endpoint)
+    }
+
+    fn destination(&self, segment_bytes_max: Option<u32>) -> Destination<'_> {
+        Destination { endpoint: &self.endpoint, via: self.via, segment_bytes_max }
+    }
+
+    /// Opens both connections of a link, unless it is `abandoned` in time.
+    async fn set_up(
         &self,
         context: &LinkContext,
         dialer: &Dialer,
+        destination: Destination<'_>,
+        abandoned: &CancellationToken,
     ) -> Result<EstablishedLink, SetupError> {
-        let greeted = self.control(context, dialer.dial(&self.endpoint, self.via).await?).await?;
-        let (data_queue, queue) = mpsc::channel(context.config.data_queue_max);
+        let setup = async {
+            let connected =
+                abandoned.run_until_cancelled(self.connect(context, dialer, destination));
+            let (greeted, connection) = connected.await.ok_or(SetupError::Abandoned)??;
+            // The peer changes to the new link as soon as it has the next hello. To abandon the setup
+            // after that would end the old link too.
+            let (data_queue, queue) = mpsc::channel(context.config.data_queue_max);
+            let data = data(context, connection, &greeted, queue).await?;
+            let GreetedConnection { peer, control, .. } = greeted;
+            let dialed = Some(self.target.clone());
+            Ok(EstablishedLink { peer: peer.hello, dialed, control, data, data_queue })
+        };
+        let outcome = timeout(context.config.setup_timeout, setup).await;
+        outcome.unwrap_or_else(|_| Err(SetupError::unreachable("link setup timed out")))
+    }
+
+    /// Returns the control connection after its hellos, and the data connection before its own.
+    async fn connect(
+        &self,
+        context: &LinkContext,
+        dialer: &Dialer,
+        destination: Destination<'_>,
+    ) -> Result<(GreetedConnection, Authenticated), SetupError> {
+        let greeted = self.control(context, dialer.dial(destination).await?).await?;
         let advertised = &greeted.peer.hello.endpoint;
         let endpoint = context.config.dial.get(&greeted.peer.hello.gateway).unwrap_or(advertised);
-        let connection = dialer.dial(endpoint, self.via).await?;
+        let connection = dialer.dial(Destination { endpoint, ..destination }).await?;
         if connection.peer != greeted.identity {
             let detail =
                 format!("{endpoint} presented {}, expected {}", connection.peer, greeted.identity);
             return Err(SetupError::refused("data-elsewhere", detail));
         }
-        let data = data(context, connection, &greeted, queue).await?;
-        let (peer, control) = (greeted.peer.hello, greeted.control);
-        Ok(EstablishedLink { peer, dialed: Some(self.target.clone()), control, data, data_queue })
+        Ok((greeted, connection))
     }
 
     async fn control(
@@ -129,7 +206,8 @@ impl Dial {
         let bytes_max = context.config.message_bytes_max;
         let mut client = http2::connect(io, bytes_max, &context.tasks, stop).await?;
         let (queue, waiting) = mpsc::channel(context.config.control_queue_max);
-        let hello = control_message::Body::Hello((&context.own).into());
+        let hello = v1::Hello { padding: wire.padding(), ..(&context.own).into() };
+        let hello = control_message::Body::Hello(hello);
         let call = client.control(ControlOutbox::new(hello, waiting, Arc::clone(&context.notary)));
         let (answer, inbound) = first(call, &wire).await?;
         let welcome = match answer {
@@ -195,10 +273,13 @@ async fn first<M>(
     let broken = |status: &Status| {
         wire.failure().unwrap_or_else(|| SetupError::unreachable(wire.reason(status)))
     };
-    let mut inbound = call.await.map_err(|status| broken(&status))?.into_inner();
-    match inbound.message().await {
-        Ok(Some(message)) => Ok((message, inbound)),
-        Ok(None) => Err(SetupError::unreachable("the connection closed before the hello")),
-        Err(status) => Err(broken(&status)),
-    }
+    let answer = async {
+        let mut inbound = call.await.map_err(|status| broken(&status))?.into_inner();
+        match inbound.message().await {
+            Ok(Some(message)) => Ok((message, inbound)),
+            Ok(None) => Err(SetupError::unreachable("the connection closed before the hello")),
+            Err(status) => Err(broken(&status)),
+        }
+    };
+    wire.while_progressing(Side::Dialling, Box::pin(answer)).await
 }

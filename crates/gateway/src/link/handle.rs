@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antiphon_core::{DialTarget, LinkOrder};
+use antiphon_core::{DialTarget, LinkFact, LinkOrder};
 use antiphon_proto::Greeting;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
@@ -13,12 +13,14 @@ use super::{
     dial::{Dial, Purpose},
     events::{self, LinkEvents},
     outbox::{ControlItem, DataItem},
+    packet_sizes::PacketSizes,
     pending::PendingLinks,
     port::{LinkCommand, Notary},
     registry::Registry,
     server,
     stats::{LinkCounters, LinkStats},
     tasks::LinkTasks,
+    tcp_info::Diagnostics,
     transport::{Dialer, Transport},
 };
 
@@ -44,9 +46,16 @@ pub struct Links {
 #[derive(Clone, Debug)]
 pub struct LinkHandle {
     registry: Arc<Registry>,
-    dials: mpsc::Sender<Dial>,
+    dials: mpsc::Sender<DialOrder>,
     tasks: LinkTasks,
     gossip_queue_max: usize,
+}
+
+/// An order for the task that dials.
+#[derive(Debug)]
+enum DialOrder {
+    Begin(Dial),
+    Abandon(DialTarget),
 }
 
 /// Accepts and dials connections until `shutdown` is cancelled. Must be called in a runtime.
@@ -66,6 +75,7 @@ pub fn start(links: Links, shutdown: &CancellationToken) -> (LinkHandle, LinkEve
         events,
         registry: Arc::default(),
         pending: PendingLinks::new(pending_max),
+        packet_sizes: PacketSizes::default(),
         tasks: LinkTasks::new(shutdown),
         verifying: Semaphore::new(VERIFYING_MAX),
     });
@@ -86,11 +96,26 @@ impl LinkHandle {
     pub fn submit(&self, command: LinkCommand) {
         match command {
             LinkCommand::Dial { target, endpoint, via } => {
-                self.dial(Dial { target, endpoint, via, purpose: Purpose::Link });
+                let over = CancellationToken::new();
+                self.dial(DialOrder::Begin(Dial {
+                    target,
+                    endpoint,
+                    via,
+                    purpose: Purpose::Link,
+                    over,
+                }));
             }
+            LinkCommand::Abandon { target } => self.dial(DialOrder::Abandon(target)),
             LinkCommand::Try { gateway, endpoint, via } => {
                 let target = DialTarget::Member { gateway, endpoint: endpoint.clone() };
-                self.dial(Dial { target, endpoint, via, purpose: Purpose::Try });
+                let over = CancellationToken::new();
+                self.dial(DialOrder::Begin(Dial {
+                    target,
+                    endpoint,
+                    via,
+                    purpose: Purpose::Try,
+                    over,
+                }));
             }
             LinkCommand::Order(order) => self.on_order(order),
             LinkCommand::Gossip { gateway, message } => {
@@ -123,6 +148,15 @@ impl LinkHandle {
         self.registry.stats()
     }
 
+    /// Returns TCP's counts of sent and repeated segments, for each link for which the system
+    /// reports them.
+    #[must_use]
+    pub fn segments(&self) -> Vec<LinkFact> {
+        let Some(diagnostics) = Diagnostics::open() else { return Vec::new() };
+        let meters = self.registry.meters().into_iter();
+        meters.filter_map(|(link, meter)| meter.segments(link, &diagnostics)).collect()
+    }
+
     /// Returns the counters over all links.
     #[must_use]
     pub fn counters(&self) -> LinkCounters {
@@ -134,16 +168,29 @@ impl LinkHandle {
         self.tasks.ended().await;
     }
 
-    fn dial(&self, dial: Dial) {
-        if let Err(error) = self.dials.try_send(dial) {
+    fn dial(&self, order: DialOrder) {
+        if let Err(error) = self.dials.try_send(order) {
             self.registry.dial_refused();
             tracing::error!(%error, "cannot queue a dial");
         }
     }
 }
 
-async fn dial(context: Arc<LinkContext>, dialer: Dialer, mut orders: mpsc::Receiver<Dial>) {
+async fn dial(context: Arc<LinkContext>, dialer: Dialer, mut orders: mpsc::Receiver<DialOrder>) {
+    // The setups in progress. The core has at most one for each target.
+    let mut setups: Vec<(DialTarget, CancellationToken)> = Vec::new();
     while let Some(order) = orders.recv().await {
-        context.tasks.spawn("link", order.run(Arc::clone(&context), dialer.clone()));
+        setups.retain(|(_, over)| !over.is_cancelled());
+        match order {
+            DialOrder::Begin(dial) => {
+                setups.push((dial.target.clone(), dial.over.clone()));
+                context.tasks.spawn("link", dial.run(Arc::clone(&context), dialer.clone()));
+            }
+            DialOrder::Abandon(abandoned) => {
+                for (_, over) in setups.iter().filter(|(target, _)| *target == abandoned) {
+                    over.cancel();
+                }
+            }
+        }
     }
 }

@@ -10,11 +10,12 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::Endpoint;
+use antiphon_core::{CONNECT_TIMEOUT, Endpoint};
 use antiphon_identity::{Lifetime, PeerIdentity};
 use tokio::{
     io::{DuplexStream, duplex},
     sync::{mpsc, watch},
+    time::timeout,
 };
 
 use super::{
@@ -207,9 +208,12 @@ impl Dialer {
         let refused =
             || SetupError::unreachable(format!("cannot connect to {to}: no gateway there"));
         let gateway = gateway.ok_or_else(refused)?;
-        pump::shake_hands(there.clone(), back.clone()).await.map_err(|_| {
-            SetupError::unreachable(format!("cannot connect to {to}: the path is cut"))
-        })?;
+        let failed = |why| SetupError::unreachable(format!("cannot connect to {to}: {why}"));
+        let connected = timeout(CONNECT_TIMEOUT, pump::shake_hands(there.clone(), back.clone()));
+        connected
+            .await
+            .map_err(|_| failed("no answer in time"))?
+            .map_err(|_| failed("the path is cut"))?;
         let not_after = gateway.not_after.min(self.not_after);
         let (near, near_wire) = duplex(BUFFER_BYTES);
         let (far, far_wire) = duplex(BUFFER_BYTES);

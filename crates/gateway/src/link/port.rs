@@ -22,6 +22,11 @@ pub enum LinkCommand {
         /// The way to that address.
         via: Via,
     },
+    /// End the dials of this target, except those that the peer may already regard as a link.
+    Abandon {
+        /// The target.
+        target: DialTarget,
+    },
     /// Connect to a gateway that already has a link, and disconnect. The result is
     /// [`LinkEvent::Tried`].
     Try {

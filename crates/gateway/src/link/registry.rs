@@ -145,6 +145,10 @@ impl Registry {
         self.links().iter().map(|(link, entry)| entry.stats(*link)).collect()
     }
 
+    pub(crate) fn meters(&self) -> Vec<(LinkId, Arc<Meter>)> {
+        self.links().iter().map(|(link, entry)| (*link, Arc::clone(&entry.meter))).collect()
+    }
+
     fn with(&self, link: LinkId, act: impl FnOnce(&mut Entry) -> Submitted) {
         let mut links = self.links();
         let Some(entry) = links.get_mut(&link) else {
@@ -186,6 +190,7 @@ impl Entry {
             frames_out: self.meter.frames_out(),
             batches_out: self.meter.batches_out(),
             frames_in: self.meter.frames_in(),
+            small_segment_bytes: self.meter.small_segment_bytes(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -14,6 +15,7 @@ use super::{
     handshake_limit::{HandshakeLimit, Slot},
     http2,
     setup_error::SetupError,
+    stream::Side,
     transport::{Authenticated, Incoming, Listener},
 };
 
@@ -54,8 +56,10 @@ async fn answer(context: Arc<LinkContext>, incoming: Incoming, slot: Slot) {
     };
     match outcome {
         Some(Ok(authenticated)) => serve(&context, authenticated, slot).await,
+        Some(Err(SetupError::Hung { .. })) | None => {
+            context.report(&too_slow("handshake-timeout"), &address).await;
+        }
         Some(Err(error)) => context.report(&error, &address).await,
-        None => context.report(&too_slow("handshake-timeout"), &address).await,
     }
 }
 
@@ -67,46 +71,42 @@ async fn serve(context: &Arc<LinkContext>, authenticated: Authenticated, slot: S
         context: Arc::clone(context),
         peer,
         address: address.clone(),
-        wire,
+        wire: Arc::clone(&wire),
         certificates,
         stop: stop.clone(),
         hello_accepted: hello_accepted.clone(),
         established: established.clone(),
         used: AtomicBool::new(false),
     };
+    let admission = async {
+        let hello = wire.while_progressing(Side::Accepting, hello_accepted.cancelled().map(Ok));
+        // The connection gives up its slot after a valid hello. Otherwise control connections that
+        // wait for their data connection could keep it out.
+        tokio::select! {
+            biased;
+            hello = hello => hello.ok()?,
+            () = slot.evicted() => return None,
+        }
+        drop(slot);
+        established.cancelled().await;
+        Some(())
+    };
     // Informs a control connection that waits for this one, however this one ends.
     let ended = stop.clone().drop_guard();
     tokio::select! {
         () = http2::serve(io, acceptor) => {}
         () = stop.cancelled() => {}
-        () = too_late(&hello_accepted, &established, context.config.setup_timeout, slot) => {
+        () = too_late(admission, context.config.setup_timeout) => {
             context.report(&too_slow("setup-timeout"), &address).await;
         }
     }
     drop(ended);
 }
 
-/// Returns if the connection has not become part of a link in time, or if it has to make room for
-/// others before its hello. Otherwise never returns.
-///
-/// The connection gives up its slot after a valid hello. Otherwise control
-/// connections that wait for their data connection could keep it out.
-async fn too_late(
-    hello_accepted: &CancellationToken,
-    established: &CancellationToken,
-    limit: Duration,
-    slot: Slot,
-) {
-    let admission = async {
-        tokio::select! {
-            biased;
-            () = hello_accepted.cancelled() => drop(slot),
-            () = slot.evicted() => return false,
-        }
-        established.cancelled().await;
-        true
-    };
-    if timeout(limit, admission).await == Ok(true) {
+/// Returns if the `admission` of a connection to a link fails, or takes longer than `limit`.
+/// Otherwise never returns.
+async fn too_late(admission: impl Future<Output = Option<()>>, limit: Duration) {
+    if timeout(limit, admission).await == Ok(Some(())) {
         std::future::pending::<()>().await;
     }
 }

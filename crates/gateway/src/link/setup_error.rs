@@ -1,5 +1,7 @@
 //! The reasons why a connection did not become part of a link.
 
+use std::time::Duration;
+
 use antiphon_core::DialFailure;
 use antiphon_identity::IdentityError;
 use antiphon_proto::v1;
@@ -19,6 +21,16 @@ pub(crate) enum SetupError {
         /// The reason, for people.
         reason: String,
     },
+    /// The connection was opened, and then nothing arrived. The peer may be stopped, or the line may
+    /// drop large packets.
+    #[error("connected, but then nothing arrived for {} s", silence.as_secs())]
+    Hung {
+        /// The time for which nothing arrived.
+        silence: Duration,
+    },
+    /// The link is no longer needed.
+    #[error("the link is no longer needed")]
+    Abandoned,
     /// This gateway rejected the peer.
     #[error("{kind}: {detail}")]
     Refused {
@@ -51,7 +63,11 @@ impl SetupError {
     pub(crate) fn in_handshake(error: &std::io::Error) -> Self {
         match Self::in_stream(error) {
             Self::Unreachable { reason } => Self::unreachable(format!("TLS handshake: {reason}")),
-            other @ (Self::Ourselves | Self::Refused { .. } | Self::Rejected { .. }) => other,
+            other @ (Self::Ourselves
+            | Self::Hung { .. }
+            | Self::Abandoned
+            | Self::Refused { .. }
+            | Self::Rejected { .. }) => other,
         }
     }
 
@@ -93,6 +109,7 @@ impl SetupError {
             Self::Ourselves => (OURSELVES, String::new()),
             Self::Refused { kind, detail } => (*kind, detail.clone()),
             Self::Unreachable { reason } | Self::Rejected { reason } => ("setup", reason.clone()),
+            Self::Hung { .. } | Self::Abandoned => ("setup", self.to_string()),
         };
         v1::Refusal { kind: kind.to_owned(), detail }
     }
@@ -101,7 +118,10 @@ impl SetupError {
     pub(crate) fn dial_failure(&self) -> DialFailure {
         match self {
             Self::Ourselves => DialFailure::Ourselves,
-            Self::Unreachable { reason } => DialFailure::Unreachable { reason: reason.clone() },
+            Self::Abandoned => DialFailure::Abandoned,
+            Self::Unreachable { .. } | Self::Hung { .. } => {
+                DialFailure::Unreachable { reason: self.to_string() }
+            }
             Self::Refused { .. } | Self::Rejected { .. } => {
                 DialFailure::Refused { reason: self.to_string() }
             }
@@ -115,7 +135,11 @@ impl SetupError {
                 kind: (*kind).to_owned(),
                 detail: format!("{address}: {detail}"),
             }),
-            Self::Ourselves | Self::Unreachable { .. } | Self::Rejected { .. } => None,
+            Self::Ourselves
+            | Self::Unreachable { .. }
+            | Self::Hung { .. }
+            | Self::Abandoned
+            | Self::Rejected { .. } => None,
         }
     }
 }

@@ -1,13 +1,13 @@
 //! The counters of links, for metrics and tables.
 
 use std::sync::{
-    Arc,
+    Arc, OnceLock,
     atomic::{AtomicU64, Ordering},
 };
 
-use antiphon_core::{GatewayId, LinkId, RegionId};
+use antiphon_core::{GatewayId, LinkFact, LinkId, RegionId};
 
-use super::stream::WireState;
+use super::{stream::WireState, tcp_info::Diagnostics};
 
 /// The counters of one link that is up.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +28,8 @@ pub struct LinkStats {
     pub batches_out: u64,
     /// Number of frames received.
     pub frames_in: u64,
+    /// The size to which TCP segments are limited, if the line drops larger ones.
+    pub small_segment_bytes: Option<u32>,
 }
 
 /// The traffic of one connection, TLS included.
@@ -64,6 +66,7 @@ pub(crate) struct Meter {
     frames_out: AtomicU64,
     batches_out: AtomicU64,
     frames_in: AtomicU64,
+    small_segment_bytes: OnceLock<u32>,
 }
 
 impl Meter {
@@ -82,6 +85,27 @@ impl Meter {
     /// Counts a frame as received.
     pub(crate) fn received(&self) {
         self.frames_in.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Notes that the line drops segments of full size, and passes those of this size.
+    pub(crate) fn note_small_segments(&self, bytes: u32) {
+        self.small_segment_bytes.get_or_init(|| {
+            tracing::warn!(bytes, "the line drops large packets, so the link uses small segments");
+            bytes
+        });
+    }
+
+    pub(crate) fn small_segment_bytes(&self) -> Option<u32> {
+        self.small_segment_bytes.get().copied()
+    }
+
+    /// Returns TCP's counts for both connections, or `None` if the system does not report them.
+    pub(crate) fn segments(&self, link: LinkId, diagnostics: &Diagnostics) -> Option<LinkFact> {
+        let control = diagnostics.read(self.control.ends?)?;
+        let data = diagnostics.read(self.data.ends?)?;
+        let sent = u64::from(control.sent) + u64::from(data.sent);
+        let repeated = u64::from(control.repeated) + u64::from(data.repeated);
+        Some(LinkFact::Segments { link, sent, repeated })
     }
 
     pub(crate) fn frames_in(&self) -> u64 {

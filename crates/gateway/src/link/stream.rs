@@ -2,32 +2,93 @@
 
 use std::{
     io,
-    pin::Pin,
+    pin::{Pin, pin},
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     task::{Context, Poll, ready},
+    time::Duration,
 };
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use antiphon_core::setup_stall;
+use bytes::Bytes;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    time::{Instant, timeout},
+};
 
-use super::setup_error::SetupError;
+use super::{setup_error::SetupError, tcp_info::Ends};
+
+/// Interval at which a setup is checked for progress.
+const PROGRESS_PERIOD: Duration = Duration::from_millis(500);
+/// The longest padding of a hello: the segment of a jumbo frame.
+static PADDING: [u8; 9000] = [0; 9000];
 
 /// A connection of any kind.
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
-/// The byte counts and the failure of one connection.
+/// The side of a setup.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Side {
+    Dialling,
+    Accepting,
+}
+
+/// The line, the byte counts and the failure of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct WireState {
+    /// The ends of the socket; `None` through a proxy and in a simulated network.
+    pub(crate) ends: Option<Ends>,
+    /// The round trip when the connection was opened.
+    rtt: Duration,
+    /// The size of a full TCP segment; 0 if it is unknown.
+    segment_bytes: u32,
     bytes_in: AtomicU64,
     bytes_out: AtomicU64,
     failure: OnceLock<SetupError>,
 }
 
 impl WireState {
+    pub(crate) fn of_socket(ends: Option<Ends>, rtt: Duration, segment_bytes: u32) -> Self {
+        Self { ends, rtt, segment_bytes, ..Self::default() }
+    }
+
+    /// Returns bytes that fill one segment.
+    pub(crate) fn padding(&self) -> Bytes {
+        let length = usize::try_from(self.segment_bytes).unwrap_or(usize::MAX);
+        Bytes::from_static(PADDING.get(..length).unwrap_or(&PADDING))
+    }
+
+    /// Runs a step of a setup for as long as bytes keep arriving. The accepting side waits twice as
+    /// long as the dialling one, which can then tell a line that hangs from a peer that gave up.
+    pub(crate) async fn while_progressing<T>(
+        &self,
+        side: Side,
+        step: impl Future<Output = Result<T, SetupError>>,
+    ) -> Result<T, SetupError> {
+        let silence = match side {
+            Side::Dialling => setup_stall(self.rtt),
+            Side::Accepting => setup_stall(self.rtt) * 2,
+        };
+        let mut step = pin!(step);
+        let mut seen = self.bytes_in();
+        let mut since = Instant::now();
+        loop {
+            if let Ok(result) = timeout(PROGRESS_PERIOD, &mut step).await {
+                return result;
+            }
+            if self.bytes_in() != seen {
+                seen = self.bytes_in();
+                since = Instant::now();
+            } else if since.elapsed() >= silence {
+                return Err(SetupError::Hung { silence });
+            }
+        }
+    }
+
     /// Returns the number of bytes received so far, TLS included.
     pub(crate) fn bytes_in(&self) -> u64 {
         self.bytes_in.load(Ordering::Relaxed)

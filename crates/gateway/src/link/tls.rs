@@ -8,10 +8,12 @@ use antiphon_identity::{
     CertificateDer, Credentials, IdentityError, Lifetime, Names, PeerIdentity, earliest_expiry,
     tls::{link_client_config, link_server_config},
 };
+use futures_util::TryFutureExt as _;
 use rustls::{ClientConfig, ServerConfig, pki_types::ServerName};
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpSocket, TcpStream},
     sync::watch,
+    time::Instant,
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -21,8 +23,9 @@ use super::{
     port::Via,
     proxy::LinkProxy,
     setup_error::SetupError,
-    stream::{ByteStream, CountingStream, ErrorRecordingStream, WireState},
-    transport::Authenticated,
+    socket,
+    stream::{ByteStream, CountingStream, ErrorRecordingStream, Side, WireState},
+    transport::{Authenticated, Destination},
 };
 
 /// A transport over sockets, with certificates.
@@ -108,13 +111,11 @@ impl Incoming {
     }
 
     pub(super) async fn authenticate(self) -> Result<Authenticated, SetupError> {
-        send_at_once(&self.tcp)?;
-        let wire = Arc::<WireState>::default();
+        let wire = Arc::new(socket::prepare(&self.tcp)?);
         let acceptor = TlsAcceptor::from(Arc::clone(&self.tls.server));
-        let stream = acceptor
-            .accept(CountingStream::new(self.tcp, Arc::clone(&wire)))
-            .await
-            .map_err(|error| SetupError::in_handshake(&error))?;
+        let handshake = acceptor.accept(CountingStream::new(self.tcp, Arc::clone(&wire)));
+        let handshake = handshake.map_err(|error| SetupError::in_handshake(&error));
+        let stream = wire.while_progressing(Side::Accepting, handshake).await?;
         let peer = self.tls.peer(stream.get_ref().1.peer_certificates())?;
         Ok(authenticated(Box::new(stream), wire, peer, self.address.to_string()))
     }
@@ -131,24 +132,29 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(super) async fn dial(
         &self,
-        endpoint: &Endpoint,
-        via: Via,
+        Destination { endpoint, via, segment_bytes_max }: Destination<'_>,
     ) -> Result<Authenticated, SetupError> {
         let failed = |reason: String| {
             SetupError::unreachable(format!("cannot connect to {endpoint}: {reason}"))
         };
         let proxy = self.proxy.as_ref().filter(|proxy| via == Via::Proxy && proxy.serves(endpoint));
         if let Some(proxy) = proxy {
+            let started = Instant::now();
             // The proxy needs as much time to connect as this gateway would.
             let stream = proxy.connect(endpoint, 2 * self.connect_timeout).await.map_err(failed)?;
-            return self.authenticate(endpoint, stream).await;
+            // The line behind a proxy is unknown, but the proxy's connection has crossed it once.
+            let wire = WireState::of_socket(None, started.elapsed(), 0);
+            return self.authenticate(endpoint, stream, wire).await;
         }
-        let place = (endpoint.host(), endpoint.port());
+        let limit = self.connect_timeout;
+        let addresses = tcp::resolve((endpoint.host(), endpoint.port()), 0, limit).await;
+        let addresses = addresses.map_err(|error| failed(error.to_string()))?;
+        let prepare = move |tcp: &TcpSocket| socket::limit_segments(tcp, segment_bytes_max);
         let authenticate = |tcp: TcpStream| async move {
-            send_at_once(&tcp)?;
-            self.authenticate(endpoint, tcp).await
+            let wire = socket::prepare(&tcp)?;
+            self.authenticate(endpoint, tcp, wire).await
         };
-        let dialled = tcp::open_with(place, self.connect_timeout, authenticate).await;
+        let dialled = tcp::open_any(addresses, limit, prepare, authenticate).await;
         dialled.unwrap_or_else(|error| Err(failed(error.to_string())))
     }
 
@@ -156,13 +162,14 @@ impl Dialer {
         &self,
         endpoint: &Endpoint,
         stream: impl ByteStream + 'static,
+        wire: WireState,
     ) -> Result<Authenticated, SetupError> {
-        let wire = Arc::<WireState>::default();
+        let wire = Arc::new(wire);
         let tls = self.tls.borrow().clone();
-        let stream = TlsConnector::from(Arc::clone(&tls.client))
+        let handshake = TlsConnector::from(Arc::clone(&tls.client))
             .connect(server_name(endpoint)?, CountingStream::new(stream, Arc::clone(&wire)))
-            .await
-            .map_err(|error| SetupError::in_handshake(&error))?;
+            .map_err(|error| SetupError::in_handshake(&error));
+        let stream = wire.while_progressing(Side::Dialling, handshake).await?;
         let peer = tls.peer(stream.get_ref().1.peer_certificates())?;
         Ok(authenticated(Box::new(stream), wire, peer, endpoint.to_string()))
     }
@@ -174,12 +181,6 @@ fn server_name(endpoint: &Endpoint) -> Result<ServerName<'static>, SetupError> {
     ServerName::try_from(endpoint.host().to_owned()).map_err(|_| {
         SetupError::unreachable(format!("{endpoint}: the host is not a valid TLS server name"))
     })
-}
-
-/// Has the system send small messages at once.
-fn send_at_once(tcp: &TcpStream) -> Result<(), SetupError> {
-    tcp.set_nodelay(true)
-        .map_err(|error| SetupError::unreachable(format!("cannot set TCP_NODELAY: {error}")))
 }
 
 fn authenticated(

@@ -36,6 +36,15 @@ pub(crate) struct Authenticated {
     pub(crate) certificates: PeerCertificates,
 }
 
+/// The address to dial, and how to reach it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Destination<'a> {
+    pub(crate) endpoint: &'a Endpoint,
+    pub(crate) via: Via,
+    /// The largest TCP segment; `None` for the system's choice.
+    pub(crate) segment_bytes_max: Option<u32>,
+}
+
 /// The accepting half.
 pub(crate) enum Listener {
     Tls(tls::Listener),
@@ -102,12 +111,11 @@ impl Dialer {
     /// Connects to an endpoint, and authenticates the gateway that answers.
     pub(crate) async fn dial(
         &self,
-        endpoint: &Endpoint,
-        via: Via,
+        destination: Destination<'_>,
     ) -> Result<Authenticated, SetupError> {
         match self {
-            Self::Tls(dialer) => dialer.dial(endpoint, via).await,
-            Self::Memory(dialer) => dialer.dial(endpoint).await,
+            Self::Tls(dialer) => dialer.dial(destination).await,
+            Self::Memory(dialer) => dialer.dial(destination.endpoint).await,
         }
     }
 }

@@ -40,6 +40,7 @@ impl Shell {
                 // The peer may have opened a link in the meantime.
                 if let DialTarget::Member { gateway, .. } = &target
                     && self.state.open_links.contains(gateway)
+                    && !self.core.is_suspect(gateway)
                 {
                     self.suspect_one_way(gateway);
                 }
@@ -56,6 +57,28 @@ impl Shell {
                 }
             }
             LinkEvent::Gossip { gateway, message } => self.gossip.receive(gateway, message),
+        }
+    }
+
+    pub(super) fn on_suspect(&mut self, gateway: &GatewayId, suspect: bool) {
+        if suspect {
+            tracing::warn!(%gateway, "link suspect: one end does not hear the other");
+        } else {
+            tracing::info!(%gateway, "link works again");
+            self.state.troubles.linked(gateway, None);
+        }
+    }
+
+    /// Reads the counters of all links, if that is due: bytes for reports, and lost packets for the
+    /// core.
+    pub(super) fn sample_links(&mut self) {
+        let now = self.clock.now().mono;
+        if self.state.rates.next_deadline() > now {
+            return;
+        }
+        self.state.rates.sample(now, || self.links.stats());
+        for fact in self.links.segments() {
+            self.drive(Event::Link(fact));
         }
     }
 
@@ -87,7 +110,7 @@ impl Shell {
             (DialFailure::Unreachable { reason }, News::New) => {
                 tracing::info!(endpoint, reason, "cannot reach a gateway, retrying");
             }
-            (DialFailure::Ourselves, _) | (_, News::Known) => {
+            (DialFailure::Ourselves | DialFailure::Abandoned, _) | (_, News::Known) => {
                 tracing::debug!(endpoint, ?failure, "dial failed");
             }
         }

@@ -88,6 +88,7 @@ mod tests {
             frames_out: 0,
             batches_out: 0,
             frames_in: 0,
+            small_segment_bytes: None,
         }
     }
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use antiphon_core::{Connection, Control, DialFailure, Endpoint, LinkFact, LinkOrder, Sequenced};
+use antiphon_core::{
+    Connection, Control, DialFailure, DialTarget, Endpoint, LinkFact, LinkOrder, Sequenced,
+};
 use antiphon_gateway::link::{
     LinkCommand, LinkConfig, LinkEvent, Transport,
     memory::{Condition, MemoryNetwork, Path},
@@ -117,6 +119,48 @@ async fn a_dial_into_a_black_hole_ends() {
     world.eu.dial(&world.us.hello.endpoint);
     let failure = world.eu.dial_failure().await;
     assert!(matches!(failure, DialFailure::Unreachable { .. }), "{failure:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn setup_goes_on_while_it_makes_progress() {
+    let mut world = World::new(|_, _| {});
+    let path = Path { delay: Duration::from_secs(2), condition: Condition::Open };
+    world.network.set_both(&world.eu.hello.endpoint, &world.us.hello.endpoint, path);
+    let began = Instant::now();
+    linked(&mut world.eu, &mut world.us).await;
+    assert!(began.elapsed() > Duration::from_secs(15), "longer than a setup may stall");
+}
+
+#[tokio::test(start_paused = true)]
+async fn setup_that_stalls_ends_and_names_the_cause() {
+    let mut world = World::new(|_, _| {});
+    world.eu.dial(&world.us.hello.endpoint);
+    sleep(DELAY * 5 / 2).await;
+    world.set(Condition::BlackHole);
+    let DialFailure::Unreachable { reason } = world.eu.dial_failure().await else { panic!() };
+    assert_eq!(reason, "connected, but then nothing arrived for 10 s");
+}
+
+#[tokio::test(start_paused = true)]
+async fn abandoned_setup_gives_a_link_to_both_ends_or_to_neither() {
+    let mut outcomes = std::collections::BTreeSet::new();
+    for trips in 0..24 {
+        let mut world = World::new(|_, _| {});
+        let endpoint = world.us.hello.endpoint.clone();
+        world.eu.dial(&endpoint);
+        sleep(DELAY * trips / 2).await;
+        world.eu.handle.submit(LinkCommand::Abandon { target: DialTarget::Seed { endpoint } });
+
+        let dialler_is_up = match world.eu.next().await {
+            LinkEvent::Up { .. } => true,
+            LinkEvent::DialFailed { failure: DialFailure::Abandoned, .. } => false,
+            other => panic!("{other:?}"),
+        };
+        let accepted = timeout(Duration::from_secs(5), world.us.events.recv()).await;
+        assert_eq!(matches!(accepted, Ok(Some(LinkEvent::Up { .. }))), dialler_is_up, "{trips}");
+        outcomes.insert(dialler_is_up);
+    }
+    assert_eq!(outcomes.len(), 2);
 }
 
 #[tokio::test(start_paused = true)]

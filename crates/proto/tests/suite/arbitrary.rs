@@ -363,8 +363,9 @@ fn wanted_events() -> impl Strategy<Value = WantedEvents> {
 fn topology() -> impl Strategy<Value = Topology> {
     let adjacencies = btree_map(gateway(), any::<u32>(), 0..5);
     let key = proptest::option::of(any::<[u8; 32]>().prop_map(OriginKey));
-    (state(), any::<[bool; 4]>(), key, adjacencies, btree_set(region(), 0..3)).prop_map(
-        |(state, said, origin_key, adjacencies, native)| {
+    let silent = btree_set(gateway(), 0..3);
+    (state(), any::<[bool; 4]>(), key, adjacencies, silent, btree_set(region(), 0..3)).prop_map(
+        |(state, said, origin_key, adjacencies, silent, native)| {
             let [broker, transit, transit_ruled, grouped_replies] = said;
             Topology {
                 state,
@@ -374,6 +375,7 @@ fn topology() -> impl Strategy<Value = Topology> {
                 origin_key,
                 grouped_replies,
                 adjacencies,
+                silent,
                 native,
             }
         },

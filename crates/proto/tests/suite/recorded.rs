@@ -256,6 +256,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
         broker: true,
         transit: true,
         transit_ruled: false,
+        silent: Default::default(),
         origin_key: None,
         grouped_replies: false,
         adjacencies: BTreeMap::from([("us-1".parse().unwrap(), 80)]),

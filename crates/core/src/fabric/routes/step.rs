@@ -35,7 +35,9 @@ pub(crate) struct Here<'a, F> {
 /// No gateway gets the same frame twice, whatever the tables contain. They may be older or newer
 /// than those of the previous gateways.
 pub(crate) fn next_step(frame: &Frame, here: &Here<'_, impl Fn(&GatewayId) -> bool>) -> Step {
+    // Another gateway of the region publishes the frame if the preferred one does not answer.
     let preferred = here.prefer.and_then(|gateway| here.table.gateway(gateway));
+    let preferred = preferred.filter(|route| !route.is_suspect());
     let region = here.table.region(&frame.end.to);
     let straight = |route: &Route| pick(route, frame, &here.open);
     let detour = |route: &Route| detour(route, frame, &here.open);

@@ -274,16 +274,19 @@ impl Gateway {
         }
     }
 
-    /// Returns the link over which a message for this gateway goes, or `None` without a route.
+    /// Returns the link over which a message for this gateway goes, or `None` without a route. A
+    /// suspect link with the gateway itself is used only if no route avoids it.
     pub(crate) fn link_towards(&mut self, gateway: &GatewayId) -> Option<LinkId> {
-        if let Some(link) = self.peers.get(gateway).and_then(|peer| peer.link.as_ref()) {
-            return Some(link.id);
+        let direct =
+            self.peers.get(gateway).and_then(|peer| peer.link.as_ref()).map(|link| link.id);
+        if direct.is_some() && !self.is_suspect(gateway) {
+            return direct;
         }
         let table = self.fabric.routes.table(&self.me.gateway, &self.me.region);
-        let route = table.gateway(gateway)?;
+        let Some(route) = table.gateway(gateway) else { return direct };
         let link_of = |peer: &GatewayId| self.peers.get(peer).and_then(|peer| peer.open_link());
         let backup = route.backup.iter().map(|backup| &backup.next_hop);
-        route.next_hops.iter().chain(backup).find_map(link_of)
+        route.next_hops.iter().chain(backup).find_map(link_of).or(direct)
     }
 }
 

@@ -193,7 +193,10 @@ impl Gateway {
                 topology.state == GatewayState::Active && topology.broker
             });
         let table = self.fabric.routes.peek(&self.me.region);
-        at_work && table.is_some_and(|table| table.gateway(gateway).is_some())
+        at_work
+            && table
+                .and_then(|table| table.gateway(gateway))
+                .is_some_and(|route| !route.is_suspect())
     }
 
     pub(crate) fn on_interest_read(&mut self, reading: InterestRead) {

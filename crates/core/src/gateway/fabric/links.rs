@@ -1,4 +1,4 @@
-//! Links to peers, the sessions over them, and the checks whether they still work.
+//! Links to peers, and the sessions over them.
 
 use std::time::Duration;
 
@@ -10,8 +10,10 @@ use crate::{
         session::{Breach, Inbox},
     },
     gateway::fabric::{
+        health::Health,
+        line::Segments,
         names::{NAME_TAKEN, NameUse},
-        peer::{Heard, Link, Peer, Phase},
+        peer::{Link, Peer, Phase},
     },
 };
 
@@ -28,6 +30,9 @@ impl Gateway {
                 self.actions.push(Action::Link(LinkOrder::Pong { link, connection, nonce }));
             }
             LinkFact::Pong { link, connection, nonce } => self.on_pong(link, connection, nonce),
+            LinkFact::Segments { link, sent, repeated } => {
+                self.on_segments(link, Segments { sent, repeated });
+            }
             LinkFact::FromPeer { link, message } => self.on_control(link, message),
             LinkFact::Frame { link, arrived } => self.on_frame(link, arrived),
         }
@@ -46,6 +51,9 @@ impl Gateway {
         }
         if !self.prefers(&hello.gateway, &hello, dialed.is_some()) {
             return self.actions.push(close(link, "another link to this gateway is kept"));
+        }
+        if self.is_suspect(&hello.gateway) {
+            self.abandon_dials(&hello.gateway);
         }
         let phase = self.replace_link(&hello);
         self.open_session(link, hello, dialed, phase);
@@ -68,13 +76,16 @@ impl Gateway {
     fn replace_link(&mut self, hello: &Hello) -> Phase {
         let now = self.now.mono;
         let peer = self.peers.enter(&hello.gateway, |epoch| Peer::new(hello.clone(), epoch, now));
-        // The peer has not restarted, and its old link still works: the path is never lost.
+        // The peer has not restarted, and its old link is still open: the session goes on.
         let handover = peer.is_adjacent() && hello.incarnation == peer.hello.incarnation;
         if peer.is_adjacent() && !handover {
             self.fabric.damping.on_flap(&hello.gateway, self.now.mono);
         }
         let old = peer.link.take();
         if let Some(old) = &old {
+            if old.health.is_silent() {
+                peer.line.on_silence_ended(now);
+            }
             // Only an open link may still deliver frames that the peer sent before it knew of the
             // new link.
             if handover && old.phase == Phase::Open {
@@ -117,12 +128,9 @@ impl Gateway {
             dialed,
             phase,
             since: self.now.mono,
-            heard: Heard::at(self.now.mono),
-            next_ping: self.now.mono,
-            asked: None,
+            health: Health::new(self.now.mono),
         });
         let open = peer.outbox.open();
-        peer.review_cost(&self.config.costs);
         self.peers.arm(&gateway, self.now.mono);
         if let Some(member) = self.members.get_mut(&gateway) {
             member.down = None;
@@ -155,6 +163,9 @@ impl Gateway {
     /// If both sides have dialled, the link that the gateway with the lower id dialled stays. A
     /// newer link from the same side replaces the older one, and a newer incarnation of the peer
     /// replaces any link.
+    ///
+    /// A link that has been suspect gives way to any new one, even if it has recovered. Both ends
+    /// have to make the same choice, and they do not notice a recovery at the same moment.
     fn prefers(&self, gateway: &GatewayId, hello: &Hello, by_us: bool) -> bool {
         let Some(peer) = self.peers.get(gateway) else { return true };
         let Some(current) = &peer.link else { return true };
@@ -163,7 +174,9 @@ impl Gateway {
             std::cmp::Ordering::Greater => true,
             std::cmp::Ordering::Equal => {
                 let lower_is_us = self.me.gateway < *gateway;
-                current.dialed.is_some() == by_us || by_us == lower_is_us
+                current.dialed.is_some() == by_us
+                    || by_us == lower_is_us
+                    || current.health.was_suspect()
             }
         }
     }
@@ -183,7 +196,9 @@ impl Gateway {
             if peer.is_adjacent() {
                 self.fabric.damping.on_flap(&gateway, self.now.mono);
             }
-            peer.link = None;
+            // An operator has seen a suspect link as down since it became suspect.
+            let suspected = peer.link.take().and_then(|link| link.health.suspect_since());
+            peer.failed_since = suspected.unwrap_or(self.now.mono);
             self.actions.extend(peer.close_previous("the link that replaced it is down"));
             peer.down_since = Some(self.now.mono);
             peer.down_reason = reason;
@@ -192,34 +207,12 @@ impl Gateway {
         }
     }
 
-    pub(crate) fn on_heard(&mut self, link: LinkId, connection: Connection) {
-        if let Some(link) = self.peers.at_mut(link).and_then(|peer| peer.link.as_mut()) {
-            link.heard.note(connection, self.now.mono);
-        }
-    }
-
-    pub(crate) fn on_pong(&mut self, link: LinkId, connection: Connection, nonce: u64) {
-        self.on_heard(link, connection);
-        let Some(peer) = self.peers.at_mut(link) else { return };
-        let Some(link) = &mut peer.link else { return };
-        let Some((asked, at)) = link.asked else { return };
-        if connection != Connection::Control || asked != nonce {
-            return;
-        }
-        link.asked = None;
-        let first = peer.rtt.is_none();
-        peer.measure(self.now.mono.saturating_sub(at));
-        if first {
-            self.fabric.stale.ours |= peer.review_cost(&self.config.costs);
-        }
-    }
-
     /// Reviews the costs of all links together, so that one advert contains every change.
     fn review_costs(&mut self) {
         let next = self.peers.next_beat(self.now.mono, self.config.periods.cost_review);
         self.peers.next_cost_review = next;
         for peer in self.peers.values_mut().filter(|peer| peer.link.is_some()) {
-            self.fabric.stale.ours |= peer.review_cost(&self.config.costs);
+            self.fabric.stale.ours |= peer.review_cost(&self.config.costs, self.now.mono);
         }
     }
 
@@ -282,6 +275,11 @@ impl Gateway {
         };
         if let Some(link) = &mut peer.link {
             link.phase = Phase::Open;
+            // The first cost is known before routes use the link.
+            if peer.line.rtt().is_none() {
+                peer.line.round_trip.on_handshake(self.now.mono.saturating_sub(link.since));
+                peer.review_cost(&self.config.costs, self.now.mono);
+            }
         }
         self.actions.extend(peer.close_previous(REPLACED));
         self.actions.extend(
@@ -323,7 +321,7 @@ impl Gateway {
         self.local.joining.wake();
     }
 
-    /// Sends pings and acknowledgements, closes silent links, and gives up sessions that were not
+    /// Sends pings and acknowledgements, watches silent links, and gives up sessions that were not
     /// resumed.
     pub(crate) fn update_links(&mut self) {
         if self.peers.next_deadline().is_none_or(|due| due > self.now.mono) {
@@ -348,43 +346,22 @@ impl Gateway {
 
     fn update_link(&mut self, gateway: &GatewayId) {
         self.peers.disarm(gateway);
-        let periods = &self.config.periods;
         let Some(peer) = self.peers.get_mut(gateway) else { return };
-        if peer.is_forgotten(self.now.mono, periods) {
-            let since = peer.down_since.unwrap_or(self.now.mono);
+        if peer.forget_at(&self.config.periods).is_some_and(|at| at <= self.now.mono) {
+            let since = peer.failed_since;
             let reason = std::mem::take(&mut peer.down_reason);
             if let Some(member) = self.members.get_mut(gateway) {
                 member.down = Some((since, reason));
             }
             return self.forget_peer(gateway);
         }
-        if let Some(link) = peer.silent_link(self.now.mono, periods) {
-            let reason = format!("nothing received for {} ms", periods.link_timeout.as_millis());
-            self.actions.push(close(link, &reason));
-            return self.on_link_down(link, reason);
-        }
-        if peer.link.as_ref().is_some_and(|link| link.next_ping <= self.now.mono) {
-            self.ping(gateway);
-        }
+        self.update_health(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
         if let Some((link, ack)) = peer.take_ack(self.now.mono) {
             self.actions.push(send(link, Control::Ack(ack)));
         }
         if let Some(due) = peer.next_deadline(&self.config.periods) {
             self.peers.arm(gateway, due);
-        }
-    }
-
-    /// Sends a ping to a peer on both connections of its link.
-    fn ping(&mut self, gateway: &GatewayId) {
-        let nonce = self.peers.new_nonce();
-        let next = self.peers.next_beat(self.now.mono, self.config.periods.ping);
-        let peer = self.peers.get_mut(gateway);
-        let Some(link) = peer.and_then(|peer| peer.link.as_mut()) else { return };
-        link.next_ping = next;
-        let link = link.ask(nonce, self.now.mono);
-        for connection in [Connection::Control, Connection::Data] {
-            self.actions.push(Action::Link(LinkOrder::Ping { link, connection, nonce }));
         }
     }
 

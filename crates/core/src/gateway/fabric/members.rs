@@ -212,8 +212,10 @@ impl Gateway {
             dialing.due = None;
             return;
         }
-        let linked: BTreeSet<GatewayId> =
-            self.peers.links().map(|(_, gateway)| gateway.clone()).collect();
+        // A peer with a suspect link is dialled as if it had none.
+        let working =
+            self.peers.iter().filter(|(_, peer)| peer.link.is_some() && !peer.is_suspect());
+        let linked: BTreeSet<GatewayId> = working.map(|(gateway, _)| gateway.clone()).collect();
         let endpoint =
             |gateway: &GatewayId| known.get(gateway).map(|member| &member.member.endpoint);
         dialer.close_seeds(|endpoint| is_closed(known, endpoint, &self.me.region));

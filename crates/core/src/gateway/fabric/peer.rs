@@ -3,13 +3,17 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use crate::{
-    Ack, Action, Connection, DialTarget, Epoch, Frame, Hello, LinkId, Periods, RegionId, Sequenced,
+    Ack, Action, DialTarget, Epoch, Frame, Hello, LinkId, Periods, RegionId, Sequenced,
     delivery::{
         event_window::EventWindow,
         session::{Breach, Inbox, Outbox},
     },
-    gateway::fabric::{cost::link_cost, links::close},
+    gateway::fabric::{health::Health, line::Line, links::close},
 };
+
+/// Round trips until a new link has resumed a session: six for its two connections, one to open
+/// the session, and one in reserve.
+const RESUME_TRIPS: u32 = 8;
 
 /// A peer and the session with it, which outlives the link for a while.
 #[derive(Debug)]
@@ -30,6 +34,8 @@ pub(crate) struct Peer {
     pub(crate) inbox: Option<Inbox>,
     /// When the link was lost; `None` while there is one.
     pub(crate) down_since: Option<Duration>,
+    /// When the link that was lost last had stopped working. It may have been suspect for a while.
+    pub(crate) failed_since: Duration,
     pub(crate) down_reason: String,
     /// True if the peer drains and must not get more frames.
     pub(crate) draining: bool,
@@ -39,12 +45,7 @@ pub(crate) struct Peer {
     pub(crate) disabled: bool,
     /// True if adverts have been exchanged since the link came up.
     pub(crate) synchronised: bool,
-    /// Smoothed round trip; `None` before the first answer.
-    pub(crate) rtt: Option<Duration>,
-    /// Shortest round trip since the last review of the cost.
-    pub(crate) least_rtt: Option<Duration>,
-    /// The cost of the adjacency in our adverts.
-    pub(crate) cost: u32,
+    pub(crate) line: Line,
     /// Numbers of frames received from the peer and sent to it, over all links so far.
     pub(crate) frames_in: u64,
     pub(crate) frames_out: u64,
@@ -80,17 +81,7 @@ pub(crate) struct Link {
     pub(crate) dialed: Option<DialTarget>,
     pub(crate) phase: Phase,
     pub(crate) since: Duration,
-    pub(crate) heard: Heard,
-    pub(crate) next_ping: Duration,
-    /// The nonce and time of the last ping on the control connection, until it is answered.
-    pub(crate) asked: Option<(u64, Duration)>,
-}
-
-/// When each connection of a link was last heard.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Heard {
-    pub(crate) control: Duration,
-    pub(crate) data: Duration,
+    pub(crate) health: Health,
 }
 
 impl Peer {
@@ -105,13 +96,12 @@ impl Peer {
             event_window: EventWindow::default(),
             inbox: None,
             down_since: None,
+            failed_since: now,
             down_reason: String::new(),
             draining: false,
             disabled: false,
             synchronised: false,
-            rtt: None,
-            least_rtt: None,
-            cost: 1,
+            line: Line::default(),
             frames_in: 0,
             frames_out: 0,
             due: None,
@@ -136,6 +126,19 @@ impl Peer {
         self.link.as_ref().is_some_and(|link| link.phase != Phase::Opening)
     }
 
+    /// Returns true if the link is open, but one end does not hear the other.
+    pub(crate) fn is_suspect(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.health.suspect_since().is_some())
+    }
+
+    /// Returns since when the link is suspect or down, or `None` while it works.
+    pub(crate) fn out_since(&self) -> Option<Duration> {
+        match &self.link {
+            Some(link) => link.health.suspect_since(),
+            None => Some(self.failed_since),
+        }
+    }
+
     /// Returns true if the peer may be chosen as a next hop.
     pub(crate) fn takes_frames(&self) -> bool {
         !self.draining && !self.disabled && self.is_adjacent()
@@ -147,15 +150,10 @@ impl Peer {
         self.hello.grouped_replies || !frame.has_grouped_replies()
     }
 
-    /// Returns true if the session has waited too long for a link.
-    pub(crate) fn is_forgotten(&self, now: Duration, periods: &Periods) -> bool {
-        self.down_since.is_some_and(|since| since + periods.resume <= now)
-    }
-
-    /// Returns the link if nothing has been heard on it for too long.
-    pub(crate) fn silent_link(&self, now: Duration, periods: &Periods) -> Option<LinkId> {
-        let link = self.link.as_ref()?;
-        (link.heard.oldest() + periods.link_timeout <= now).then_some(link.id)
+    /// Returns when the session is given up, or `None` while it has a link.
+    pub(crate) fn forget_at(&self, periods: &Periods) -> Option<Duration> {
+        let setup = self.line.round_trip.estimate().unwrap_or_default() * RESUME_TRIPS;
+        self.down_since.map(|since| since + periods.resume + setup)
     }
 
     /// Returns the acknowledgement that has to be sent now, and its link.
@@ -166,13 +164,9 @@ impl Peer {
 
     /// Returns when this peer next needs attention, if nothing happens before.
     pub(crate) fn next_deadline(&self, periods: &Periods) -> Option<Duration> {
-        let link = self
-            .link
-            .as_ref()
-            .map(|link| (link.heard.oldest() + periods.link_timeout).min(link.next_ping));
+        let link = self.link.as_ref().map(|link| link.health.next_deadline(&self.line, periods));
         let ack = self.link.as_ref().and(self.inbox.as_ref()).and_then(Inbox::ack_due);
-        let forget = self.down_since.map(|since| since + periods.resume);
-        [link, ack, forget].into_iter().flatten().min()
+        [link, ack, self.forget_at(periods)].into_iter().flatten().min()
     }
 
     /// Numbers a frame that is sent now, and retains it until the peer acknowledges it.
@@ -203,47 +197,14 @@ impl Peer {
     }
 
     /// Updates the cost of the adjacency. Returns true if it has changed. This is called when the
-    /// link comes up, at its first round trip, and in the regular review of all links.
-    pub(crate) fn review_cost(&mut self, configured: &BTreeMap<RegionId, u32>) -> bool {
-        let configured = configured.get(&self.hello.region).copied();
-        let cost = link_cost(self.cost, configured, self.least_rtt.take());
-        std::mem::replace(&mut self.cost, cost) != cost
+    /// session opens, at the first answer to a ping, and in the regular review of all links.
+    pub(crate) fn review_cost(&mut self, costs: &BTreeMap<RegionId, u32>, now: Duration) -> bool {
+        self.line.review_cost(costs.get(&self.hello.region).copied(), now)
     }
 
     /// Adds one measured round trip.
-    pub(crate) fn measure(&mut self, sample: Duration) {
-        self.rtt = Some(match self.rtt {
-            Some(rtt) => (rtt * 7 + sample) / 8,
-            None => sample,
-        });
-        self.least_rtt = Some(self.least_rtt.map_or(sample, |least| least.min(sample)));
+    pub(crate) fn measure(&mut self, sample: Duration, now: Duration) {
+        self.line.round_trip.measure(sample, now);
         self.event_window.on_round_trip(sample);
-    }
-}
-
-impl Link {
-    /// Notes that a ping is sent to the peer, and returns the link.
-    pub(crate) fn ask(&mut self, nonce: u64, now: Duration) -> LinkId {
-        self.asked = Some((nonce, now));
-        self.id
-    }
-}
-
-impl Heard {
-    pub(crate) fn at(now: Duration) -> Self {
-        Self { control: now, data: now }
-    }
-
-    pub(crate) fn note(&mut self, connection: Connection, now: Duration) {
-        match connection {
-            Connection::Control => self.control = now,
-            Connection::Data => self.data = now,
-        }
-    }
-
-    /// Returns when the more silent of the two connections was last heard, because a link needs
-    /// both.
-    pub(crate) fn oldest(self) -> Duration {
-        self.control.min(self.data)
     }
 }

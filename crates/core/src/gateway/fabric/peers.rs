@@ -116,6 +116,7 @@ impl Peers {
     }
 
     /// Returns the current links, sorted by number.
+    #[cfg(test)]
     pub(crate) fn links(&self) -> impl Iterator<Item = (&LinkId, &GatewayId)> {
         self.links.iter()
     }

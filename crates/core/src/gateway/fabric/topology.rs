@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    AdvertDraft, AdvertKind, Gateway, GatewayId, GatewayState, Topology, fabric::routes::Graph,
-    gateway::fabric::peer::Peer,
+    AdvertContent, AdvertDraft, Gateway, GatewayId, GatewayState, SUSPECT_COST, Topology,
+    fabric::routes::Graph, gateway::fabric::peer::Peer,
 };
 
 /// Extra cost of a flapping adjacency. Any other route is better, but this one is better than none.
@@ -37,8 +37,11 @@ impl Gateway {
     /// Handles a changed advert of a gateway, about its place in the topology or about its region.
     pub(crate) fn on_topology_changed(&mut self, draft: &AdvertDraft) {
         // Our own place is taken from the current links, not from our last advert.
-        if draft.gateway != self.me.gateway && draft.content.kind() == AdvertKind::Topology {
+        if draft.gateway != self.me.gateway
+            && let AdvertContent::Topology(topology) = &draft.content
+        {
             self.fabric.stale.others.insert(draft.gateway.clone());
+            self.on_hearing_reported(&draft.gateway, topology.silent.contains(&self.me.gateway));
         }
         // What we advertise while we observe depends on whether a sibling forwards.
         self.fabric.stale.ours |= draft.region == self.me.region
@@ -100,9 +103,19 @@ impl Gateway {
         let used = |(_, peer): &(_, &Peer)| peer.is_adjacent() && !peer.disabled;
         let open = self.peers.iter().filter(used);
         let cost = |gateway: &GatewayId, peer: &Peer| {
-            let suppressed = self.fabric.damping.is_suppressed(gateway);
-            if suppressed { peer.cost.saturating_add(SUPPRESSED_COST) } else { peer.cost }
+            let extra = if peer.is_suspect() {
+                SUSPECT_COST
+            } else if self.fabric.damping.is_suppressed(gateway) {
+                SUPPRESSED_COST
+            } else {
+                0
+            };
+            peer.line.cost() + extra
         };
+        let silent = self
+            .peers
+            .iter()
+            .filter(|(_, peer)| peer.link.as_ref().is_some_and(|link| link.health.is_silent()));
         Topology {
             state: self.state,
             broker: self.local.broker.is_up(),
@@ -111,6 +124,7 @@ impl Gateway {
             origin_key: self.config.origin_key,
             grouped_replies: self.config.grouped_replies,
             adjacencies: open.map(|(name, peer)| (name.clone(), cost(name, peer))).collect(),
+            silent: silent.map(|(name, _)| name.clone()).collect(),
             native: self.native_regions(),
         }
     }

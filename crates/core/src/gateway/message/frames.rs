@@ -40,7 +40,7 @@ impl Gateway {
         self.on_heard(link, Connection::Data);
         let due = self.now.mono + self.config.periods.ack_delay;
         let Some((gateway, peer)) = self.peers.of(link) else { return };
-        let half_trip = peer.rtt.unwrap_or_default() / 2;
+        let half_trip = peer.line.rtt().unwrap_or_default() / 2;
         let size = frame.as_ref().map_or(0, |frame| frame.end.body.payload().len() as u64);
         if weight < size.max(frame.as_ref().map_or(0, |frame| frame.weight())) {
             let breach = Breach("sent a frame that is larger than its declared weight");

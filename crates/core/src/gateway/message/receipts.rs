@@ -193,8 +193,13 @@ impl Gateway {
         }
         let waiting = std::mem::take(&mut self.traffic.receipts).waiting;
         for (key, batch) in waiting {
-            let Some(link) = self.link_towards(&key.to) else {
-                if batch.since + PATIENCE > self.now.mono {
+            let may_wait = batch.since + PATIENCE > self.now.mono;
+            // Receipts are lost with their link, and a suspect link may be replaced soon.
+            let link = self.link_towards(&key.to).filter(|link| {
+                !may_wait || self.peers.at(*link).is_none_or(|peer| !peer.is_suspect())
+            });
+            let Some(link) = link else {
+                if may_wait {
                     self.traffic.receipts.waiting.insert(key, batch);
                     self.traffic.receipts.due = Some(self.now.mono + RETRY);
                 } // else: the creator will count these units as in doubt.

@@ -179,7 +179,8 @@ impl Gateway {
 
     /// Sends a probe back to its creator, on the path that a reply from here would take.
     fn pass_back(&mut self, mut probe: Probe, came: Now) {
-        let linked = self.peers.get(&probe.creator).is_some_and(|peer| peer.takes_frames());
+        let creator = self.peers.get(&probe.creator);
+        let linked = creator.is_some_and(|peer| peer.takes_frames() && !peer.is_suspect());
         let step = if linked {
             Step::Hop(probe.creator.clone())
         } else {
@@ -195,7 +196,7 @@ impl Gateway {
         let Some(link) = self.peers.get(&peer).and_then(|peer| peer.open_link()) else { return };
         let mut hop = self.probe_hop(probe.ended.is_some(), came);
         hop.stayed = self.now.mono.saturating_sub(came.mono);
-        hop.rtt = self.peers.get(&peer).and_then(|peer| peer.rtt);
+        hop.rtt = self.peers.get(&peer).and_then(|peer| peer.line.rtt());
         let queues = self.traffic.queues.of(Priority::Message);
         hop.queued = queues.lane_weight(&peer);
         hop.waited = queues.lane_wait(&peer, self.now.mono);

@@ -7,8 +7,8 @@ use std::{
 
 use crate::{
     AdvertKey, AdvertKind, AlarmView, BrokerView, DropExample, DropView, Gateway, GatewayId,
-    GatewayState, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
-    RegionView, Snapshot, Stamp, TallyView, Topology, UnitKind,
+    GatewayState, LineView, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
+    RegionView, Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
     gateway::fabric::{
         members::Known,
         peer::{Peer, Phase},
@@ -100,13 +100,17 @@ impl Gateway {
         self.state
     }
 
-    /// Returns the other regions to which there is a route, or `None` if the routes have not been
-    /// computed since the last change.
+    /// Returns the other regions to which there is a route without a suspect link, or `None` if the
+    /// routes have not been computed since the last change.
     #[must_use]
     pub fn reachable(&self) -> Option<BTreeSet<RegionId>> {
-        let table = self.fabric.routes.peek(&self.me.region)?;
-        let others = table.regions().keys().filter(|region| **region != self.me.region);
-        Some(others.cloned().collect())
+        Some(self.answering_regions()?.cloned().collect())
+    }
+
+    pub(crate) fn answering_regions(&self) -> Option<impl Iterator<Item = &RegionId>> {
+        let routes = self.fabric.routes.peek(&self.me.region)?.regions().iter();
+        let regions = routes.filter(|(_, route)| !route.is_suspect()).map(|(region, _)| region);
+        Some(regions.filter(|region| **region != self.me.region))
     }
 
     /// Returns the version of the routing table.
@@ -154,7 +158,9 @@ impl Gateway {
                 .as_ref()
                 .map_or(Duration::ZERO, |(since, _)| now.mono.saturating_sub(*since)),
             dialed: String::new(),
+            suspect: false,
             rtt: None,
+            line: LineView::default(),
             cost: 0,
             credit: 0,
             queued: self.traffic.queues.lane_weight(&member.gateway),
@@ -171,16 +177,22 @@ impl Gateway {
     }
 
     fn link_view(&self, gateway: &GatewayId, peer: &Peer, now: Now) -> LinkView {
-        let (state, since, dialed) = match &peer.link {
-            Some(link) => {
-                let state = match link.phase {
-                    Phase::Opening => "opening",
-                    // For an operator the link has been up all the time.
-                    Phase::Open | Phase::Handover => "up",
-                };
-                (state, link.since, if link.dialed.is_some() { "us" } else { "them" })
-            }
-            None => ("down", peer.down_since.unwrap_or(now.mono), ""),
+        let state = match &peer.link {
+            Some(_) if peer.is_suspect() => "down",
+            Some(link) => match link.phase {
+                Phase::Opening => "opening",
+                // For an operator the link has been up all the time.
+                Phase::Open | Phase::Handover => "up",
+            },
+            None => "down",
+        };
+        let link = peer.link.as_ref();
+        let since = peer.out_since().or(link.map(|link| link.since)).unwrap_or(now.mono);
+        let dialed = link.map_or("", |link| if link.dialed.is_some() { "us" } else { "them" });
+        let reason = match link.filter(|_| peer.is_suspect()) {
+            Some(link) if link.health.is_silent() => format!("{gateway} does not answer"),
+            Some(_) => format!("{gateway} does not hear {}", self.me.gateway),
+            None => peer.down_reason.clone(),
         };
         LinkView {
             gateway: gateway.clone(),
@@ -190,15 +202,17 @@ impl Gateway {
             state: state.to_owned(),
             since: now.mono.saturating_sub(since),
             dialed: dialed.to_owned(),
-            rtt: peer.rtt,
-            cost: peer.cost,
+            suspect: peer.is_suspect(),
+            rtt: peer.line.rtt(),
+            line: peer.line.view(now.mono),
+            cost: peer.line.cost(),
             credit: peer.outbox.credit(),
             queued: self.traffic.queues.lane_weight(gateway),
             unacknowledged: peer.outbox.retained_weight(),
             retransmissions: peer.outbox.retransmissions(),
             frames_in: peer.frames_in,
             frames_out: peer.frames_out,
-            reason: peer.down_reason.clone(),
+            reason,
             draining: peer.draining,
             penalty: self.fabric.damping.penalty(gateway, now.mono),
             suppressed: self.fabric.damping.is_suppressed(gateway),
@@ -220,7 +234,7 @@ impl Gateway {
     /// Returns when a gateway was last heard. A link is more recent than an advert.
     fn heard(&self, gateway: &GatewayId) -> Option<Duration> {
         let link = self.peers.get(gateway).and_then(|peer| peer.link.as_ref());
-        let link = link.map(|link| link.heard.control.max(link.heard.data));
+        let link = link.map(|link| link.health.last_heard());
         link.or_else(|| self.fabric.database.refreshed(gateway, AdvertKind::Topology))
     }
 
@@ -243,7 +257,12 @@ impl Gateway {
                 .filter(|broker| *broker || !observes),
             advert: self.fabric.database.stamp(gateway, AdvertKind::Topology),
             adjacencies: advertised
-                .map(|(_, topology)| topology.adjacencies.clone())
+                .map(|(_, topology)| {
+                    topology
+                        .working_adjacencies()
+                        .map(|(peer, cost)| (peer.clone(), cost))
+                        .collect()
+                })
                 .unwrap_or_default(),
             version: member.map(|member| member.version.clone()).unwrap_or_default(),
             endpoint: member.map(|member| member.endpoint.to_string()).unwrap_or_default(),
@@ -254,7 +273,10 @@ impl Gateway {
             heard: self.heard(gateway).map(|at| now.mono.saturating_sub(at)),
             observes,
             gossip: known.is_some_and(Known::is_seen),
-            route: table.and_then(|table| table.gateway(gateway)).cloned(),
+            route: table
+                .and_then(|table| table.gateway(gateway))
+                .filter(|route| !route.is_suspect())
+                .cloned(),
         })
     }
 
@@ -311,7 +333,7 @@ impl Gateway {
     }
 
     fn empty_region(&self, region: &RegionId) -> RegionView {
-        let table = self.fabric.routes.peek(&self.me.region);
+        let route = self.fabric.routes.peek(&self.me.region).and_then(|table| table.region(region));
         RegionView {
             region: region.clone(),
             ours: *region == self.me.region,
@@ -319,7 +341,8 @@ impl Gateway {
             usable: 0,
             collectives: Vec::new(),
             observed: Vec::new(),
-            route: table.and_then(|table| table.region(region)).cloned(),
+            route: route.filter(|route| !route.is_suspect()).cloned(),
+            suspect: route.is_some_and(Route::is_suspect),
             native: *region != self.me.region && self.is_native(region),
             transit: self.fabric.routes.graph().allows_transit(region),
         }

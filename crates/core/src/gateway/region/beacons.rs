@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, collections::BTreeSet, time::Duration};
 
+use crate::gateway::fabric::peer::Peer;
 use crate::{Action, Alarm, Beacon, Gateway, GatewayId, Periods, RegionId};
 
 /// Largest difference between the time of a beacon and our clock. An older beacon may be a replay.
@@ -218,16 +219,18 @@ impl Gateway {
                 *region != self.me.region && topology.state.takes_frames() && topology.broker
             })
         };
+        let works = |peer: &Peer| peer.open_link().is_some() && !peer.is_suspect();
         let connected = |beacon: &Beacon, heard: Duration| {
             let peer = self.peers.get(&beacon.gateway);
             match self.fabric.database.topology(&beacon.gateway) {
-                Some((_, topology)) if peer.is_some_and(|peer| peer.open_link().is_some()) => {
-                    topology.state.takes_frames() && topology.adjacencies.keys().any(abroad)
+                Some((_, topology)) if peer.is_some_and(works) => {
+                    let mut peers = topology.working_adjacencies().map(|(peer, _)| peer);
+                    topology.state.takes_frames() && peers.any(abroad)
                 }
                 Some(_) | None => {
                     // The sibling may have lost its routes together with the link, so only a later
                     // beacon counts.
-                    let lost = peer.and_then(|peer| peer.down_since);
+                    let lost = peer.and_then(Peer::out_since);
                     beacon.regions > 0 && lost.is_none_or(|lost| lost < heard)
                 }
             }

@@ -76,14 +76,14 @@ impl Gateway {
         self.report_split(apart);
     }
 
-    /// Returns the siblings whose beacons should reach us: they have a link to this gateway, and
+    /// Returns the siblings whose beacons should reach us: they have a working link to this gateway, and
     /// both sides have a broker.
     fn expected_siblings(&self) -> BTreeSet<GatewayId> {
         if !self.local.broker.is_up() {
             return BTreeSet::new();
         }
         let ours = self.peers.iter().filter(|(_, peer)| peer.hello.region == self.me.region);
-        let linked = ours.filter(|(_, peer)| peer.is_adjacent());
+        let linked = ours.filter(|(_, peer)| peer.is_adjacent() && !peer.is_suspect());
         let speaks = |gateway: &GatewayId| {
             let topology = self.fabric.database.topology(gateway);
             topology.is_some_and(|(_, topology)| topology.broker && topology.state.takes_frames())

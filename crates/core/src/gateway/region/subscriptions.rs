@@ -149,12 +149,10 @@ impl Gateway {
         peers.peek().is_some() && (peers.any(|peer| peer.hello.region != *ours) || alone())
     }
 
-    /// Returns the number of other regions that a request of our region could reach.
+    /// Returns the number of other regions that a request of our region could reach over links that
+    /// are not suspect.
     pub(crate) fn reachable_regions(&self) -> u32 {
-        let table = self.fabric.routes.peek(&self.me.region);
-        let count = table.map_or(0, |table| {
-            table.regions().keys().filter(|region| *region != self.region()).count()
-        });
+        let count = self.answering_regions().map_or(0, Iterator::count);
         u32::try_from(count).unwrap_or(u32::MAX)
     }
 

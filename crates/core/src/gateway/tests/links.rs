@@ -81,7 +81,7 @@ fn receipts_for_an_earlier_incarnation_are_ignored() {
 #[test]
 fn silence_and_wrong_frame_numbers_close_a_link() {
     let mut bench = Bench::new();
-    bench.seconds += 3;
+    bench.seconds += 60;
     let closed = |actions: &[Action]| {
         actions.iter().any(|action| matches!(action, Action::Link(LinkOrder::CloseLink { .. })))
     };

@@ -37,6 +37,7 @@ fn steps() -> impl Strategy<Value = Step> {
         broker,
         transit,
         transit_ruled: false,
+        silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
         adjacencies: links.into_iter().map(|(to, cost)| (name(to), cost)).collect(),

@@ -139,6 +139,7 @@ impl Troubles {
     ) -> News {
         let target = Target::of(target);
         let (refused, reason) = match failure {
+            DialFailure::Abandoned => return News::Known,
             DialFailure::Ourselves => {
                 self.dials.remove(&target);
                 return News::Known;

@@ -49,6 +49,7 @@ impl Plan {
                 broker: *broker,
                 transit: self.transit[*home],
                 transit_ruled: false,
+                silent: Default::default(),
                 origin_key: None,
                 grouped_replies: true,
                 adjacencies,

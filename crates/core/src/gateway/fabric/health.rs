@@ -1,0 +1,233 @@
+//! The health of links: pings, measurements, and links that fall silent.
+//!
+//! ```text
+//!              silent for too long                 silent for a minute
+//!  answering ───────────────────────▶ suspect ───────────────────────────▶ closed
+//!      ▲            heard again        │   │      a new link is up
+//!      └───────────────────────────────┘   └─────────────────────────────▶ replaced
+//! ```
+//!
+//! A silent link may be dead, or TCP may still be recovering. So a suspect link stays open, routes
+//! use it only if there is no other, and a new link is dialled beside it.
+
+use std::{collections::VecDeque, time::Duration};
+
+use crate::{
+    Action, Connection, Gateway, GatewayId, LinkId, LinkOrder, Periods,
+    gateway::fabric::{
+        line::{Line, Segments},
+        links::close,
+    },
+};
+
+/// Limit on the unanswered pings that are remembered. Further ones are sent, but not measured.
+const PINGS_MAX: usize = 64;
+
+/// The signs of life of one link.
+#[derive(Debug)]
+pub(crate) struct Health {
+    /// When each connection was last heard.
+    control: Duration,
+    data: Duration,
+    next_ping: Duration,
+    /// The nonce and time of each unanswered ping on the control connection, oldest first.
+    pings: VecDeque<(u64, Duration)>,
+    /// TCP's counts at the last report; `None` if the link has been silent since.
+    segments: Option<Segments>,
+    /// True while this gateway has not heard the peer for too long.
+    silent: bool,
+    /// True while the peer advertises that it does not hear this gateway.
+    unheard: bool,
+    /// When the link last became suspect; `None` if it never was.
+    suspected: Option<Duration>,
+}
+
+impl Health {
+    pub(crate) fn new(now: Duration) -> Self {
+        Self {
+            control: now,
+            data: now,
+            next_ping: now,
+            pings: VecDeque::new(),
+            segments: None,
+            silent: false,
+            unheard: false,
+            suspected: None,
+        }
+    }
+
+    pub(crate) fn is_silent(&self) -> bool {
+        self.silent
+    }
+
+    /// Returns since when the link is suspect, or `None` if both ends hear each other.
+    pub(crate) fn suspect_since(&self) -> Option<Duration> {
+        self.suspected.filter(|_| self.silent || self.unheard)
+    }
+
+    /// Returns true if the link is suspect, or has ever been.
+    pub(crate) fn was_suspect(&self) -> bool {
+        self.suspected.is_some()
+    }
+
+    /// Returns when either connection was last heard.
+    pub(crate) fn last_heard(&self) -> Duration {
+        self.control.max(self.data)
+    }
+
+    /// Returns when the link next needs a ping, becomes suspect, or has to be closed.
+    pub(crate) fn next_deadline(&self, line: &Line, periods: &Periods) -> Duration {
+        let silence = if self.silent { fatal(line, periods) } else { line.silence_max(periods) };
+        self.next_ping.min(self.both_heard() + silence)
+    }
+
+    /// Returns when the more silent of the two connections was last heard, because a link needs
+    /// both.
+    fn both_heard(&self) -> Duration {
+        self.control.min(self.data)
+    }
+
+    /// Returns the time of the ping that a pong answers, and forgets it and all earlier ones.
+    fn take_ping(&mut self, nonce: u64) -> Option<Duration> {
+        let index = self.pings.iter().position(|(sent, _)| *sent == nonce)?;
+        self.pings.drain(..=index).next_back().map(|(_, at)| at)
+    }
+}
+
+/// Returns the silence after which a link is closed.
+fn fatal(line: &Line, periods: &Periods) -> Duration {
+    periods.link_close.max(line.silence_max(periods) * 2)
+}
+
+impl Gateway {
+    /// Returns true if the link with this gateway is open, but one end does not hear the other.
+    #[must_use]
+    pub fn is_suspect(&self, gateway: &GatewayId) -> bool {
+        self.peers.get(gateway).is_some_and(|peer| peer.is_suspect())
+    }
+
+    pub(crate) fn on_heard(&mut self, link: LinkId, connection: Connection) {
+        let Some(peer) = self.peers.at_mut(link) else { return };
+        let Some(health) = peer.link.as_mut().map(|link| &mut link.health) else { return };
+        match connection {
+            Connection::Control => health.control = self.now.mono,
+            Connection::Data => health.data = self.now.mono,
+        }
+        if health.silent {
+            let gateway = peer.hello.gateway.clone();
+            self.review_health(&gateway, None);
+        }
+    }
+
+    pub(crate) fn on_pong(&mut self, link: LinkId, connection: Connection, nonce: u64) {
+        self.on_heard(link, connection);
+        // Pings on the data connection wait behind frames, so they do not measure the line.
+        let Some(peer) = self.peers.at_mut(link).filter(|_| connection == Connection::Control)
+        else {
+            return;
+        };
+        let Some(sent) = peer.link.as_mut().and_then(|link| link.health.take_ping(nonce)) else {
+            return;
+        };
+        let is_first = peer.line.rtt().is_none();
+        peer.measure(self.now.mono.saturating_sub(sent), self.now.mono);
+        if is_first {
+            self.fabric.stale.ours |= peer.review_cost(&self.config.costs, self.now.mono);
+        }
+    }
+
+    /// Handles TCP's counts of the segments that were sent over a link so far.
+    pub(crate) fn on_segments(&mut self, link: LinkId, segments: Segments) {
+        let Some(peer) = self.peers.at_mut(link) else { return };
+        let Some(health) = peer.link.as_mut().map(|link| &mut link.health) else { return };
+        if !health.silent
+            && let Some(before) = health.segments.replace(segments)
+        {
+            peer.line.loss.measure(before, segments, self.now.mono);
+        }
+    }
+
+    /// Handles a peer's advert, which reports whether it hears this gateway. If only large packets
+    /// vanish, or only in one direction, the sender still hears the receiver and notices nothing.
+    pub(crate) fn on_hearing_reported(&mut self, gateway: &GatewayId, unheard: bool) {
+        self.review_health(gateway, Some(unheard));
+    }
+
+    /// Closes a link that has been silent for too long, and sends a ping if one is due.
+    pub(crate) fn update_health(&mut self, gateway: &GatewayId) {
+        self.review_health(gateway, None);
+        let Some(peer) = self.peers.get(gateway) else { return };
+        let Some(link) = &peer.link else { return };
+        let fatal = fatal(&peer.line, &self.config.periods);
+        if link.health.both_heard() + fatal <= self.now.mono {
+            let (link, reason) = (link.id, format!("nothing received for {} s", fatal.as_secs()));
+            self.actions.push(close(link, &reason));
+            self.on_link_down(link, reason);
+        } else if link.health.next_ping <= self.now.mono {
+            self.ping(gateway);
+        }
+    }
+
+    /// Finds out whether a link has become suspect or has recovered. `unheard` is news from the
+    /// peer, if there is any.
+    fn review_health(&mut self, gateway: &GatewayId, unheard: Option<bool>) {
+        let now = self.now.mono;
+        let Some(peer) = self.peers.get_mut(gateway) else { return };
+        let Some(link) = &mut peer.link else { return };
+        let health = &mut link.health;
+        let was_suspect = health.suspect_since().is_some();
+        let silent = health.both_heard() + peer.line.silence_max(&self.config.periods) <= now;
+        if silent != health.silent {
+            health.silent = silent;
+            self.fabric.stale.ours = true;
+            // Answers and counts that span a silence would measure the silence, not the line.
+            health.pings.clear();
+            health.segments = None;
+            if silent {
+                peer.line.on_silence(health.both_heard(), now);
+                peer.line.review_surcharge(now);
+            } else {
+                peer.line.on_silence_ended(now);
+            }
+        }
+        health.unheard = unheard.unwrap_or(health.unheard);
+        let suspect = health.silent || health.unheard;
+        if suspect == was_suspect {
+            return;
+        }
+        self.fabric.stale.ours = true;
+        self.members.dialing.wake();
+        self.actions.push(Action::Suspect { gateway: gateway.clone(), suspect });
+        if suspect {
+            health.suspected = Some(now);
+            let (lived, region) = (now.saturating_sub(link.since), peer.hello.region.clone());
+            let not_before = now + self.dial_delay(gateway, &region);
+            self.members.dialer.on_lost(gateway, lived, not_before);
+        } else {
+            self.abandon_dials(gateway);
+        }
+    }
+
+    /// Ends the attempts to open another link to a peer whose link works.
+    pub(crate) fn abandon_dials(&mut self, gateway: &GatewayId) {
+        let endpoint = self.members.get(gateway).map(|known| &known.member.endpoint);
+        let targets = self.members.dialer.attempts_for(gateway, endpoint);
+        self.actions.extend(targets.into_iter().map(|target| Action::AbandonDial { target }));
+    }
+
+    /// Sends a ping to a peer on both connections of its link.
+    fn ping(&mut self, gateway: &GatewayId) {
+        let nonce = self.peers.new_nonce();
+        let next = self.peers.next_beat(self.now.mono, self.config.periods.ping);
+        let peer = self.peers.get_mut(gateway);
+        let Some(link) = peer.and_then(|peer| peer.link.as_mut()) else { return };
+        link.health.next_ping = next;
+        // A pong can arrive after the next ping has left, so several pings are remembered.
+        if link.health.pings.len() < PINGS_MAX {
+            link.health.pings.push_back((nonce, self.now.mono));
+        }
+        for connection in [Connection::Control, Connection::Data] {
+            self.actions.push(Action::Link(LinkOrder::Ping { link: link.id, connection, nonce }));
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! The cost of a line: its distance, plus a surcharge for loss and for repeated silences. Both are
+//! in milliseconds.
+//!
+//! The distance is the shortest round trip of a period, and all links are reviewed together. Round
+//! trips get longer while a machine or a link is busy, and each new cost is sent to all gateways,
+//! which would keep them busy. Drawback: if a path becomes longer, traffic leaves it some seconds
+//! later.
+
+use std::time::Duration;
+
+use crate::LINK_COST_MAX;
+
+/// Change of a cost that counts as noise, in addition to a quarter of the cost. Noise does not move
+/// traffic.
+const STEP: u32 = 2;
+/// Time for which a surcharge stays after its cause. A line often looks better as soon as traffic
+/// has left it, and routes would otherwise swing.
+const HOLD: Duration = Duration::from_secs(80);
+/// The least time that TCP needs to repeat a segment, in addition to a round trip.
+const REPEAT_MS: u64 = 200;
+/// Weight of the time that loss costs on average. Users wait for the slowest of many packets.
+const LOSS_WEIGHT: u64 = 20;
+/// Surcharge for each recent silence after the first, in addition to the distance.
+const SILENCE_MS: u64 = 1000;
+
+/// The cost of a line.
+#[derive(Debug, Default)]
+pub(super) struct Cost {
+    distance: u32,
+    surcharge: u32,
+    /// The time before which the surcharge does not fall.
+    held_until: Duration,
+    /// True if the operator has configured the cost. Measurements then do not change it.
+    fixed: bool,
+}
+
+/// The recent faults of a line.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Trouble {
+    pub(super) loss_permille: u32,
+    pub(super) silences: u32,
+}
+
+impl Cost {
+    pub(super) fn fixed(cost: u32) -> Self {
+        Self { distance: cost, fixed: true, ..Self::default() }
+    }
+
+    pub(super) fn total(&self) -> u32 {
+        self.distance.saturating_add(self.surcharge).clamp(1, LINK_COST_MAX)
+    }
+
+    /// Updates the cost with the shortest round trip since the last review, if there was one.
+    pub(super) fn review(&mut self, least: Option<Duration>, trouble: Trouble, now: Duration) {
+        if self.fixed {
+            return;
+        }
+        let measured = least.map(|rtt| u32::try_from(rtt.as_millis()).unwrap_or(u32::MAX));
+        if let Some(distance) = measured.filter(|new| differs(self.distance.max(1), *new)) {
+            self.distance = distance;
+        }
+        let surcharge = trouble.surcharge(self.distance);
+        let is_new = surcharge == 0 || differs(self.surcharge, surcharge);
+        if is_new && surcharge < self.surcharge && now < self.held_until {
+            return;
+        }
+        if is_new {
+            self.surcharge = surcharge;
+        }
+        self.held_until = now + HOLD;
+    }
+}
+
+impl Trouble {
+    fn surcharge(self, distance: u32) -> u32 {
+        let distance = u64::from(distance);
+        let loss = u64::from(self.loss_permille) * LOSS_WEIGHT * (distance + REPEAT_MS) / 1000;
+        // One silence is an outage, after which traffic returns at once.
+        let silences = u64::from(self.silences.saturating_sub(1)) * (distance + SILENCE_MS);
+        u32::try_from(loss + silences).unwrap_or(u32::MAX)
+    }
+}
+
+/// Returns true if a new value differs from the current one by more than noise.
+fn differs(current: u32, new: u32) -> bool {
+    current.abs_diff(new) > STEP + current / 4
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn measured(current: u32, millis: u64) -> u32 {
+        let mut cost = Cost { distance: current, ..Cost::default() };
+        cost.review(Some(Duration::from_millis(millis)), Trouble::default(), Duration::ZERO);
+        cost.total()
+    }
+
+    #[test]
+    fn small_changes_of_the_round_trip_do_not_change_the_cost() {
+        assert_eq!([98, 100, 75, 127].map(|millis| measured(100, millis)), [100; 4]);
+        assert_eq!([0, 1, 2, 3].map(|millis| measured(1, millis)), [1; 4]);
+        let mut cost = Cost { distance: 7, ..Cost::default() };
+        cost.review(None, Trouble::default(), Duration::ZERO);
+        assert_eq!(cost.total(), 7);
+    }
+
+    #[test]
+    fn large_changes_of_the_round_trip_change_the_cost() {
+        assert_eq!([72, 128, 0].map(|millis| measured(100, millis)), [72, 128, 1]);
+        assert_eq!(measured(1, 4), 4);
+        assert_eq!(measured(1, u64::MAX), LINK_COST_MAX);
+    }
+
+    #[test]
+    fn a_configured_cost_always_applies() {
+        let mut cost = Cost::fixed(2);
+        let trouble = Trouble { loss_permille: 100, silences: 3 };
+        cost.review(Some(Duration::from_secs(1)), trouble, Duration::ZERO);
+        assert_eq!(cost.total(), 2);
+        assert_eq!(Cost::fixed(0).total(), 1);
+    }
+
+    #[test]
+    fn surcharge_rises_at_once_and_falls_late() {
+        let mut cost = Cost { distance: 80, ..Cost::default() };
+        let mut review = |(second, loss_permille)| {
+            cost.review(None, Trouble { loss_permille, silences: 0 }, Duration::from_secs(second));
+            cost.total()
+        };
+        let losses = [(0, 0), (10, 100), (20, 90), (30, 0), (90, 30), (100, 0)];
+        assert_eq!(losses.map(&mut review), [80, 640, 640, 640, 640, 80]);
+    }
+}
