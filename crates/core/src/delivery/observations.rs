@@ -21,7 +21,7 @@ pub(crate) enum Observed<'a> {
 }
 
 /// The part of a message's outcome that was not known from earlier messages of its request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ObservedNews {
     /// True for the first message of the request.
     pub(crate) is_new_request: bool,

@@ -13,6 +13,7 @@
 
 mod audit;
 mod content;
+mod outcome;
 mod unread;
 mod view;
 
@@ -22,17 +23,14 @@ use antiphon_wire::RequestHead;
 use bytes::Bytes;
 
 use crate::{
-    Candidate, DropReason, Now, RegionId, Rejection, Tally, Target, Verdict,
-    delivery::{
-        account::OutcomeChange,
-        observations::{Observed, ObservedNews},
-    },
+    DropReason, Now, RegionId, Tally, Target, delivery::account::OutcomeChange,
     model::policy::CallerProof,
 };
 
 use audit::{Audit, OpenEntry};
 use content::ParsedMessage;
 pub use content::{RequestContent, RequestedNodes};
+pub(crate) use outcome::{MessageOutcome, Units};
 use unread::{Content, Unread};
 pub use view::{
     ObservedRequest, PublishedView, QuestionView, RegionUnits, RejectedMessages, RejectedRegion,
@@ -152,26 +150,9 @@ pub(crate) struct RequestMessage<'a> {
 
 /// The numbers of messages that were published here, and of those that were dropped.
 #[derive(Debug, Default)]
-pub(crate) struct Handled {
+struct Handled {
     published: u64,
     dropped: BTreeMap<DropReason, u64>,
-}
-
-impl Handled {
-    pub(crate) fn published(count: u64) -> Self {
-        Self { published: count, dropped: BTreeMap::new() }
-    }
-
-    pub(crate) fn dropped(count: u64, reason: DropReason) -> Self {
-        Self { published: 0, dropped: [(reason, count)].into() }
-    }
-
-    fn add(&mut self, other: &Self) {
-        self.published += other.published;
-        for (reason, count) in &other.dropped {
-            *self.dropped.entry(*reason).or_default() += count;
-        }
-    }
 }
 
 impl Default for Records {
@@ -195,146 +176,6 @@ impl Records {
         }
     }
 
-    /// Records the decision about a message of a request that entered here.
-    pub(crate) fn asked(
-        &mut self,
-        head: &RequestHead,
-        message: &RequestMessage<'_>,
-        candidates: &[Candidate],
-        now: Now,
-    ) -> RecordId {
-        let message = &ParsedMessage::new(*message);
-        let (id, record) = self.open(head.id.as_str(), now);
-        record.messages += 1;
-        let mut grown = 0;
-        if record.asked.is_none() {
-            let target = message.message.target.describe(head.collective.as_str());
-            let target: String = target.chars().take(TARGET_MAX).collect();
-            grown += target.len() + head.caller.as_str().len();
-            record.asked = Some(Question { head: head.clone(), target });
-        }
-        for (region, label) in withheld(candidates) {
-            let same =
-                |(other, why, _): &&mut (RegionId, &str, u64)| other == region && *why == label;
-            match record.kept_from.iter_mut().find(same) {
-                Some((.., count)) => *count += 1,
-                None => {
-                    record.kept_from.push((region.clone(), label, 1));
-                    grown += ENTRY_BYTES;
-                }
-            }
-        }
-        self.grow(id, grown);
-        self.describe(id, message);
-        self.audit_message(id, message);
-        self.audit(id, |entry| {
-            for (region, label) in withheld(candidates) {
-                let reasons = entry.not_sent.entry(region.clone()).or_default();
-                *reasons.entry(label.into()).or_default() += 1;
-            }
-        });
-        id
-    }
-
-    /// Records the content of a message that is rejected before the decision.
-    pub(crate) fn undecided(&mut self, request: &str, message: &RequestMessage<'_>, now: Now) {
-        let message = &ParsedMessage::new(*message);
-        let (id, _) = self.open(request, now);
-        self.describe(id, message);
-        self.audit_message(id, message);
-    }
-
-    /// Records a message that was rejected before it became a unit.
-    pub(crate) fn rejected(&mut self, request: &str, reason: DropReason, now: Now) {
-        let (id, record) = self.open(request, now);
-        let grown = count(&mut record.refused, reason);
-        self.grow(id, grown);
-        self.audit(id, |entry| *entry.refused.entry(reason).or_default() += 1);
-    }
-
-    /// Records a message that no other region needs.
-    pub(crate) fn stayed(&mut self, request: &str, reason: DropReason, now: Now) {
-        let (id, record) = self.open(request, now);
-        let grown = count(&mut record.local, reason);
-        self.grow(id, grown);
-        self.audit(id, |entry| *entry.local.entry(reason).or_default() += 1);
-    }
-
-    /// Records what would have happened to a message that this gateway only observed. Returns what is
-    /// new about its request.
-    pub(crate) fn observed(
-        &mut self,
-        request: &str,
-        outcome: Observed<'_>,
-        now: Now,
-    ) -> ObservedNews {
-        let (id, record) = self.open(request, now);
-        let is_new_request = record.observed.is_none();
-        let observed = record.observed.get_or_insert_default();
-        let (is_new_outcome, grown) = match outcome {
-            Observed::Accepted(regions) => {
-                let is_first = observed.accepted.is_empty();
-                let mut grown = 0;
-                for region in regions {
-                    let (count, by) = entry(&mut observed.accepted, region);
-                    *count += 1;
-                    grown += by;
-                }
-                (is_first, grown)
-            }
-            Observed::Rejected(reason) if reason.is_local() => {
-                let grown = count(&mut record.local, reason);
-                (grown > 0, grown)
-            }
-            Observed::Rejected(reason) => {
-                let grown = count(&mut observed.refused, reason);
-                (grown > 0, grown)
-            }
-        };
-        self.grow(id, grown);
-        ObservedNews { is_new_request, is_new_outcome }
-    }
-
-    /// Returns the record for replies that entered here.
-    pub(crate) fn answered(&mut self, request: &str, now: Now) -> RecordId {
-        self.open(request, now).0
-    }
-
-    /// Records a request of another gateway that was published here or dropped.
-    pub(crate) fn published(
-        &mut self,
-        request: &str,
-        message: &RequestMessage<'_>,
-        requests: Handled,
-        now: Now,
-    ) {
-        let (id, record) = self.open(request, now);
-        let (published, grown) = entry(&mut record.published, message.from);
-        published.add(&requests);
-        self.grow(id, grown);
-        self.describe(id, &ParsedMessage::new(*message));
-    }
-
-    /// Records the caller of a request for which our region vouches.
-    pub(crate) fn vouched(&mut self, request: &str, vouched: VouchedView, now: Now) {
-        let (id, record) = self.open(request, now);
-        let grown = match &record.vouched {
-            Some(_) => 0,
-            None => vouched.caller.len() + vouched.seen_as.len(),
-        };
-        record.vouched.get_or_insert(vouched);
-        self.grow(id, grown);
-    }
-
-    /// Records replies that were published here or dropped.
-    pub(crate) fn returned(&mut self, request: &str, from: &RegionId, replies: Handled, now: Now) {
-        let (id, record) = self.open(request, now);
-        let (returned, grown) = entry(&mut record.returned, from);
-        returned.add(&replies);
-        self.grow(id, grown);
-        self.audit_answers(id, from, &replies);
-    }
-
     /// Counts units that were created for this record.
     pub(crate) fn created(&mut self, id: RecordId, destination: UnitDestination<'_>, count: u64) {
         let grown = self.change(id, destination, |tally| tally.created += count);
@@ -354,7 +195,7 @@ impl Records {
         let grown = self.change(id, destination, |tally| tally.take(change));
         self.grow(id, grown);
         if let UnitDestination::Request(to) = destination {
-            self.audit_outcome(id, to, change);
+            self.audit_ended(id, to, change);
         }
     }
 
@@ -478,15 +319,6 @@ impl Record {
             observed: None,
         }
     }
-}
-
-/// Returns the regions that hold the collective but do not get a message, with the reasons.
-fn withheld(candidates: &[Candidate]) -> impl Iterator<Item = (&RegionId, &'static str)> {
-    candidates.iter().filter_map(|Candidate { region, verdict }| match verdict {
-        Verdict::Accepted
-        | Verdict::Rejected(Rejection::OwnRegion | Rejection::CollectiveNotHeld) => None,
-        Verdict::Rejected(rejection) => Some((region, rejection.label())),
-    })
 }
 
 /// Counts a message under a reason. Returns the size in bytes that the map grew by.

@@ -31,9 +31,6 @@ pub(crate) mod request_batches;
 /// Creation of frames, whose units are entered in the account of this gateway.
 pub(crate) mod create;
 
-/// Requests that this gateway only observes.
-mod observe;
-
 // A request at each gateway on its path:
 
 /// Frames, which are routed, queued, and sent to the next gateway or published.
@@ -65,8 +62,8 @@ pub(crate) mod receipts;
 /// Counters and examples of dropped messages.
 pub(crate) mod drops;
 
-/// Records of requests, for operators.
-pub(crate) mod records;
+/// Outcomes of messages, which are recorded for `antiphon requests`, the audit log and observing.
+mod outcome;
 
 use self::{
     drops::Drops, node_events::NodeEvents, origin::UnverifiedFrames, receipts::PendingReceipts,

@@ -9,7 +9,10 @@ use std::{collections::BTreeSet, time::Duration};
 use antiphon_wire::{Request, RequestHead, Transport};
 use bytes::Bytes;
 
-use super::{Handled, ParsedMessage, RecordId, Records, RequestMessage, TARGET_MAX};
+use super::{
+    MessageOutcome, ParsedMessage, RecordId, Records, RequestMessage, TARGET_MAX, Units,
+    outcome::withheld,
+};
 use crate::{
     AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, DropReason,
     Outcome, RegionId, RequestContent, RequestedNodes, Target, delivery::account::OutcomeChange,
@@ -80,7 +83,7 @@ impl Records {
         self.audit = settings.map(Audit::new);
     }
 
-    /// Adds the outcome of messages to the entry of their request.
+    /// Changes the entry of a request, after opening it if necessary.
     pub(super) fn audit(&mut self, id: RecordId, note: impl FnOnce(&mut AuditedRequest)) {
         let Some(audit) = &mut self.audit else { return };
         let Some(record) = self.records.get_mut(&id) else { return };
@@ -91,8 +94,8 @@ impl Records {
         note(&mut open.entry);
     }
 
-    /// Adds the outcome of messages for a region, unless they were delivered.
-    pub(super) fn audit_outcome(&mut self, id: RecordId, to: &RegionId, change: OutcomeChange) {
+    /// Adds the outcome of units for a region, unless they were delivered.
+    pub(super) fn audit_ended(&mut self, id: RecordId, to: &RegionId, change: OutcomeChange) {
         let corrects = change.cleared > 0 || change.corrected.is_some();
         if change.outcome == Outcome::Delivered && !corrects {
             return;
@@ -118,17 +121,34 @@ impl Records {
         });
     }
 
-    /// Adds answers from a region that were published for the client or dropped here.
-    pub(super) fn audit_answers(&mut self, id: RecordId, from: &RegionId, answers: &Handled) {
-        self.audit(id, |entry| {
-            if answers.published > 0 {
-                *entry.answers.entry(from.clone()).or_default() += answers.published;
+    /// Adds the outcome of a message to the entry of its request, if a client of our region sent it.
+    pub(super) fn audit_outcome(&mut self, id: RecordId, outcome: MessageOutcome<'_>) {
+        match outcome {
+            MessageOutcome::Decided { candidates, .. } => self.audit(id, |entry| {
+                for (region, label) in withheld(candidates) {
+                    let reasons = entry.not_sent.entry(region.clone()).or_default();
+                    *reasons.entry(label.into()).or_default() += 1;
+                }
+            }),
+            MessageOutcome::Rejected(reason) => {
+                self.audit(id, |entry| *entry.refused.entry(reason).or_default() += 1);
             }
-            for (reason, count) in &answers.dropped {
+            MessageOutcome::StaysLocal(reason) => {
+                self.audit(id, |entry| *entry.local.entry(reason).or_default() += 1);
+            }
+            MessageOutcome::Returned(from, Units::Published(count)) => {
+                self.audit(id, |entry| *entry.answers.entry(from.clone()).or_default() += count);
+            }
+            MessageOutcome::Returned(from, Units::Dropped(count, why)) => self.audit(id, |entry| {
                 let reasons = entry.lost_answers.entry(from.clone()).or_default();
-                *reasons.entry(*reason).or_default() += count;
-            }
-        });
+                *reasons.entry(why).or_default() += count;
+            }),
+            MessageOutcome::Undecided(_)
+            | MessageOutcome::Observed(..)
+            | MessageOutcome::Vouched { .. }
+            | MessageOutcome::Arrived(..)
+            | MessageOutcome::Answered => {}
+        }
     }
 
     /// Adds a message that entered the fabric here to the entry of its request. A message with
@@ -177,8 +197,8 @@ impl Records {
         audit.due.first().map(|(due, _)| *due).into_iter().chain(unreadable).min()
     }
 
-    /// Removes and returns the entries that are due, or all of them if `all` is true.
-    pub(crate) fn take_audited(&mut self, now: Duration, all: bool) -> Vec<AuditedRequest> {
+    /// Removes and returns the entries that are due by the time `due_by`.
+    pub(crate) fn take_audited(&mut self, now: Duration, due_by: Duration) -> Vec<AuditedRequest> {
         let Some(audit) = &mut self.audit else { return Vec::new() };
         for (id, open_for) in std::mem::take(&mut audit.changed) {
             let record = self.records.get_mut(&id);
@@ -191,9 +211,9 @@ impl Records {
                 audit.due.insert((due, id));
             }
         }
-        let all = all || audit.payload_bytes > PAYLOAD_BYTES_MAX;
+        let all = audit.payload_bytes > PAYLOAD_BYTES_MAX;
         while let Some((due, id)) = audit.due.first().copied()
-            && (all || due <= now)
+            && (all || due <= due_by)
         {
             audit.due.remove(&(due, id));
             let record = self.records.get_mut(&id);
@@ -201,7 +221,7 @@ impl Records {
                 audit.close(id, *open);
             }
         }
-        let unreadable = audit.unreadable.take_if(|(due, _)| all || *due <= now);
+        let unreadable = audit.unreadable.take_if(|(due, _)| all || *due <= due_by);
         audit.finished.extend(unreadable.map(|(_, entry)| entry));
         std::mem::take(&mut audit.finished)
     }

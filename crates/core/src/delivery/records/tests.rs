@@ -9,6 +9,10 @@ fn us() -> RegionId {
     "us".parse().unwrap()
 }
 
+fn answered(records: &mut Records, request: &str, now: u64) -> RecordId {
+    records.add(request, MessageOutcome::Answered, at(now)).0
+}
+
 fn ids(records: &Records, now: u64) -> Vec<String> {
     let wanted = RequestsQuery { request: None, after: 0, limit: 100 };
     let views = records.views(&wanted, at(now).mono).requests;
@@ -18,7 +22,7 @@ fn ids(records: &Records, now: u64) -> Vec<String> {
 #[test]
 fn a_record_counts_the_units_of_its_request() {
     let mut records = records(10, 1 << 20);
-    let id = records.answered("a", at(0));
+    let id = answered(&mut records, "a", 0);
     records.created(id, UnitDestination::Reply(&us()), 3);
     let change = OutcomeChange::of_pending(2, Outcome::Delivered);
     records.ended(id, UnitDestination::Reply(&us()), change);
@@ -37,10 +41,10 @@ const BOUND: usize = 2 * (RECORD_BYTES + ENTRY_BYTES) + 10;
 fn the_oldest_records_are_forgotten_beyond_the_limits() {
     let mut records = records(3, BOUND);
     for request in ["a", "b", "c", "d"] {
-        records.rejected(request, DropReason::NoRegion, at(0));
+        records.add(request, MessageOutcome::Rejected(DropReason::NoRegion), at(0));
     }
     assert_eq!(ids(&records, 0), ["d", "c"], "there is room for two records");
-    records.returned("b", &us(), Handled::published(1), at(1));
+    records.add("b", MessageOutcome::Returned(&us(), Units::Published(1)), at(1));
     assert_eq!(ids(&records, 1), ["b", "d"], "a forgotten record is created again");
     assert!(records.bytes <= BOUND);
     assert_eq!(records.by_request.len(), records.records.len());
@@ -49,13 +53,13 @@ fn the_oldest_records_are_forgotten_beyond_the_limits() {
 #[test]
 fn a_record_expires_and_later_outcomes_are_ignored() {
     let mut records = records(10, 1 << 20);
-    let id = records.answered("a", at(0));
-    records.answered("b", at(30));
+    let id = answered(&mut records, "a", 0);
+    answered(&mut records, "b", 30);
     assert_eq!(ids(&records, 60), ["b"], "an expired record is not shown");
     records.expire(at(60).mono);
     records.created(id, UnitDestination::Reply(&us()), 1);
     assert_eq!(ids(&records, 60), ["b"]);
-    assert_eq!(records.answered("b", at(61)), records.answered("b", at(62)));
+    assert_eq!(answered(&mut records, "b", 61), answered(&mut records, "b", 62));
     records.expire(at(200).mono);
     assert_eq!((records.bytes, records.by_request.len()), (0, 0));
 }
@@ -68,7 +72,7 @@ fn few_messages_wait_until_their_content_is_read() {
         let proof = CallerProof::Unasked;
         let (from, target) = (&from, &target);
         let message = RequestMessage { from, target, payload, is_federated: false, proof };
-        records.undecided(request, &message, at(0));
+        records.add(request, MessageOutcome::Undecided(message), at(0));
         records.unread.len()
     };
     let small = Bytes::from_static(b"{}");

@@ -159,7 +159,7 @@ impl Gateway {
                     self.actions.push(send(link, Control::Goodbye));
                     self.actions.push(close(link, "this gateway is leaving the fabric"));
                 }
-                self.write_whole_audit();
+                self.write_audit(Duration::MAX);
                 self.actions.push(Action::Stop);
             }
         }

@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     Action, Creator, DropReason, Dropped, EndToEnd, Frame, Gateway, Now, Outcome, Receipt,
-    RegionId, UnitId, model::expiring_map::ExpiringMap,
+    RegionId, UnitId, delivery::records::Units, model::expiring_map::ExpiringMap,
 };
 
 /// Limit on the examples kept.
@@ -196,7 +196,7 @@ impl Gateway {
     }
 
     fn report_drop(&mut self, end: &EndToEnd, unit: UnitId, count: u64, reason: DropReason) {
-        self.record_dropped(end, count, reason);
+        self.record_units(end, Units::Dropped(count, reason));
         let outcome = Outcome::Dropped(reason);
         self.report_outcome(&end.creator, Receipt { unit, count, outcome });
     }

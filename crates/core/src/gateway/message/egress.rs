@@ -11,7 +11,10 @@ use bytes::Bytes;
 use crate::{
     Action, Body, Creator, DropReason, EndToEnd, Frame, Gateway, ReplyBody, RequestBody, Target,
     UnitId,
-    delivery::queue::Queued,
+    delivery::{
+        queue::Queued,
+        records::{MessageOutcome, Units},
+    },
     gateway::{
         message::{
             drops::Undelivered,
@@ -112,7 +115,7 @@ impl Gateway {
                 Err(reason) => self.drop_message(Undelivered::Unit(end, unit), reason),
             }
         }
-        self.record_published(end, published);
+        self.record_units(end, Units::Published(published));
     }
 
     /// Checks whether a request may be published here: its form, the halts in force, and our
@@ -164,7 +167,12 @@ impl Gateway {
                 // A halt may name the caller as our nodes know it.
                 let seen = read_head(&signed)?;
                 self.check_halts_at_exit(end, &seen)?;
-                self.record_vouched(request, &head.caller, &seen.caller);
+                let outcome = MessageOutcome::Vouched {
+                    region: &self.me.region,
+                    caller: &head.caller,
+                    seen_as: &seen.caller,
+                };
+                self.traffic.record(request.request.as_str(), outcome, self.now);
                 Ok(Checked::Ready(Box::new(signed)))
             }
         }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use crate::{
     DropReason, Gateway, IDENTITIES_MAX, RegionId, Rejection, Target,
-    delivery::records::RequestMessage,
+    delivery::records::{MessageOutcome, RequestMessage},
     gateway::{
         message::{
             create::OutgoingRequest,
@@ -70,8 +70,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// Handles a request of a federated client.
-    pub(crate) fn on_federated(
+    /// Sends the request of a federated client to its accepted targets, and drops it for the others.
+    pub(crate) fn admit_federated(
         &mut self,
         arrived: Arrived<'_>,
         name: &str,
@@ -84,7 +84,8 @@ impl Gateway {
         let head = &request.head;
         let reject = |reason| MessageRejection::of(head, reason);
         self.serves(&region).map_err(reject)?;
-        let facts = self.learn(request.signed(), arrived, Destinations::Region(&region));
+        let facts =
+            self.gather_facts_or_hold(request.signed(), arrived, Destinations::Region(&region));
         // Without facts, the request waits for its verification.
         let Some(facts) = facts.map_err(reject)? else { return Ok(()) };
         let check = TargetCheck { head, facts: &facts, region: &region, intent: self.intent() };
@@ -93,12 +94,13 @@ impl Gateway {
         let leaves = Some(&region).filter(|region| **region != self.me.region);
         self.count_exports(&facts, head, leaves.into_iter(), messages);
         if accepted.is_empty() {
+            // `send_to_target` records the content of the request, but will not run.
             self.record_undecided(arrived.subject, head.id.as_str(), &request.payload);
         } else {
             self.charge_caller(&facts, head, messages);
         }
         for (target, reason) in rejected {
-            self.traffic.account.records_mut().rejected(head.id.as_str(), reason, self.now);
+            self.traffic.record(head.id.as_str(), MessageOutcome::Rejected(reason), self.now);
             let (subject, size) = (target.as_str(), request.payload.len() as u64);
             let request = Some(head.id.as_str());
             self.drop_message(Undelivered::Message { subject, request, size }, reason);
@@ -119,8 +121,8 @@ impl Gateway {
             is_federated: true,
             proof: self.recall_proof(federated.signed()),
         };
-        let records = self.traffic.account.records_mut();
-        let record = records.asked(head, &message, &[], self.now);
+        let outcome = MessageOutcome::Decided { head, message, candidates: &[] };
+        let record = self.traffic.record(head.id.as_str(), outcome, self.now);
         let request = IncomingRequest {
             head: head.clone(),
             target,

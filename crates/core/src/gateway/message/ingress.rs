@@ -1,5 +1,6 @@
-//! Messages that enter the fabric here. [`Gateway::on_request`] shows all steps for a request, from
-//! top to bottom.
+//! Messages that enter the fabric here. A request passes the functions of this file from top to
+//! bottom. One that had to wait starts again: after its verification at `hold_or_admit`, after the
+//! brokers' answer at `admit_or_reject`.
 
 use antiphon_wire::{Subject, SubjectError};
 use bytes::Bytes;
@@ -8,11 +9,11 @@ use crate::{
     DropReason, FromBroker, Gateway, NodeEvent, RegionId, STARTUP_SUBJECT,
     delivery::{
         observations::Observed,
-        records::{RecordId, RequestMessage},
+        records::{MessageOutcome, RequestMessage},
     },
     gateway::{
         message::{
-            decide::{Decision, DecisionInput},
+            decide::DecisionInput,
             drops::{LocalRequest, Undelivered},
             read::{IncomingRequest, MessageRejection, SignedRequest},
         },
@@ -37,6 +38,8 @@ pub(crate) struct Arrived<'a> {
 pub(crate) enum Purpose {
     /// To forward it to the regions that need it. No other gateway has received it.
     Forward,
+    /// To do the work of Choria's Federation Broker. No node has received it, not even ours.
+    Federate,
     /// To record what would happen to it. Other gateways may have received it too.
     Observe,
 }
@@ -55,14 +58,15 @@ impl Gateway {
     /// Handles a message from the region's broker.
     pub(crate) fn on_broker(&mut self, message: FromBroker) {
         if message.mark.is_some() {
-            self.traffic.drops.marked += 1; // A gateway published it.
+            // A gateway published it. Forwarding it again would double it, or make a loop.
+            self.traffic.drops.marked += 1;
             return;
         }
         let event = self.event_to_send(&message);
         let FromBroker { subject, payload, more, .. } = message;
         match event {
             Some(subject) => self.send_event(&NodeEvent { subject, payload }),
-            None => self.take_message(&subject, payload),
+            None => self.dispatch_by_subject(&subject, payload),
         }
         if !more {
             // No further message is waiting, so there is nothing to gather.
@@ -72,7 +76,7 @@ impl Gateway {
     }
 
     /// Handles a message that no gateway has published.
-    pub(crate) fn take_message(&mut self, subject: &str, payload: Bytes) {
+    fn dispatch_by_subject(&mut self, subject: &str, payload: Bytes) {
         if subject == STARTUP_SUBJECT {
             return self.on_startup(&payload);
         }
@@ -86,77 +90,49 @@ impl Gateway {
                 | Subject::Service { collective, .. }
                 | Subject::Node { collective, .. },
             ) if self.local.queue_groups.observes(collective) => Purpose::Observe,
+            Ok(Subject::FederationRequest { .. }) => Purpose::Federate,
             Ok(_) | Err(_) => Purpose::Forward,
         };
-        self.take_on_subject(Arrived { subject, purpose }, parsed, payload);
+        self.hold_or_admit(Arrived { subject, purpose }, parsed, payload);
     }
 
-    /// Handles a message on a request subject. A request to a service agent may have to wait first.
-    pub(crate) fn take_on_subject(
+    /// Holds a request to a service agent until the brokers report whether a local service took it.
+    /// Any other message goes on at once.
+    pub(crate) fn hold_or_admit(
         &mut self,
         arrived: Arrived<'_>,
         parsed: Result<Subject, SubjectError>,
         payload: Bytes,
     ) {
-        let payload = match &parsed {
-            Ok(Subject::Service { .. }) => match self.wait_for_interest(arrived, payload) {
-                Ok(()) => return,
-                Err(payload) => payload,
-            },
-            Ok(_) | Err(_) => payload,
-        };
-        self.take_request(arrived, parsed, payload);
+        let is_service = matches!(parsed, Ok(Subject::Service { .. }));
+        if is_service && self.asks_brokers(arrived.subject, &payload, self.now.mono) {
+            return self.wait_for_interest(arrived, payload);
+        }
+        self.admit_or_reject(arrived, parsed, payload);
     }
 
-    /// Handles a message on a request subject that need not wait any longer. Drops it if it is
-    /// rejected, unless only our own region needs it.
-    pub(crate) fn take_request(
+    /// Lets a message on a request subject enter the fabric, or rejects it.
+    pub(crate) fn admit_or_reject(
         &mut self,
         arrived: Arrived<'_>,
         parsed: Result<Subject, SubjectError>,
         payload: Bytes,
     ) {
-        let subject = arrived.subject;
-        let (size, whole) = (payload.len() as u64, payload.clone());
-        let is_federated = matches!(parsed, Ok(Subject::FederationRequest { .. }));
         let result = match parsed {
             Ok(Subject::FederationRequest { cluster }) => {
-                self.on_federated(arrived, cluster.as_str(), payload)
+                self.admit_federated(arrived, cluster.as_str(), payload.clone())
             }
-            Ok(parsed) => self.on_request(arrived, &parsed, payload),
+            Ok(parsed) => self.admit_request(arrived, &parsed, payload.clone()),
             Err(_) => Err(DropReason::NotExported.into()),
         };
-        let Err(MessageRejection { reason, request, is_recorded }) = result else { return };
-        let request = request.as_deref();
-        if arrived.purpose == Purpose::Observe {
-            return self.note_observed(subject, request, Observed::Rejected(reason));
-        }
-        let is_local = reason.is_local() && !is_federated;
-        if let Some(request) = request {
-            if !is_recorded {
-                self.record_undecided(subject, request, &whole);
-            }
-            let records = self.traffic.account.records_mut();
-            if is_local {
-                records.stayed(request, reason, self.now);
-            } else {
-                records.rejected(request, reason, self.now);
-            }
-        } else if !is_local {
-            let records = self.traffic.account.records_mut();
-            records.audit_unreadable(subject, reason, self.now.mono);
-        }
-        if is_local {
-            self.keep_local(LocalRequest { subject, request, size }, reason);
-        } else {
-            self.drop_message(Undelivered::Message { subject, request, size }, reason);
+        if let Err(rejection) = result {
+            self.reject_request(arrived, &payload, rejection);
         }
     }
 
-    /// Handles a request: parses it, has its caller verified if a rule depends on that, decides
-    /// where it goes, counts it, and sends it to each accepted region, unless this gateway only
-    /// observes.
-    fn on_request(
+    /// Parses a request, has its caller verified if a rule depends on that, decides where it goes,
+    /// and sends it to each accepted region, unless this gateway only observes.
+    fn admit_request(
         &mut self,
         arrived: Arrived<'_>,
         parsed: &Subject,
@@ -166,24 +142,36 @@ impl Gateway {
             Some(request) => request,
             None => self.read_request(parsed, payload)?,
         };
-        let reject = |reason| MessageRejection::of(&request.head, reason);
-        let facts = self.learn(request.signed(), arrived, Destinations::Holders).map_err(reject)?;
-        let Some(facts) = facts else { return Ok(()) }; // It waits for its verification.
-        let decision = self.decide(&self.decision_input(&request, &facts));
-        let record = self.account_for(&request, &decision, &facts);
-        if arrived.purpose == Purpose::Forward && decision.rejection().is_none() {
-            self.charge_caller(&facts, &request.head, 1);
-        }
+        let IncomingRequest { head, target, payload, .. } = &request;
+        let reject = |reason| MessageRejection::of(head, reason);
+        let facts = self.gather_facts_or_hold(request.signed(), arrived, Destinations::Holders);
+        let Some(facts) = facts.map_err(reject)? else { return Ok(()) };
+        let decision = self.decide(&DecisionInput {
+            head,
+            origin: self.region(),
+            target,
+            facts: &facts,
+            intent: self.intent(),
+            table: self.fabric.routes.peek(self.region()),
+        });
+        // A request that goes nowhere is recorded too, because operators ask why.
+        let from = &self.me.region;
+        let message =
+            RequestMessage { from, target, payload, is_federated: false, proof: facts.proof };
+        let outcome = MessageOutcome::Decided { head, message, candidates: &decision.candidates };
+        let record = self.traffic.record(head.id.as_str(), outcome, self.now);
+        self.count_exports(&facts, head, decision.judged(), 1);
         if let Some(reason) = decision.rejection() {
             return Err(MessageRejection { is_recorded: true, ..reject(reason) });
         }
         let regions: Vec<RegionId> = decision.accepted().cloned().collect();
-        match arrived.purpose {
-            Purpose::Forward => self.batch_or_send(request, &regions, record),
-            Purpose::Observe => {
-                let request = Some(request.head.id.as_str());
-                self.note_observed(arrived.subject, request, Observed::Accepted(&regions));
-            }
+        if arrived.purpose == Purpose::Observe {
+            let id = Some(head.id.as_str());
+            self.record_observed(arrived.subject, id, Observed::Accepted(&regions));
+        } else {
+            // Only a request that really leaves the region uses up its caller's rate.
+            self.charge_caller(&facts, head, 1);
+            self.batch_or_send(request, &regions, record);
         }
         Ok(())
     }
@@ -191,7 +179,7 @@ impl Gateway {
     /// Finds out what the export rules need to know about a request. Returns `None` if the request
     /// has to wait: for the verification of its signature, or behind an earlier request of the same
     /// client that waits for it.
-    pub(crate) fn learn(
+    pub(crate) fn gather_facts_or_hold(
         &mut self,
         request: SignedRequest<'_>,
         Arrived { subject, purpose }: Arrived<'_>,
@@ -204,13 +192,15 @@ impl Gateway {
         let caller_check = match to {
             Destinations::Holders => {
                 let holders = self.holding(&request.head.collective);
-                self.learn_for_export(policy, &mut facts, request, holders)?
+                self.gather_export_facts(policy, &mut facts, request, holders)?
             }
             Destinations::Region(region) => {
+                // A federated client may name our own region, to which no export rule applies.
                 let leaves = Some(region).filter(|region| *region != self.region());
-                self.learn_for_export(policy, &mut facts, request, leaves.into_iter())?
+                self.gather_export_facts(policy, &mut facts, request, leaves.into_iter())?
             }
         };
+        // A request that needs no verification must still not overtake one of the same client.
         if caller_check == CallerCheck::NotNeeded && !self.rules.verification.holds(&flow) {
             return Ok(Some(facts));
         }
@@ -226,41 +216,41 @@ impl Gateway {
         self.rules.verification.recall(&flow, request.payload, self.now.mono)
     }
 
-    /// Returns the input for the decision, with the policy, orders and routes of this moment.
-    fn decision_input<'a>(
-        &'a self,
-        request: &'a IncomingRequest,
-        facts: &'a RequestFacts,
-    ) -> DecisionInput<'a> {
-        DecisionInput {
-            head: &request.head,
-            origin: self.region(),
-            target: &request.target,
-            facts,
-            intent: self.intent(),
-            table: self.fabric.routes.peek(self.region()),
-        }
-    }
-
-    /// Records a decision in the request's record, and in the hit counts of the rules that were
-    /// checked.
-    fn account_for(
+    /// Records and counts a message on a request subject that goes to no other region.
+    pub(crate) fn reject_request(
         &mut self,
-        request: &IncomingRequest,
-        decision: &Decision,
-        facts: &RequestFacts,
-    ) -> RecordId {
-        let IncomingRequest { head, target, payload, .. } = request;
-        let message = RequestMessage {
-            from: &self.me.region,
-            target,
-            payload,
-            is_federated: false,
-            proof: facts.proof,
+        Arrived { subject, purpose }: Arrived<'_>,
+        payload: &Bytes,
+        MessageRejection { reason, request, is_recorded }: MessageRejection,
+    ) {
+        let request = request.as_deref();
+        let is_local = match purpose {
+            // The message was never to be forwarded, so counting a drop would raise false alerts.
+            Purpose::Observe => {
+                return self.record_observed(subject, request, Observed::Rejected(reason));
+            }
+            // Our nodes got the request from the broker. If no others need it, nothing is lost.
+            Purpose::Forward => reason.is_local(),
+            // Our nodes did not get it, so it is lost whatever the reason.
+            Purpose::Federate => false,
         };
-        let records = self.traffic.account.records_mut();
-        let record = records.asked(head, &message, &decision.candidates, self.now);
-        self.count_exports(facts, head, decision.judged(), 1);
-        record
+        if let Some(request) = request {
+            // Without its content, the record would show a reason but no caller or agent.
+            if !is_recorded {
+                self.record_undecided(subject, request, payload);
+            }
+            let outcome =
+                if is_local { MessageOutcome::StaysLocal } else { MessageOutcome::Rejected };
+            self.traffic.record(request, outcome(reason), self.now);
+        } else if !is_local {
+            // Registration data has no request id either, but does not belong in the audit log.
+            self.record_unreadable(subject, reason);
+        }
+        let size = payload.len() as u64;
+        if is_local {
+            self.keep_local(LocalRequest { subject, request, size }, reason);
+        } else {
+            self.drop_message(Undelivered::Message { subject, request, size }, reason);
+        }
     }
 }

@@ -5,7 +5,10 @@ use bytes::Bytes;
 
 use crate::{
     Body, Gateway, ReplyBody, UnitKind,
-    delivery::reply_batches::{BatchLimits, ReplyBatch},
+    delivery::{
+        records::MessageOutcome,
+        reply_batches::{BatchLimits, ReplyBatch},
+    },
     gateway::message::{
         create::Draft,
         drops::Undelivered,
@@ -27,7 +30,7 @@ impl Gateway {
     /// Handles a message on one of our region's reply subjects.
     pub(crate) fn on_reply(&mut self, subject: &str, payload: Bytes) {
         let size = payload.len() as u64;
-        if let Err(MessageRejection { reason, request, .. }) = self.take_reply(payload) {
+        if let Err(MessageRejection { reason, request, .. }) = self.collect_reply(payload) {
             let request = request.as_deref();
             self.drop_message(Undelivered::Message { subject, request, size }, reason);
         }
@@ -35,7 +38,7 @@ impl Gateway {
 
     /// Parses a reply and collects it with others that have the same destination. The destination
     /// is parsed only from the first of them.
-    fn take_reply(&mut self, payload: Bytes) -> Result<(), MessageRejection> {
+    fn collect_reply(&mut self, payload: Bytes) -> Result<(), MessageRejection> {
         let transport = self.read_reply(payload)?;
         let Some(mut batch) = self.batch_of(&transport)? else {
             self.traffic.drops.foreign += 1;
@@ -112,7 +115,7 @@ impl Gateway {
             flow: self.flow(&address.reply_to),
             lifetime: self.config.periods.lifetime_max,
             since: batch.since,
-            record: Some(self.traffic.account.records_mut().answered(&request, self.now)),
+            record: Some(self.traffic.record(&request, MessageOutcome::Answered, self.now)),
             body: Body::Reply(ReplyBody {
                 request,
                 subject: address.reply_to,

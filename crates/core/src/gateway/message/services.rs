@@ -55,7 +55,7 @@ impl Services {
         self.open.values().map(|open| open.waiting.len() as u64).sum()
     }
 
-    fn learn(&mut self, subject: String, interest: Interest, now: Duration) {
+    fn remember(&mut self, subject: String, interest: Interest, now: Duration) {
         self.answers.expire(now);
         if self.answers.len() < SUBJECTS_MAX {
             self.answers.insert(subject, interest, now + ANSWER_TIME);
@@ -76,21 +76,13 @@ impl Services {
 }
 
 impl Gateway {
-    /// Holds a request until the brokers have answered. Returns its payload in `Err` if it need not
-    /// wait.
-    pub(crate) fn wait_for_interest(
-        &mut self,
-        Arrived { subject, purpose }: Arrived<'_>,
-        payload: Bytes,
-    ) -> Result<(), Bytes> {
-        if !self.asks_brokers(subject, &payload, self.now.mono) {
-            return Err(payload);
-        }
+    /// Holds a request until the brokers have answered. [`Self::asks_brokers`] must allow it.
+    pub(crate) fn wait_for_interest(&mut self, arrived: Arrived<'_>, payload: Bytes) {
+        let Arrived { subject, purpose } = arrived;
         let services = &mut self.local.services;
         services.bytes += weight(&payload);
         if let Some(open) = services.open.values_mut().find(|open| open.subject == subject) {
-            open.waiting.push((payload, purpose));
-            return Ok(());
+            return open.waiting.push((payload, purpose));
         }
         services.next += 1;
         let question = QuestionId(services.next);
@@ -99,7 +91,6 @@ impl Gateway {
         let open = OpenQuestion { subject: subject.clone(), until, waiting };
         services.open.insert(question, open);
         self.actions.push(Action::AskInterest { question, subject });
-        Ok(())
     }
 
     /// Returns true if a request on this subject has to wait until the brokers report who is
@@ -118,10 +109,10 @@ impl Gateway {
     /// Handles the brokers' answer: the requests that waited for it go on.
     pub(crate) fn on_interest(&mut self, answer: InterestAnswer) {
         let Some(open) = self.local.services.close(answer.question) else { return };
-        self.local.services.learn(open.subject.clone(), answer.interest, self.now.mono);
+        self.local.services.remember(open.subject.clone(), answer.interest, self.now.mono);
         for (payload, purpose) in open.waiting {
             let parsed = Subject::parse(&open.subject);
-            self.take_request(Arrived { subject: &open.subject, purpose }, parsed, payload);
+            self.admit_or_reject(Arrived { subject: &open.subject, purpose }, parsed, payload);
         }
     }
 

@@ -252,13 +252,14 @@ impl Gateway {
         let flow = FlowKey { creator: None, flow: self.flow(request.reply_to) };
         let proof = self.rules.verification.recall(&flow, request.payload, now.mono);
         let mut facts = RequestFacts::head(proof, now);
-        if self.learn_for_export(policy, &mut facts, request, to.clone())? == CallerCheck::Needed {
+        if self.gather_export_facts(policy, &mut facts, request, to.clone())? == CallerCheck::Needed
+        {
             unproved(format!(
                 "it would be verified first: assumed to prove the caller {}",
                 request.head.caller
             ));
             facts.proof = CallerProof::Verified;
-            self.learn_for_export(policy, &mut facts, request, to)?;
+            self.gather_export_facts(policy, &mut facts, request, to)?;
         }
         Ok(facts)
     }

@@ -72,7 +72,7 @@ impl RequestFacts {
     }
 
     /// Finds out what the rules of a policy need to know for a check.
-    pub(crate) fn learn(
+    pub(crate) fn gather(
         &mut self,
         policy: &Policy,
         check: PolicyCheck<'_>,

@@ -86,7 +86,7 @@ impl Gateway {
     }
 
     /// Finds out what the export rules of a policy need to know about a request for these regions.
-    pub(crate) fn learn_for_export<'r>(
+    pub(crate) fn gather_export_facts<'r>(
         &self,
         policy: &Policy,
         facts: &mut RequestFacts,
@@ -98,7 +98,7 @@ impl Gateway {
         }
         for region in to {
             let check = self.export_check(request.head, region);
-            if facts.learn(policy, check, request.payload)? == CallerCheck::Needed {
+            if facts.gather(policy, check, request.payload)? == CallerCheck::Needed {
                 return Ok(CallerCheck::Needed);
             }
         }
@@ -197,7 +197,7 @@ impl Gateway {
         let check = PolicyCheck { direction: Direction::Accept, from, to: &self.me.region, head };
         let mut facts = RequestFacts::head(proof, self.now);
         let policing = &mut self.rules.policing;
-        let caller_check = facts.learn(&policing.policy, check, end.body.payload())?;
+        let caller_check = facts.gather(&policing.policy, check, end.body.payload())?;
         if caller_check == CallerCheck::Needed {
             return Ok(caller_check);
         }
@@ -224,7 +224,7 @@ impl Gateway {
     ) -> Result<(), DropReason> {
         let from = &end.creator.region;
         let mut facts = RequestFacts::head(CallerProof::Verified, self.now);
-        self.learn_for_accept(from, head, end.body.payload(), &mut facts)?;
+        self.gather_accept_facts(from, head, end.body.payload(), &mut facts)?;
         let check = PolicyCheck { direction: Direction::Accept, from, to: &self.me.region, head };
         let (policing, asked) = (&mut self.rules.policing, facts.asked(check));
         let verdict = policing.permits(&asked);
@@ -235,7 +235,7 @@ impl Gateway {
     }
 
     /// Finds out what our accept rules need to know about a request from another region.
-    pub(crate) fn learn_for_accept(
+    pub(crate) fn gather_accept_facts(
         &self,
         from: &RegionId,
         head: &RequestHead,
@@ -243,7 +243,7 @@ impl Gateway {
         facts: &mut RequestFacts,
     ) -> Result<CallerCheck, DropReason> {
         let check = PolicyCheck { direction: Direction::Accept, from, to: &self.me.region, head };
-        facts.learn(self.policy(), check, payload)
+        facts.gather(self.policy(), check, payload)
     }
 
     /// Returns what our accept rules decide about a request from another region, and a text for
@@ -339,7 +339,7 @@ impl Gateway {
         let head = read_head(&read_transport(request.payload.clone())?)?;
         let check = PolicyCheck { direction: Direction::Transit, from, to, head: &head };
         let mut facts = RequestFacts::head(CallerProof::Unasked, self.now);
-        facts.learn(&self.rules.policing.policy, check, &request.payload)?;
+        facts.gather(&self.rules.policing.policy, check, &request.payload)?;
         let asked = facts.asked(check);
         self.rules.policing.count(&asked, end.body.units(), self.now.mono);
         match self.rules.policing.policy.judge(&asked) {

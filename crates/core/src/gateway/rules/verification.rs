@@ -16,11 +16,11 @@ use bytes::Bytes;
 
 use crate::{
     Action, DropReason, FromBroker, Gateway, GatewayId, RegionId, TicketId,
-    delivery::{observations::Observed, queue::Queued},
+    delivery::queue::Queued,
     gateway::message::{
         drops::Undelivered,
         ingress::{Arrived, Purpose},
-        read::{read_head, read_transport},
+        read::{MessageRejection, read_head, read_transport},
     },
     model::{expiring_map::ExpiringMap, policy::CallerProof},
 };
@@ -257,7 +257,7 @@ impl Gateway {
                 HeldMessage::Entering(message, purpose) => {
                     let FromBroker { subject, payload, .. } = message;
                     let parsed = Subject::parse(&subject);
-                    self.take_on_subject(Arrived { subject: &subject, purpose }, parsed, payload);
+                    self.hold_or_admit(Arrived { subject: &subject, purpose }, parsed, payload);
                 }
                 HeldMessage::Leaving(queued) if self.local.broker.is_up() => self.egress(*queued),
                 HeldMessage::Leaving(queued) => self.forward(*queued),
@@ -299,17 +299,10 @@ impl Gateway {
             HeldMessage::Entering(message, purpose) => {
                 let FromBroker { subject, payload, .. } = &message;
                 let transport = read_transport(payload.clone());
-                let head = transport.and_then(|transport| read_head(&transport)).ok();
-                let request = head.as_ref().map(|head| head.id.as_str());
-                if purpose == Purpose::Observe {
-                    return self.note_observed(subject, request, Observed::Rejected(reason));
-                }
-                if let Some(request) = request {
-                    self.record_undecided(subject, request, payload);
-                    self.traffic.account.records_mut().rejected(request, reason, self.now);
-                }
-                let size = payload.len() as u64;
-                self.drop_message(Undelivered::Message { subject, request, size }, reason);
+                let head = transport.and_then(|transport| read_head(&transport));
+                let rejection =
+                    head.map_or(reason.into(), |head| MessageRejection::of(&head, reason));
+                self.reject_request(Arrived { subject, purpose }, payload, rejection);
             }
         }
     }

@@ -37,7 +37,7 @@ impl Gateway {
         }
         let mut facts = RequestFacts::head(CallerProof::Verified, asking.now);
         let learned = match asking.asked.payload {
-            Some(_) => self.learn_for_accept(from, head, payload, &mut facts).map(drop),
+            Some(_) => self.gather_accept_facts(from, head, payload, &mut facts).map(drop),
             None => {
                 facts.action = Some(asking.asked.action.clone());
                 Ok(())

@@ -1,0 +1,115 @@
+//! The one place where the outcomes of messages are recorded: for `antiphon requests`, for the
+//! audit log, and for the counts of observed collectives. No decision depends on them.
+
+use std::time::Duration;
+
+use antiphon_wire::Subject;
+use bytes::Bytes;
+
+use crate::{
+    Action, Body, DropReason, EndToEnd, Gateway, Now, ObservedView, RequestsQuery, RequestsView,
+    Target,
+    delivery::{
+        observations::{Observed, ObservedNews},
+        records::{MessageOutcome, RecordId, RequestMessage, Units},
+    },
+    gateway::message::{Traffic, read::addressed},
+    model::policy::CallerProof,
+};
+
+impl Traffic {
+    /// Records the outcome of a message under the id of its request.
+    pub(crate) fn record(&mut self, id: &str, outcome: MessageOutcome<'_>, now: Now) -> RecordId {
+        let (record, news) = self.account.records_mut().add(id, outcome, now);
+        if let MessageOutcome::Observed(collective, observed) = outcome {
+            self.observations.add(collective, observed, news, now.mono);
+        }
+        record
+    }
+}
+
+impl Gateway {
+    /// Records the content of a client's request that is rejected before the decision.
+    pub(crate) fn record_undecided(&mut self, subject: &str, request: &str, payload: &Bytes) {
+        let parsed = Subject::parse(subject);
+        let is_federated = matches!(parsed, Ok(Subject::FederationRequest { .. }));
+        let target = parsed.ok().and_then(|parsed| Some(addressed(&parsed).ok()?.1));
+        // The targets of a federated request are inside it.
+        let target = target.unwrap_or_else(|| Target::Broadcast { agent: String::new() });
+        let message = RequestMessage {
+            from: &self.me.region,
+            target: &target,
+            payload,
+            is_federated,
+            proof: CallerProof::Unasked,
+        };
+        self.traffic.record(request, MessageOutcome::Undecided(message), self.now);
+    }
+
+    /// Records a dropped message that has no readable request id. Only the audit log shows it.
+    pub(crate) fn record_unreadable(&mut self, subject: &str, reason: DropReason) {
+        self.traffic.account.records_mut().audit_unreadable(subject, reason, self.now.mono);
+    }
+
+    /// Records what would have happened to a message. `id` is its request's, if it could be read.
+    pub(crate) fn record_observed(&mut self, subject: &str, id: Option<&str>, what: Observed<'_>) {
+        let collective = subject.split('.').next().unwrap_or_default();
+        let Some(collective) = self.config.export.get(collective) else { return };
+        if let Some(id) = id {
+            self.traffic.record(id, MessageOutcome::Observed(collective, what), self.now);
+        } else {
+            // The message may not be a request at all, so only its rejection is counted.
+            let news = ObservedNews { is_new_request: false, is_new_outcome: true };
+            self.traffic.observations.add(collective, what, news, self.now.mono);
+        }
+    }
+
+    /// Records that units of a frame were handed to our broker, or dropped here.
+    pub(crate) fn record_units(&mut self, end: &EndToEnd, units: Units) {
+        let from = &end.creator.region;
+        match (&end.body, units) {
+            // The account records how our own units end.
+            (Body::Request(_), Units::Dropped(..)) if end.creator.gateway == self.me.gateway => {}
+            // Replies that were only to pass here are recorded by their creator, from the receipt.
+            (Body::Reply(_), Units::Dropped(..)) if end.to != self.me.region => {}
+            (Body::Reply(_), Units::Published(0)) | (Body::NodeEvent(_), _) => {}
+            (Body::Reply(reply), _) => {
+                let outcome = MessageOutcome::Returned(from, units);
+                self.traffic.record(&reply.request, outcome, self.now);
+            }
+            (Body::Request(request), _) => {
+                let message = RequestMessage {
+                    from,
+                    target: &request.target,
+                    payload: &request.payload,
+                    is_federated: request.federated.is_some(),
+                    proof: CallerProof::Unasked,
+                };
+                let outcome = MessageOutcome::Arrived(message, units);
+                self.traffic.record(request.request.as_str(), outcome, self.now);
+            }
+        }
+    }
+
+    /// Passes the entries of the audit log that are due by this time to the driver.
+    pub(crate) fn write_audit(&mut self, due_by: Duration) {
+        let entries = self.traffic.account.records_mut().take_audited(self.now.mono, due_by);
+        self.actions.extend(entries.into_iter().map(|entry| Action::Audit(Box::new(entry))));
+    }
+
+    pub(crate) fn write_due_audit(&mut self) {
+        self.write_audit(self.now.mono);
+    }
+
+    /// Returns this gateway's records of requests, the latest first.
+    #[must_use]
+    pub fn requests(&self, wanted: &RequestsQuery, now: Now) -> RequestsView {
+        self.traffic.account.records().views(wanted, now.mono)
+    }
+
+    /// Returns the counts of each collective that this gateway only observes.
+    pub(crate) fn observed_views(&self, now: Now) -> Vec<ObservedView> {
+        let observed = self.config.export.iter().filter(|collective| !self.forwards(collective));
+        observed.map(|collective| self.traffic.observations.view(collective, now)).collect()
+    }
+}
