@@ -20,9 +20,9 @@ GROWTH_FLAGS ?=
 COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon-tests/as-tested
 # The first build of a user is not optimised, and so takes half the time. Where tests were built, their
 # build is used.
-FIRST_COMMAND = $(if $(wildcard target/debug/deps/architecture-*),$(COMMAND),$(COMMAND:test=dev))
+FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev))
 # Builds the command together with a benchmark (--bin NAME), so that both have the same features.
-PROGRAMS = -p antiphon-cli -p antiphon-tests --features antiphon-cli/jemalloc,antiphon-tests/jemalloc --bin antiphon
+PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
 ALLOCATOR = $(if $(filter dev,$(PROFILE)),,--features jemalloc)
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
@@ -141,18 +141,18 @@ test-network: ## Test links behind firewalls, through a proxy and without IPv4, 
 test-upgrade: ## Upgrade a fabric under load from PREVIOUS, the binary of the last release, and downgrade it
 	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of the previous release))
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
-	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test real -- --ignored upgrade --nocapture
+	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade --nocapture
 
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
 test-choria: build ## Test events with Choria's own server and tools, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
-	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test real -- --ignored choria_shows --nocapture
+	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored choria_shows --nocapture
 
 .PHONY: test-causes
 test-causes: ## Make 20 faults in running fabrics: `antiphon check` must name the cause of each first
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
-	  && $(CARGO) test --locked --workspace --test causes -- --ignored --nocapture
+	  && $(CARGO) test --locked --workspace --test workspace -- --ignored causes:: --nocapture
 
 .PHONY: test-rules test-deploy test-vault deploy-readme
 test-rules: ## Test the alert rules for Prometheus
@@ -215,13 +215,13 @@ check: check-scripts ## Check format, lints, documentation and dependencies
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
-	$(CARGO) test --locked --workspace --test architecture --test dependencies
+	$(CARGO) test --locked --workspace --test workspace -- architecture:: dependencies::
 
 sim: ## Run the long simulations, which must find planted defects
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
 
 sim-speed: ## Measure simulated seconds per real second: 30 gateways, all linked
-	$(CARGO) bench --locked -p antiphon-sim --bench speed
+	$(CARGO) bench --locked -p antiphon-bench --bench speed
 
 # The second part has a twentieth of the seeds. It runs even if the first part fails.
 soak: ## Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
@@ -237,13 +237,13 @@ soak: ## Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on;
 
 replay: ## Replay the golden traces (UPDATE=1 records them again)
 	$(CARGO) build $(COMMAND)
-	$(CARGO) test --locked --workspace --test traces
+	$(CARGO) test --locked --workspace --test workspace traces::
 
 outages: ## Measure how long outages last on a real fabric of three regions
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) --bin outages && target/debug/outages
 
 bench: ## Measure single parts: messages, events, routes, filters, batches (BENCH_FLAGS=--quick)
-	$(CARGO) bench --locked -p antiphon-wire -p antiphon-core -p antiphon-gateway -- $(BENCH_FLAGS)
+	$(CARGO) bench --locked -p antiphon-bench -- $(BENCH_FLAGS)
 
 bench-fabric: ## Compare the fabric with a flat broker, NATS gateways and a leaf node (FABRIC_FLAGS=--quick)
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-fabric \

@@ -8,7 +8,6 @@ use antiphon_tests::{metadata, normal_tree, workspace_root};
 use cargo_metadata::DependencyKind;
 use toml::Table;
 
-#[path = "architecture/rooms.rs"]
 mod rooms;
 
 /// The crates of the workspace, and the workspace crates that each may depend on. Add a new crate
@@ -49,6 +48,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "output", "playbook", "proto", "puppet", "settings", "sim", "text", "wire",
         ],
     ),
+    ("bench", &["broker", "core", "gateway", "identity", "lab", "sim", "tests", "wire"]),
     (
         "tests",
         &[

@@ -1,6 +1,5 @@
 //! Tests of the broker adapter with real `nats-server`s, some of them behind a delay.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 #![allow(clippy::print_stdout, reason = "tests may print counts")]
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

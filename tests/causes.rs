@@ -3,18 +3,12 @@
 //!
 //! Takes some minutes: `make test-causes`.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 #![allow(clippy::print_stdout, reason = "the test prints the finding for each fault")]
 
-#[path = "causes/bench.rs"]
 mod bench;
-#[path = "causes/brokers.rs"]
 mod brokers;
-#[path = "causes/certificates.rs"]
 mod certificates;
-#[path = "causes/processes.rs"]
 mod processes;
-#[path = "causes/rules.rs"]
 mod rules;
 
 use antiphon_lab::Relayed;

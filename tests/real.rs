@@ -1,70 +1,38 @@
 //! Tests with real `nats-server`s, real mutual TLS and real processes. Each covers something that
 //! the other tests cannot show.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 #![allow(clippy::print_stdout, reason = "tests may print counts")]
 
-#[path = "real/audit.rs"]
 mod audit;
-#[path = "real/burst.rs"]
 mod burst;
-#[path = "real/choria.rs"]
 mod choria;
-#[path = "real/doctor.rs"]
 mod doctor;
-#[path = "real/events.rs"]
 mod events;
-#[path = "real/explained.rs"]
 mod explained;
-#[path = "real/export.rs"]
 mod export;
-#[path = "real/federated.rs"]
 mod federated;
-#[path = "real/guide.rs"]
 mod guide;
-#[path = "real/hostile.rs"]
 mod hostile;
-#[path = "real/interest.rs"]
 mod interest;
-#[path = "real/lost_events.rs"]
 mod lost_events;
-#[path = "real/metrics.rs"]
 mod metrics;
-#[path = "real/native.rs"]
 mod native;
-#[path = "real/nodes.rs"]
 mod nodes;
-#[path = "real/observe.rs"]
 mod observe;
-#[path = "real/operator.rs"]
 mod operator;
-#[path = "real/outage.rs"]
 mod outage;
-#[path = "real/own_cas.rs"]
 mod own_cas;
-#[path = "real/permissions.rs"]
 mod permissions;
-#[path = "real/playbooks.rs"]
 mod playbooks;
-#[path = "real/policy.rs"]
 mod policy;
-#[path = "real/protocol2.rs"]
 mod protocol2;
-#[path = "real/refused.rs"]
 mod refused;
-#[path = "real/renewal.rs"]
 mod renewal;
-#[path = "real/rolling.rs"]
 mod rolling;
-#[path = "real/services.rs"]
 mod services;
-#[path = "real/shown.rs"]
 mod shown;
-#[path = "real/strangers.rs"]
 mod strangers;
-#[path = "real/tasks.rs"]
 mod tasks;
-#[path = "real/upgrade.rs"]
 mod upgrade;
 
 use antiphon_tests::Fabric;

@@ -1,7 +1,5 @@
 //! Tests that run every scenario in `simulations/` with each of its seeds.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::{fs, path::Path};
 
 use antiphon_sim::{Outcome, Scenario, gateway, run};

@@ -1,8 +1,6 @@
 //! Tests `antiphon tasks` with our own node, a real broker, and a Puppet Server for both.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
-#[path = "../crates/node/tests/harness/mod.rs"]
+#[path = "../crates/node/tests/node/harness/mod.rs"]
 mod harness;
 #[path = "../crates/puppet/tests/stand_in/mod.rs"]
 #[allow(unreachable_pub, dead_code, reason = "shared with other tests")]

@@ -2,8 +2,6 @@
 //! actions that it returned. A replay must return the same actions. `UPDATE=1` records the traces
 //! again; review the difference.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::{
     cell::RefCell,
     env, fs,
@@ -120,7 +118,7 @@ fn check(name: &str, scenario: &str) {
 fn stale<T>(name: &str, number: usize, what: &dyn std::fmt::Display) -> T {
     panic!(
         "traces/{name}.jsonl:{}: {what}\nIf the change is intended: UPDATE=1 cargo test -p antiphon-tests \
-         --test traces, and review the difference.",
+         --test workspace traces::, and review the difference.",
         number + 1
     )
 }

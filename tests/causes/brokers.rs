@@ -1,6 +1,6 @@
 //! Faults of brokers, and of the connections to them.
 
-use crate::bench::{Bench, Original};
+use crate::causes::bench::{Bench, Original};
 
 pub(crate) async fn stopped(bench: &mut Bench) {
     bench.settle().await;

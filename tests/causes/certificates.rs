@@ -4,7 +4,7 @@ use std::{fs, time::Duration};
 
 use antiphon_lab::{names::FABRIC, pki::Profile};
 
-use crate::bench::{Bench, Original};
+use crate::causes::bench::{Bench, Original};
 
 /// The certificate and the configuration of `us-2` both name a region that does not exist.
 pub(crate) async fn wrong_region(bench: &mut Bench) {

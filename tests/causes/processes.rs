@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::Command};
 use antiphon_lab::{ports, process::Process};
 use antiphon_tests::program;
 
-use crate::bench::Bench;
+use crate::causes::bench::Bench;
 
 pub(crate) async fn killed(bench: &mut Bench) {
     bench.settle().await;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use antiphon_tests::run;
 
-use crate::bench::{Bench, Original};
+use crate::causes::bench::{Bench, Original};
 
 pub(crate) async fn collective_not_exported(bench: &mut Bench) {
     bench.settle().await;

@@ -11,7 +11,7 @@ use std::{
 use antiphon_lab::{pki::Profile, process::Process, wait};
 use antiphon_tests::{Fabric, Peer, vector};
 
-use crate::events;
+use crate::real::events;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The region with Choria's tools.

@@ -7,7 +7,7 @@ use antiphon_tests::{Fabric, Peer, drops, registration, run, vector};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::permissions;
+use crate::real::permissions;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) const STARTUP: &str = "choria.lifecycle.event.startup.server";

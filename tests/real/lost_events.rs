@@ -13,7 +13,7 @@ use serde_json::Value;
 use tokio::time::{Instant, interval};
 use tokio_util::sync::CancellationToken;
 
-use crate::events::{REGISTRATION, heard, settle};
+use crate::real::events::{REGISTRATION, heard, settle};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const NODES: usize = 200;

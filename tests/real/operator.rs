@@ -7,7 +7,7 @@ use antiphon_lab::{Gateway, Relayed, pki::Profile, wait};
 use antiphon_tests::{Fabric, even_costs, run};
 use serde_json::Value;
 
-use crate::shown;
+use crate::real::shown;
 
 const PATIENCE: Duration = Duration::from_secs(45);
 /// Commands that print lists. They succeed whatever they list.

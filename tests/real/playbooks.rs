@@ -1,9 +1,7 @@
 //! Playbooks in a lab: the commands on their page, runs that are killed or stopped, and the
 //! examples.
 
-#[path = "playbooks/examples.rs"]
 mod examples;
-#[path = "playbooks/hook.rs"]
 mod hook;
 
 use std::os::unix::fs::PermissionsExt as _;

@@ -4,7 +4,7 @@ use std::{env, path::PathBuf};
 
 use antiphon_tests::{Fabric, Load, program};
 
-use crate::rolling::RATE;
+use crate::real::rolling::RATE;
 
 /// The environment variable with the path of the previous release's `antiphon` binary.
 const PREVIOUS: &str = "PREVIOUS";

@@ -1,0 +1,19 @@
+//! Tests of the `antiphon` command, without brokers or gateways.
+
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
+
+mod answers;
+mod check;
+mod command_line;
+mod config_new;
+mod context;
+mod drawing;
+mod examples;
+mod findings;
+mod golden;
+mod identity;
+mod machine;
+mod manual;
+mod schemas;
+mod simulation;
+mod top;

@@ -1,0 +1,98 @@
+//! Tests of the manual: its commands parse, its configurations load, its links lead to existing
+//! places, and it contains every alert and every key of a scenario.
+
+mod commands;
+mod configurations;
+mod links;
+mod scenarios;
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
+
+/// A page of the manual, with its path.
+struct Page {
+    path: PathBuf,
+    text: String,
+}
+
+/// A fenced block: the language and label after the fence, and the lines.
+struct Block {
+    language: String,
+    label: String,
+    lines: Vec<String>,
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
+/// Returns all pages of the manual, below a folder with the layout of the source tree.
+fn pages(root: &Path) -> Vec<Page> {
+    let mut paths =
+        vec![root.join("README.md"), root.join("ARCHITECTURE.md"), root.join("CHANGELOG.md")];
+    ["docs", "deploy", "simulations"].iter().for_each(|one| find(&root.join(one), &mut paths));
+    let read = |path: PathBuf| Page { text: fs::read_to_string(&path).unwrap(), path };
+    paths.into_iter().map(read).collect()
+}
+
+fn find(folder: &Path, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            find(&path, found);
+        } else if path.extension().is_some_and(|end| end == "md") {
+            found.push(path);
+        }
+    }
+}
+
+impl Page {
+    /// Returns the fenced blocks, and the text outside of them.
+    fn split(&self) -> (Vec<Block>, String) {
+        let (mut blocks, mut prose) = (Vec::new(), String::new());
+        let mut open: Option<Block> = None;
+        for line in self.text.lines() {
+            match (line.trim_start().strip_prefix("```"), open.as_mut()) {
+                (Some(_), Some(_)) => blocks.extend(open.take()),
+                (Some(mark), None) => {
+                    let (language, label) = mark.split_once(' ').unwrap_or((mark, ""));
+                    let (language, label) = (language.to_owned(), label.to_owned());
+                    open = Some(Block { language, label, lines: Vec::new() });
+                }
+                (None, Some(block)) => block.lines.push(line.to_owned()),
+                (None, None) => prose.extend([line, "\n"]),
+            }
+        }
+        assert!(open.is_none(), "{}: a fence is not closed", self.path.display());
+        (blocks, prose)
+    }
+
+    fn name(&self) -> String {
+        self.path.strip_prefix(root()).unwrap_or(&self.path).display().to_string()
+    }
+}
+
+/// Returns the texts between backticks.
+fn spans(prose: &str) -> impl Iterator<Item = String> {
+    prose.split('`').skip(1).step_by(2).map(|span| span.replace('\n', " "))
+}
+
+/// The runbook describes every alert, and no others.
+#[test]
+fn every_alert_is_in_the_runbook() {
+    let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
+    let (rules, runbook) = (read("deploy/prometheus/antiphon.rules.yaml"), read("docs/runbook.md"));
+    let alerts: BTreeSet<String> = rules
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("- alert: "))
+        .map(str::to_owned)
+        .collect();
+    let rows = runbook.lines().filter(|line| line.starts_with("| `Antiphon"));
+    let told: BTreeSet<String> =
+        rows.flat_map(|row| spans(row.split('|').nth(1).unwrap())).collect();
+    assert_eq!(told, alerts);
+    assert!(alerts.len() > 20, "{alerts:?}");
+}

@@ -1,0 +1,313 @@
+//! Tests that every command with JSON output has a published schema, which describes exactly the
+//! fields that are printed.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use antiphon_cli::{
+    args::Cli,
+    command::version,
+    resource::{document_of, events, policy::outcome_json},
+};
+use antiphon_core::NodeChangesView;
+use antiphon_gateway::{policies::PolicyOutcome, shell::Answer};
+use clap::CommandFactory;
+use serde_json::{Value, json};
+
+use self::conform::conform;
+
+mod conform;
+
+/// Recorded documents, each with the name of its schema.
+const RECORDED: [(&str, &str); 35] = [
+    ("audit", "audit"),
+    ("check", "check"),
+    ("collectives", "collectives"),
+    ("drops", "drops"),
+    ("events", "events"),
+    ("explain", "explain"),
+    ("explain-directed", "explain"),
+    ("explain-federated", "explain"),
+    ("explain-refused", "explain"),
+    ("explain-reply", "explain"),
+    ("gateways", "gateways"),
+    ("halts", "halts"),
+    ("identity", "identity"),
+    ("links", "links"),
+    ("nodes", "nodes"),
+    ("observe", "observe"),
+    ("policy", "policy"),
+    ("policy-apply", "policy-apply"),
+    ("regions", "regions"),
+    ("requests", "requests"),
+    ("routes", "routes"),
+    ("routes-all", "routes"),
+    ("routes-to-us", "routes"),
+    ("status", "status"),
+    ("task", "task"),
+    ("task-run", "task-run"),
+    ("tasks", "tasks"),
+    ("trace", "trace"),
+    ("topology", "topology"),
+    ("version", "version"),
+    ("all-gateways", "all-gateways"),
+    ("lab", "lab"),
+    ("playbook", "playbook"),
+    ("playbook-plan", "playbook-plan"),
+    ("playbook-runs", "playbook-runs"),
+];
+
+/// Commands with JSON output, each with the name of its schema. The option `--all-gateways` has a
+/// schema of its own.
+const PRINTED: [(&str, &str); 39] = [
+    ("audit", "audit"),
+    ("check", "check"),
+    ("collectives", "collectives"),
+    ("drops", "drops"),
+    ("events", "events"),
+    ("explain", "explain"),
+    ("gateways", "gateways"),
+    ("halt list", "halts"),
+    ("identity enrol", "identity"),
+    ("identity show", "identity"),
+    ("identity verify", "identity"),
+    ("lab status", "lab"),
+    ("links", "links"),
+    ("nodes", "nodes"),
+    ("observe", "observe"),
+    ("playbook list", "playbook-runs"),
+    ("playbook plan", "playbook-plan"),
+    ("playbook resume", "playbook"),
+    ("playbook run", "playbook"),
+    ("playbook show", "playbook"),
+    ("playbook undo", "playbook"),
+    ("policy apply", "policy-apply"),
+    ("policy show", "policy"),
+    ("regions", "regions"),
+    ("replay", "replay"),
+    ("requests", "requests"),
+    ("routes", "routes"),
+    ("sim playbook", "playbook-simulation"),
+    ("sim run", "simulation"),
+    ("sim swarm", "swarm"),
+    ("status", "status"),
+    ("tasks list", "tasks"),
+    ("tasks run", "task-run"),
+    ("tasks show", "task"),
+    ("tasks status", "task-run"),
+    ("topology", "topology"),
+    ("trace", "trace"),
+    ("version", "version"),
+    ("--all-gateways", "all-gateways"),
+];
+
+/// Commands whose JSON has the same form as that of Choria's own commands.
+const CHORIAS: [&str; 4] = ["ping", "find", "req", "facts"];
+
+/// Files that gateways write, each with the name of the schema of its lines.
+const WRITTEN: [&str; 1] = ["audit-log"];
+
+fn golden(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/{name}.json"))
+}
+
+fn schema(name: &str) -> Value {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schemas");
+    read(&folder.join(format!("antiphon.{name}.v1.json")))
+}
+
+fn read(path: &Path) -> Value {
+    let text = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    serde_json::from_slice(&text).expect("JSON")
+}
+
+/// Returns every command that can print documents of this kind, as typed.
+fn print(kind: &str, command: &clap::Command, typed: &str) -> BTreeSet<String> {
+    let values = |arg: &clap::Arg| arg.get_possible_values();
+    let prints = |arg: &clap::Arg| values(arg).iter().any(|one| one.get_name() == kind);
+    let mut found = BTreeSet::new();
+    if command.get_arguments().any(prints) {
+        found.insert(typed.to_owned());
+    }
+    for inner in command.get_subcommands() {
+        let typed = format!("{typed} {}", inner.get_name());
+        found.append(&mut print(kind, inner, typed.trim_start()));
+    }
+    found
+}
+
+#[test]
+fn whatever_prints_json_prints_yaml() {
+    let command = Cli::command();
+    assert_eq!(print("json", &command, ""), print("yaml", &command, ""));
+}
+
+#[test]
+fn every_command_that_prints_json_has_a_published_schema() {
+    let commands = print("json", &Cli::command(), "");
+    let known: BTreeMap<&str, &str> = PRINTED.into_iter().collect();
+    for command in &commands {
+        let chorias = CHORIAS.contains(&command.as_str());
+        assert!(chorias || known.contains_key(command.as_str()), "{command} has no schema");
+    }
+    let gone = known.keys().filter(|one| !one.starts_with("--") && !commands.contains(**one));
+    assert_eq!(gone.collect::<Vec<_>>(), Vec::<&&str>::new(), "they print no JSON");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schemas");
+    let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().file_name());
+    let files: BTreeSet<String> = files
+        .filter_map(|name| {
+            let name = name.into_string().unwrap();
+            Some(name.strip_prefix("antiphon.")?.strip_suffix(".v1.json")?.to_owned())
+        })
+        .collect();
+    let printed = known.into_values().chain(WRITTEN).map(str::to_owned).collect();
+    assert_eq!(files, printed, "what is published is what is printed or written");
+}
+
+#[test]
+fn every_document_fits_its_published_schema() {
+    for (name, of) in RECORDED {
+        conform(&read(&golden(name)), &schema(of), name);
+    }
+}
+
+#[test]
+fn the_lines_of_the_audit_log_fit_their_published_schema() {
+    let schema = schema("audit-log");
+    let described = schema["properties"].as_object().unwrap();
+    let mut seen = BTreeSet::new();
+    for line in include_str!("../../../gateway/src/audit/released.jsonl").lines() {
+        let line: BTreeMap<String, Value> = serde_json::from_str(line).unwrap();
+        for (key, value) in line {
+            conform(&value, &described[&key], &key);
+            seen.insert(key);
+        }
+    }
+    assert_eq!(seen, described.keys().cloned().collect(), "each key is in one of the lines");
+}
+
+/// Compares a document with its golden file. With `UPDATE=1`, writes the file first.
+fn recorded(name: &str, actual: &Value) {
+    let path = golden(name);
+    if std::env::var_os("UPDATE").is_some_and(|value| value == "1") {
+        fs::write(&path, format!("{actual:#}\n")).unwrap();
+    }
+    assert_eq!(*actual, read(&path), "{name}");
+}
+
+#[test]
+fn what_a_policy_would_change_and_what_of_a_lab_runs_is_as_recorded() {
+    let judged = |effect: &str| json!({ "effect": effect, "rule": "night" });
+    let outcome: PolicyOutcome = serde_json::from_value(json!({
+        "schema": "antiphon.policy-apply.v1",
+        "applied": false,
+        "source": "policy.toml",
+        "problems": [],
+        "requests": 40,
+        "others": 2,
+        "changes": [{
+            "direction": "export",
+            "from": "eu",
+            "to": "us",
+            "collective": "mcollective",
+            "agent": "package",
+            "action": "install",
+            "caller": "choria=alice.mcollective",
+            "count": 12,
+            "before": judged("allow"),
+            "after": judged("deny"),
+        }],
+    }))
+    .unwrap();
+    recorded("policy-apply", &outcome_json(&outcome));
+    let row = |kind, name: &str, pids| antiphon_lab::cli::StatusRow {
+        region: "eu".to_owned(),
+        kind,
+        name: name.to_owned(),
+        pids,
+    };
+    let rows =
+        vec![row("broker", "nats://localhost:4222", vec![7]), row("gateway", "eu-1", vec![])];
+    let status =
+        antiphon_lab::cli::Status { schema: "antiphon.lab.v1", dir: "/tmp/lab".into(), rows };
+    recorded("lab", &json!(status));
+}
+
+#[test]
+fn events_of_nodes_are_as_recorded() {
+    let said: Answer<NodeChangesView> = serde_json::from_value(json!({
+        "schema": "antiphon.node-changes.v1",
+        "at": Duration::from_secs(1_777_636_805),
+        "fabric": "acme",
+        "region": "us",
+        "gateway": "us-1",
+        "said": {
+            "kinds": ["lifecycle"],
+            "changes": [{
+                "at": Duration::from_secs(1_777_636_803),
+                "node": "n1.example.net",
+                "text": "server started",
+                "is_stop": false,
+            }],
+        },
+    }))
+    .unwrap();
+    recorded("events", &document_of("events", &said, events::json(&said.content)));
+}
+
+#[test]
+fn the_releases_of_gateways_are_as_recorded() {
+    let mut document =
+        version::document(Some(&serde_json::from_value(read(&golden("report"))).unwrap()));
+    assert_eq!(document["version"], env!("CARGO_PKG_VERSION"));
+    document["version"] = json!("0.1.0");
+    recorded("version", &document);
+}
+
+#[test]
+fn a_replay_fits_its_published_schema() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/traces/outage.jsonl");
+    let document = run(&["replay", file.to_str().unwrap(), "-o", "json"]);
+    conform(&document, &schema("replay"), "replay");
+}
+
+fn run(args: &[&str]) -> Value {
+    let output = Command::new(env!("CARGO_BIN_EXE_antiphon")).args(args).output().unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{args:?}: {error}"))
+}
+
+/// A short scenario with faults, so that all lists in the output have entries.
+const SCENARIO: &str = r#"
+about = "Two regions lose each other."
+seeds = [1]
+run_for = "30s"
+settle = "20s"
+regions = { eu = {}, us = {} }
+step = [{ at = "20s", partition = ["eu", "us"], for = "2s" }, { at = "29s", reset = ["eu", "us"] }]
+expect = [{ complete = ["15s", "30s"] }, { by = "29s", alarm = "natively-joined" }]
+"#;
+
+#[test]
+fn simulations_fit_their_published_schemas() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("a.toml");
+    fs::write(&file, SCENARIO).unwrap();
+    let file = file.to_str().unwrap();
+    let playbook =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../playbook/tests/examples/update-package.yaml");
+    let fails = ["--nodes", "ap=100", "--fail", "50%"];
+    for (name, args) in [
+        ("simulation", &["run", file, "--what-if", "down:eu-1@25s"][..]),
+        ("playbook-simulation", &[&["playbook", playbook][..], &fails].concat()),
+        ("swarm", &["swarm", "--seeds", "1..2", "--gateways", "3"]),
+    ] {
+        let document = run(&[&["sim"], args, &["-o", "json"]].concat());
+        conform(&document, &schema(name), name);
+    }
+}

@@ -1,0 +1,91 @@
+//! Two regions with different CAs, and the configuration of a gateway in one of them.
+
+use std::{fs, sync::Arc};
+
+use antiphon_gateway::{config, vouch::Vouching};
+use antiphon_identity::v2::ClientPermissions;
+
+use super::region::Region;
+
+/// `eu` has the gateway that vouches. `us` has the callers.
+pub(crate) struct Fabric {
+    pub(crate) eu: Region,
+    pub(crate) us: Region,
+}
+
+/// Settings to vouch for callers with certificates. `{us}` is the folder with the files of `us`.
+pub(crate) const V1: &str = r#"
+[vouch]
+certificate = "eu.privileged.mcollective.pem"
+key = "eu.privileged.mcollective-key.pem"
+ca = "ca.pem"
+[[vouch.callers]]
+from = ["us"]
+ca = "{us}/ca.pem"
+crl = ["{us}/revoked.pem"]
+callers = ["choria=*"]
+as = "choria={name}.us"
+"#;
+
+/// Settings to vouch for callers with tokens.
+pub(crate) const V2: &str = r#"
+[vouch]
+signer = { token = "gw.jwt", seed = "gw.seed", issuer = "{own-issuer}" }
+[[vouch.callers]]
+from = ["us"]
+issuers = { choria = "{issuer}" }
+callers = ["up=*"]
+as = "up={name}.us"
+token = "callers-of-us.jwt"
+"#;
+
+const GATEWAY: &str = r#"
+fabric = "acme"
+region = "eu"
+[broker]
+servers = ["nats://localhost:4222"]
+[link]
+listen = "0.0.0.0:7440"
+advertise = "eu-1.example.net:7440"
+tls = { certificate = "gw.pem", key = "gw-key.pem", ca = "ca.pem" }
+[export]
+collectives = ["mcollective"]
+"#;
+
+impl Fabric {
+    pub(crate) fn new() -> Self {
+        let fleet = ClientPermissions { fleet_management: true, ..ClientPermissions::default() };
+        let delegator =
+            ClientPermissions { authentication_delegator: true, ..ClientPermissions::default() };
+        let (eu, us) = (Region::new("eu"), Region::new("us"));
+        eu.certify_gateway("antiphon://acme/eu/eu-1");
+        eu.certify("eu.privileged.mcollective", 4000);
+        eu.token("gw", "up=gw", &[], delegator);
+        eu.token("callers-of-us", "up=us", &["*"], fleet.clone());
+        us.certify("alice.mcollective", 4000);
+        us.revoke(&[]);
+        us.token("alice", "up=alice", &["rpcutil.*"], fleet);
+        Self { eu, us }
+    }
+
+    /// Reads a configuration with these settings, like `antiphon config check`.
+    pub(crate) fn check(&self, settings: &str) -> Result<config::Config, Vec<String>> {
+        let us = self.us.path("").display().to_string();
+        let settings = settings
+            .replace("{us}", us.trim_end_matches('/'))
+            .replace("{issuer}", &self.us.issuer())
+            .replace("{own-issuer}", &self.eu.issuer());
+        let file = self.eu.path("gateway.toml");
+        fs::write(&file, format!("{GATEWAY}{settings}")).unwrap();
+        let text = |problem: &config::Problem| {
+            let line = problem.line.map_or("-".to_owned(), |line| line.to_string());
+            format!("{line} {}: {}", problem.key, problem.reason)
+        };
+        config::check(&file).map_err(|problems| problems.list().iter().map(text).collect())
+    }
+}
+
+/// Returns what the section `[vouch]` loads, or the problems of the configuration.
+pub(crate) fn check(fabric: &Fabric, settings: &str) -> Result<Arc<Vouching>, Vec<String>> {
+    fabric.check(settings).map(|config| config.vouch.expect("it vouches"))
+}

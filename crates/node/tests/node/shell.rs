@@ -1,0 +1,168 @@
+//! Tests of the agent `shell`, whose commands outlive the node.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant, SystemTime};
+
+use crate::harness::caller::Caller;
+use crate::harness::machine::{Machine, REAL};
+use crate::harness::nodes::TestNode;
+use crate::harness::wait_for;
+use serde_json::{Value, json};
+
+impl Machine {
+    async fn shell(&mut self, action: &str, data: Value) -> Value {
+        self.call("shell", action, data).await
+    }
+
+    /// Starts a command, and returns its handle.
+    async fn start_command(&mut self, command: &str) -> String {
+        let reply = self.shell("start", json!({ "command": command })).await;
+        reply["data"]["handle"].as_str().unwrap_or_else(|| panic!("{reply}")).to_owned()
+    }
+
+    /// Waits until a command has ended, and returns its entry in the list.
+    async fn ended(&mut self, handle: &str) -> Value {
+        let deadline = Instant::now() + Duration::from_secs(30);
+        loop {
+            let job = self.shell("list", json!({})).await["data"]["jobs"][handle].clone();
+            assert!(Instant::now() < deadline, "{job}");
+            if job["status"] != "running" {
+                return job;
+            }
+        }
+    }
+
+    fn job(&self, handle: &str) -> PathBuf {
+        self.server.file(&format!("jobs/shell/{handle}"))
+    }
+}
+
+#[tokio::test]
+async fn run_returns_the_output_and_the_exit_code_and_leaves_nothing() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let reply = machine.shell("run", json!({"command": "echo out; echo err >&2; exit 3"})).await;
+    let expected = json!({"stdout": "out\n", "stderr": "err\n", "success": true, "exitcode": 3});
+    assert_eq!((&reply["statuscode"], &reply["data"]), (&json!(0), &expected));
+    let left = std::fs::read_dir(machine.server.file("jobs/shell")).unwrap();
+    assert_eq!(left.count(), 0);
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_command_that_takes_too_long_is_killed_with_its_children() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let alive = machine.server.file("alive");
+    let command = format!("echo early; (while :; do : > {0}; sleep 0.05; done)", alive.display());
+    let reply = machine.shell("run", json!({"command": command, "timeout": 0.5})).await;
+    let data = &reply["data"];
+    assert_eq!((&data["success"], &data["exitcode"]), (&json!(false), &json!(143)), "{reply}");
+    assert_eq!(data["stdout"], "early\n");
+    std::fs::remove_file(&alive).unwrap();
+    let reply = machine.shell("run", json!({"command": "sleep 0.3", "timeout": 5})).await;
+    assert_eq!(reply["data"]["success"], true, "{reply}");
+    assert!(!alive.exists(), "the child still runs");
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_command_outlives_its_node_and_its_output_can_be_read_in_parts() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let gate = machine.server.file("gate");
+    let command =
+        format!("echo one; while [ ! -e {} ]; do sleep 0.05; done; echo two", gate.display());
+    let handle = machine.start_command(&command).await;
+    let started = machine.job(&handle).join("stdout");
+    wait_for("the first output", || started.metadata().unwrap().len() > 0).await;
+
+    machine.node.stop().await;
+    machine.node = TestNode::start(machine.server.file("node.toml"), Caller::AT_MS).await;
+    machine.caller.wait_for_startup().await;
+
+    let status = machine.shell("status", json!({"handle": handle})).await;
+    assert_eq!(status["data"], json!({"status": "running", "stdout": "one\n", "stderr": ""}));
+    std::fs::write(gate, "").unwrap();
+    let job = machine.ended(&handle).await;
+    assert_eq!(job, json!({"id": handle, "command": command, "status": "stopped", "signal": 0}));
+    let status = machine.shell("status", json!({"handle": handle, "stdout_offset": 4})).await;
+    assert_eq!(
+        status["data"],
+        json!({"status": "stopped", "stdout": "two\n", "stderr": "", "exitcode": 0})
+    );
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn kill_ends_a_command() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let handle = machine.start_command("sleep 600").await;
+    let killed = machine.shell("kill", json!({"handle": handle})).await;
+    assert_eq!((&killed["statuscode"], &killed["data"]), (&json!(0), &json!({})));
+    let job = machine.ended(&handle).await;
+    assert_eq!((&job["status"], &job["signal"]), (&json!("stopped"), &json!(15)));
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_command_belongs_to_the_caller_who_started_it() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let handle = machine.start_command("sleep 600").await;
+    let about = machine.job(&handle).join("about.json");
+    let text = std::fs::read_to_string(&about).unwrap();
+    std::fs::write(&about, text.replace("alice", "bob")).unwrap();
+
+    assert_eq!(machine.shell("list", json!({})).await["data"], json!({"jobs": {}}));
+    for action in ["status", "kill"] {
+        let reply = machine.shell(action, json!({"handle": handle})).await;
+        assert_eq!(reply["statuscode"], 5, "{reply}");
+    }
+    let statuses = machine.shell("statuses", json!({"handles": [handle]})).await;
+    assert_eq!(statuses["data"]["statuses"][&handle]["status"], "error");
+
+    std::fs::write(&about, text).unwrap();
+    let killed = machine.shell("kill", json!({"handle": handle})).await;
+    assert_eq!(killed["statuscode"], 0);
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn the_result_of_a_command_is_removed_after_a_day() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let (old, new) = (machine.start_command("true").await, machine.start_command("true").await);
+    machine.ended(&old).await;
+    machine.ended(&new).await;
+    let exit_code = std::fs::File::options().write(true).open(machine.job(&old).join("exitcode"));
+    let yesterday = SystemTime::now() - Duration::from_secs(25 * 3600);
+    exit_code.unwrap().set_modified(yesterday).unwrap();
+
+    let jobs = machine.shell("list", json!({})).await["data"]["jobs"].clone();
+
+    assert_eq!(jobs.as_object().unwrap().keys().collect::<Vec<_>>(), [&new]);
+    assert!(!machine.job(&old).exists());
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn a_command_that_cannot_start_names_the_reason() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let reply = machine.shell("start", json!({"command": "id", "user": "nosuch"})).await;
+    let reason = "user \"nosuch\" does not exist on this node";
+    assert_eq!((&reply["statuscode"], &reply["statusmsg"]), (&json!(5), &json!(reason)));
+    std::fs::write(machine.server.file("jobs"), "").unwrap();
+    let reply = machine.shell("start", json!({"command": "id"})).await;
+    assert_eq!(reply["statuscode"], 5);
+    assert!(reply["statusmsg"].as_str().unwrap().contains("jobs/shell"), "{reply}");
+    machine.node.stop().await;
+}
+
+#[tokio::test]
+async fn output_that_does_not_fit_into_a_message_is_cut_off_with_a_note() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let command = "head -c 3000000 /dev/zero | tr '\\0' '\"'";
+    let reply = machine.shell("run", json!({ "command": command })).await;
+    let (stdout, stderr) = (&reply["data"]["stdout"], reply["data"]["stderr"].as_str().unwrap());
+    let length = stdout.as_str().unwrap().len();
+    assert!(length > 50_000, "{length}");
+    let note = format!("{} bytes of the output do not fit into a message\n", 3_000_000 - length);
+    assert_eq!(stderr, note);
+    machine.node.stop().await;
+}

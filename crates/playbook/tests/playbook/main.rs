@@ -1,0 +1,13 @@
+//! Tests of playbooks: their format, and runs in a simulated world.
+
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
+
+mod crash;
+mod examples;
+mod machine;
+mod mistakes;
+mod racks;
+mod random;
+mod secrets;
+mod simulated;
+mod world;

@@ -1,0 +1,11 @@
+//! Simulations that run as tests.
+
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
+
+mod expected;
+mod folding;
+mod mixed_releases;
+mod registrations;
+mod slow_region;
+mod swarm;
+mod trust;

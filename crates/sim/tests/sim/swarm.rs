@@ -1,0 +1,46 @@
+//! Tests of random scenarios, including seeds that revealed defects.
+
+use antiphon_sim::{Scenario, gateway, swarm};
+
+/// Seeds that revealed a defect, with its description. They use scenarios of the default size.
+const FOUND: [(u64, &str); 6] = [
+    (25, "a federated request was expected to follow a node that had moved"),
+    (34, "clients sent more than small windows can carry while reachability was checked"),
+    (755, "a gateway that crashed after its clock was set back looked like a duplicate"),
+    (956, "a gateway that was paused right after a link came up considered its sibling lost"),
+    (3797, "a region whose last node had left still reported its service"),
+    (2976, "a service was expected before its region had noticed it"),
+];
+
+#[test]
+fn seeds_that_once_failed_pass() {
+    for (seed, why) in FOUND {
+        let outcome = swarm::try_seed(seed, &swarm::Shape::default(), gateway);
+        assert!(outcome.is_good(), "seed {seed} ({why}): {}", outcome.violations.first().unwrap());
+    }
+}
+
+#[test]
+fn the_same_seed_gives_the_same_trace() {
+    let run = |seed| swarm::try_seed(seed, &swarm::Shape::default(), gateway).trace;
+    assert_eq!(run(3), run(3));
+    assert_ne!(run(3), run(4));
+}
+
+#[test]
+fn every_random_scenario_can_be_run() {
+    for seed in 1..=2000 {
+        let plan = swarm::scenario(seed, &swarm::Shape::default()).plan("drawn", "");
+        assert!(plan.is_ok(), "seed {seed}: {}", plan.unwrap_err());
+    }
+}
+
+#[test]
+fn a_minimised_scenario_still_has_clients() {
+    let text = "about = ''\nseeds = [1]\nrun_for = '30s'\nsettle = '20s'\n\
+                regions = { eu = {}, us = {} }\n\
+                expect = [{ complete = ['15s', '25s'], within = '1us' }]\n";
+    let scenario = Scenario::parse("slow", text).unwrap();
+    let smallest = swarm::minimise(&scenario, 1, gateway);
+    assert_eq!(smallest.regions.len(), 1);
+}

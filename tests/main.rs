@@ -1,0 +1,13 @@
+//! Tests of the whole workspace. The modules `broker`, `causes`, `real` and `tasks` start real
+//! servers.
+
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
+
+mod architecture;
+mod broker;
+mod causes;
+mod dependencies;
+mod real;
+mod simulations;
+mod tasks;
+mod traces;
