@@ -48,6 +48,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "output", "playbook", "proto", "puppet", "settings", "sim", "text", "wire",
         ],
     ),
+    ("testkit", &["broker", "identity", "lab", "puppet"]),
     ("bench", &["broker", "core", "gateway", "identity", "lab", "sim", "tests", "wire"]),
     (
         "tests",

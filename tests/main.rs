@@ -1,10 +1,8 @@
-//! Tests of the whole workspace. The modules `broker`, `causes`, `real` and `tasks` start real
-//! servers.
+//! Tests of the whole workspace. The modules `causes`, `real` and `tasks` start real servers.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 mod architecture;
-mod broker;
 mod causes;
 mod dependencies;
 mod real;

@@ -2,9 +2,6 @@
 
 #[path = "../crates/node/tests/node/harness/mod.rs"]
 mod harness;
-#[path = "../crates/puppet/tests/stand_in/mod.rs"]
-#[allow(unreachable_pub, dead_code, reason = "shared with other tests")]
-mod stand_in;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -14,12 +11,12 @@ use antiphon_client::cli::TasksCommand;
 use antiphon_client::render::Style;
 use antiphon_client::{Console, Environment};
 use antiphon_node::{Clock, NodeConfig, Server};
+use antiphon_testkit::puppet::StandIn;
 use clap::Parser;
 use harness::broker::NatsServer;
 use harness::client::CLIENT;
 use harness::nodes::{N1, write_config};
 use harness::{vectors, wait_for};
-use stand_in::StandIn;
 use tokio_util::sync::CancellationToken;
 
 #[derive(Parser)]
@@ -56,7 +53,7 @@ async fn tasks(server: &NatsServer, line: &str) -> (ExitCode, String, String) {
     };
     let config = server.file("client.toml").display().to_string();
     let words = line.split(' ').chain(["--config", &config]);
-    let environment = Environment::new([], server.folder.path().to_owned());
+    let environment = Environment::new([], server.folder().to_owned());
     let code = Line::parse_from(words).tasks.run(&mut console, &environment).await;
     let text = |written: Written| String::from_utf8(written.0.lock().unwrap().clone()).unwrap();
     (code, text(out), text(err))
@@ -92,7 +89,7 @@ async fn a_task_goes_from_the_puppet_server_through_the_node_to_the_user() {
     std::fs::write(tasks_folder.join("deploy.sh"), script).unwrap();
     let metadata = r#"{"description": "d", "parameters": {"version": {"type": "String[1]"}}}"#;
     std::fs::write(tasks_folder.join("deploy.json"), metadata).unwrap();
-    let puppet = StandIn::start(server.folder.path(), &server.file("modules")).await;
+    let puppet = StandIn::start(server.folder(), &server.file("modules")).await;
     write_client(&server, &puppet.url);
     let config = format!(
         r#"

@@ -7,7 +7,6 @@
     reason = "only tests use this crate"
 )]
 
-mod broker;
 mod cargo;
 mod emulation;
 mod fabric;
@@ -17,7 +16,6 @@ mod message;
 mod peer;
 mod stream;
 
-pub use broker::{Connection, Nats};
 pub use cargo::{metadata, normal_tree, workspace_root};
 pub use emulation::memory_kib;
 pub use fabric::{Fabric, collectives, drops, even_costs, program, run, vector};

@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, sync::OnceLock, time::Duration};
 
 use antiphon_lab::{pki::Profile, wait};
-use antiphon_tests::{Fabric, Nats, run};
+use antiphon_testkit::nats::NatsCluster;
+use antiphon_tests::{Fabric, run};
 use serde_json::Value;
 
 /// The time limit for a finding. A certificate has to be read again, and beacons and adverts have
@@ -147,7 +148,7 @@ async fn a_configuration_is_tried_before_the_first_start() {
 
     // The check finds a broker that allows fewer subscriptions for each connection than the gateway
     // needs.
-    let nats = Nats::start(|options| options.extra = "max_subscriptions: 5".to_owned()).await;
+    let nats = NatsCluster::start(1, "max_subscriptions: 5").await;
     let text = std::fs::read_to_string(&config).expect("a configuration");
     let mut limited: toml::Table = text.parse().expect("TOML");
     let servers = toml::Value::from(nats.cluster.urls());

@@ -3,9 +3,13 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_broker::{Monitors, SubscriptionId};
+use antiphon_broker::{BrokerConfig, Monitors};
 use antiphon_lab::wait;
-use antiphon_tests::{Connection, Fabric, Nats, Peer, collectives, vector};
+use antiphon_testkit::{
+    adapter::{self, Client},
+    nats::NatsCluster,
+};
+use antiphon_tests::{Fabric, Peer, collectives, vector};
 use serde_json::Value;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -35,7 +39,7 @@ async fn listener(url: &str, subjects: &[String]) -> TcpStream {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_of_every_server_of_a_cluster_is_read() {
-    let nats = Nats::start(|options| options.servers = 2).await;
+    let nats = NatsCluster::start(2, "").await;
     let urls = nats.cluster.urls();
     let mut wanted = BTreeSet::new();
     let mut listeners = Vec::new();
@@ -65,27 +69,25 @@ async fn every_page_of_every_server_of_a_cluster_is_read() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn who_listens_to_exactly_a_subject_is_asked_of_every_server() {
-    let nats = Nats::start(|options| options.servers = 2).await;
+    let nats = NatsCluster::start(2, "").await;
     let subject = "mcollective.broadcast.service.registry";
     let config = |index: usize| {
-        let url = nats.cluster.urls()[index].parse().unwrap();
-        let mut config = nats.config();
-        (config.servers, config.discover) = (vec![url], false);
-        config
+        let url = nats.cluster.urls().remove(index);
+        BrokerConfig { discover: false, ..adapter::config(&[url]) }
     };
     let monitors = monitors(&nats.cluster.monitors());
-    let mut gateway = Connection::open(config(0)).await;
+    let mut gateway = Client::connect(config(0)).await;
     gateway.subscribe("mcollective.broadcast.service.*", Some("antiphon_lab")).await;
-    gateway.settle().await;
+    gateway.barrier().await;
     let (listeners, coverage) = monitors.listeners(subject).await;
     assert_eq!(
         (listeners.len(), coverage.problem),
         (0, None),
         "wildcard subscriptions do not count"
     );
-    let mut service = Connection::open(config(1)).await;
-    let _: SubscriptionId = service.subscribe(subject, Some("registry")).await;
-    service.settle().await;
+    let mut service = Client::connect(config(1)).await;
+    service.subscribe(subject, Some("registry")).await;
+    service.barrier().await;
     let (listeners, _) = monitors.listeners(subject).await;
     assert_eq!(listeners[0].group, "registry");
 }

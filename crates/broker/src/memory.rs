@@ -23,7 +23,7 @@ use crate::{
     broker::Broker,
     budget::MemoryBudget,
     config::{MEMORY_BYTES_DEFAULT, QUEUE_LEN_DEFAULT},
-    port::{Operation, Publication, RefusedPublish},
+    port::{BrokerEvent, Operation, Publication, RefusedPublish},
     protocol::Pattern,
     stats::Stats,
 };
@@ -132,6 +132,21 @@ impl MemoryBroker {
     /// Returns every subscription, sorted.
     pub fn interest(&self) -> Vec<Interest> {
         self.exchange().interest()
+    }
+
+    /// Returns the messages on this subject among the last [`PENDING_MAX`] that were published.
+    pub fn published_on(&self, subject: &str) -> Vec<Publication> {
+        self.exchange().published_on(subject)
+    }
+
+    /// Sends an event to every connection, such as one that follows a reload of a real server.
+    pub fn report(&self, event: impl Fn() -> BrokerEvent) {
+        self.exchange().report(event);
+    }
+
+    /// Ends the task of every connection without the event `Closed`, as a panic would.
+    pub fn abandon_connections(&self) {
+        self.exchange().abandon_connections();
     }
 
     /// Locks the state. It stays consistent if a thread panicked, because each change is one call

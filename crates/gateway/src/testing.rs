@@ -1,10 +1,7 @@
 //! Helpers for tests: certificates, a report, and a shell that returns it.
 
-mod bus;
-
 use std::{
     fs,
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -13,11 +10,7 @@ use std::{
 use antiphon_core::{Config, Gateway, Hello, Incarnation, Now};
 
 use antiphon_identity::{CommonName, CredentialFiles, Names};
-use rcgen::{
-    BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType,
-    IsCa, KeyIdMethod, KeyPair, RevokedCertParams, SanType, SerialNumber, string::Ia5String,
-};
-use tempfile::TempDir;
+use antiphon_testkit::pki::{self, Subject, serial_of};
 use tokio::sync::mpsc;
 
 use crate::{
@@ -30,13 +23,8 @@ use crate::{
     shell::{self, CertificateFacts, Query, Report, ShellHandle},
 };
 
-pub(crate) use bus::Bus;
-
-/// A CA, with its files in a temporary folder.
-pub(crate) struct Authority {
-    folder: TempDir,
-    issuer: CertifiedIssuer<'static, KeyPair>,
-}
+/// A CA for gateways, with its files in a temporary folder.
+pub(crate) struct Authority(pki::Authority);
 
 impl Authority {
     pub(crate) fn new() -> Self {
@@ -44,17 +32,11 @@ impl Authority {
     }
 
     pub(crate) fn named(name: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let mut params = CertificateParams::new(Vec::new()).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, name);
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        fs::write(folder.path().join("ca.pem"), issuer.pem()).unwrap();
-        Self { folder, issuer }
+        Self(pki::Authority::new(name))
     }
 
     pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+        self.0.folder()
     }
 
     /// Creates the files `<name>.pem` and `<name>-key.pem` of a certificate with these URIs and DNS
@@ -64,50 +46,21 @@ impl Authority {
     }
 
     fn issue_until(&self, name: &str, uris: &[&str], dns: &[&str], year: i32) -> CredentialFiles {
-        let key = KeyPair::generate().unwrap();
-        let dns: Vec<String> = dns.iter().map(|&name| name.to_owned()).collect();
-        let mut params = CertificateParams::new(dns).unwrap();
-        params.serial_number = Some(serial(name));
-        params.not_after = rcgen::date_time_ymd(year, 1, 1);
-        for uri in uris {
-            params.subject_alt_names.push(SanType::URI(Ia5String::try_from(*uri).unwrap()));
-        }
-        let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        let tls = CredentialFiles::new(
-            self.folder().join(format!("{name}.pem")),
-            self.folder().join(format!("{name}-key.pem")),
-            self.folder().join("ca.pem"),
-        );
-        fs::write(&tls.certificate, certificate.pem()).unwrap();
-        fs::write(&tls.key, key.serialize_pem()).unwrap();
-        fs::set_permissions(&tls.key, fs::Permissions::from_mode(0o600)).unwrap();
-        tls
+        let subject = Subject::nameless().with_serial(serial_of(name)).until(year);
+        let subject = dns.iter().copied().fold(subject, Subject::and_dns);
+        self.0.write(name, &uris.iter().copied().fold(subject, Subject::and_uri))
     }
 
     /// Creates a file that lists the certificates of these names as revoked.
     pub(crate) fn revoke(&self, file: &str, names: &[&str]) -> PathBuf {
-        let revoked = |name: &&str| RevokedCertParams {
-            serial_number: serial(name),
-            revocation_time: rcgen::date_time_ymd(2020, 1, 1),
-            reason_code: None,
-            invalidity_date: None,
-        };
-        let params = CertificateRevocationListParams {
-            this_update: rcgen::date_time_ymd(2020, 1, 1),
-            next_update: rcgen::date_time_ymd(4000, 1, 1),
-            crl_number: SerialNumber::from(1),
-            issuing_distribution_point: None,
-            revoked_certs: names.iter().map(revoked).collect(),
-            key_identifier_method: KeyIdMethod::Sha256,
-        };
         let path = self.folder().join(file);
-        fs::write(&path, params.signed_by(&self.issuer).unwrap().pem().unwrap()).unwrap();
+        fs::write(&path, self.0.crl_of(names)).unwrap();
         path
     }
 
     /// Returns the CA's own certificate as PEM.
     pub(crate) fn pem(&self) -> String {
-        self.issuer.pem()
+        self.0.pem()
     }
 
     /// Issues a certificate like [`Self::issue`], but one that has expired.
@@ -122,11 +75,6 @@ impl Authority {
         let tls = self.issue(gateway, &[&uri], &[]);
         Arc::new(notary(&tls))
     }
-}
-
-/// Returns the serial number for a certificate of this name, which is the same for every CA.
-fn serial(name: &str) -> SerialNumber {
-    SerialNumber::from_slice(format!("#{name}").as_bytes())
 }
 
 /// Returns a notary of fabric `acme` with this certificate. The name `gw.us.example.net` represents

@@ -2,15 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-#[allow(unreachable_pub, reason = "shared with other tests")]
-mod stand_in;
-
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use antiphon_puppet::{Server, ServerError, TaskName, TlsFiles};
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
-use stand_in::StandIn;
+use antiphon_testkit::pki::{Authority, Subject};
+use antiphon_testkit::puppet::StandIn;
 use tempfile::TempDir;
 
 /// Creates certificates for `localhost` and `client`, and a module `shop` with a task and a helper
@@ -31,18 +28,12 @@ fn folder() -> TempDir {
 }
 
 fn issue(folder: &Path) {
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.distinguished_name.push(DnType::CommonName, "Puppet CA");
-    let key = KeyPair::generate().unwrap();
-    std::fs::write(folder.join("ca.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
-    let issuer = Issuer::new(params, key);
+    let authority = Authority::new("Puppet CA");
+    std::fs::write(folder.join("ca.pem"), authority.pem()).unwrap();
     for name in ["localhost", "client"] {
-        let key = KeyPair::generate().unwrap();
-        let params = CertificateParams::new(vec![name.to_owned()]).unwrap();
-        let certificate = params.signed_by(&key, &issuer).unwrap();
-        std::fs::write(folder.join(format!("{name}.pem")), certificate.pem()).unwrap();
-        std::fs::write(folder.join(format!("{name}-key.pem")), key.serialize_pem()).unwrap();
+        let subject = Subject::dns(name);
+        std::fs::write(folder.join(format!("{name}.pem")), authority.sign(&subject)).unwrap();
+        std::fs::write(folder.join(format!("{name}-key.pem")), subject.key_pem()).unwrap();
     }
 }
 

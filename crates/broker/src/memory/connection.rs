@@ -37,7 +37,7 @@ enum WaitingFor {
     Room,
 }
 
-/// The caller dropped the event channel.
+/// The caller dropped the event channel, or the broker abandoned the connection.
 struct Abandoned;
 
 impl MemoryConnection {
@@ -54,6 +54,9 @@ impl MemoryConnection {
     async fn serve(&mut self) -> Result<(), Abandoned> {
         let mut open = true;
         loop {
+            if !self.broker.exchange().is_known(self.id) {
+                return Err(Abandoned);
+            }
             let waiting = self.deliver()?;
             if let (WaitingFor::Message, false) = (&waiting, open) {
                 return Ok(());

@@ -38,6 +38,8 @@ pub(super) struct Exchange {
     /// groups that a test uses.
     turns: BTreeMap<String, u64>,
     denied: Vec<(String, Operation, Pattern)>,
+    /// The last [`PENDING_MAX`] messages.
+    published: VecDeque<Publication>,
 }
 
 #[derive(Debug)]
@@ -61,6 +63,7 @@ impl Exchange {
             connected_ever: 0,
             turns: BTreeMap::new(),
             denied: Vec::new(),
+            published: VecDeque::new(),
         }
     }
 
@@ -86,6 +89,27 @@ impl Exchange {
 
     pub(super) fn disconnect(&mut self, id: ConnectionId) {
         self.connections.remove(&id);
+    }
+
+    pub(super) fn abandon_connections(&mut self) {
+        for connection in std::mem::take(&mut self.connections).into_values() {
+            connection.wake.notify_one();
+        }
+    }
+
+    pub(super) fn is_known(&self, id: ConnectionId) -> bool {
+        self.connections.contains_key(&id)
+    }
+
+    pub(super) fn report(&mut self, event: impl Fn() -> BrokerEvent) {
+        for connection in self.connections.values_mut() {
+            connection.report(event());
+        }
+    }
+
+    pub(super) fn published_on(&self, subject: &str) -> Vec<Publication> {
+        let on_subject = self.published.iter().filter(|message| message.subject == subject);
+        on_subject.cloned().collect()
     }
 
     pub(super) fn next_item(&mut self, id: ConnectionId) -> Option<QueuedItem> {
@@ -156,6 +180,10 @@ impl Exchange {
 
     pub(super) fn publish(&mut self, publication: &Publication) -> Result<(), RefusedPublish> {
         self.check(publication)?;
+        if self.published.len() == PENDING_MAX {
+            self.published.pop_front();
+        }
+        self.published.push_back(publication.clone());
         let mut groups: BTreeMap<String, Vec<(ConnectionId, SubscriptionId)>> = BTreeMap::new();
         let mut takers = Vec::new();
         for (id, connection) in &self.connections {

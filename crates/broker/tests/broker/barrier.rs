@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use antiphon_broker::{BarrierId, BrokerCommand, BrokerEvent};
 
-use crate::support::{Client, NatsServer, Relay, config};
+use crate::support::{Client, NatsServer, config, relay};
 
 #[tokio::test]
 async fn what_was_published_before_a_barrier_has_reached_the_server_when_it_passes() {
-    let server = NatsServer::start("");
-    let relay = Relay::start(server.port(), Duration::from_millis(20)).await;
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), Duration::from_millis(20)).await;
     let mut near = Client::connect(config(&[server.url()])).await;
     near.subscribed("a").await;
-    let mut far = Client::connect(config(&[relay.url()])).await;
+    let mut far = Client::connect(config(&[relay::url(&relay)])).await;
     let expected: Vec<String> = (0..500).map(|n| n.to_string()).collect();
     for payload in &expected {
         far.publish("a", payload.clone()).await;
@@ -24,7 +24,7 @@ async fn what_was_published_before_a_barrier_has_reached_the_server_when_it_pass
 
 #[tokio::test]
 async fn barriers_pass_in_order() {
-    let server = NatsServer::start("");
+    let server = NatsServer::start("").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     for id in 0..100 {
         client.publish("a", "x").await;
@@ -40,11 +40,11 @@ async fn barriers_pass_in_order() {
 
 #[tokio::test]
 async fn a_connection_that_is_closed_has_published_everything() {
-    let server = NatsServer::start("");
-    let relay = Relay::start(server.port(), Duration::from_millis(5)).await;
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), Duration::from_millis(5)).await;
     let mut near = Client::connect(config(&[server.url()])).await;
     near.subscribed("a").await;
-    let far = Client::connect(config(&[relay.url()])).await;
+    let far = Client::connect(config(&[relay::url(&relay)])).await;
     for n in 0..100 {
         far.publish("a", n.to_string()).await;
     }

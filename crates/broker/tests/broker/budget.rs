@@ -30,8 +30,7 @@ fn assert_within_budget(broker: &Broker) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_caller_that_holds_messages_pauses_reading_and_loses_nothing() {
-    let server =
-        NatsServer::start("http: \"127.0.0.1:-1\"\nmax_pending: 256MB\nwrite_deadline: \"60s\"");
+    let server = NatsServer::start("max_pending: 256MB\nwrite_deadline: \"60s\"").await;
     let mut config_of_holder = config(&[server.url()]);
     config_of_holder.memory_bytes_max = BUDGET;
     let mut holder = Client::connect(config_of_holder).await;
@@ -65,7 +64,7 @@ async fn a_caller_that_holds_messages_pauses_reading_and_loses_nothing() {
 
 #[tokio::test]
 async fn a_message_larger_than_the_budget_passes() {
-    let server = NatsServer::start("");
+    let server = NatsServer::start("").await;
     let mut config = config(&[server.url()]);
     config.memory_bytes_max = 1;
     let mut client = Client::connect(config).await;
@@ -80,7 +79,8 @@ async fn a_message_larger_than_the_budget_passes() {
 
 #[tokio::test]
 async fn a_disconnect_because_of_slow_reading_is_reported() {
-    let server = NatsServer::start("max_pending: 1MB\nmax_payload: 1MB\nwrite_deadline: \"1s\"");
+    let server =
+        NatsServer::start("max_pending: 1MB\nmax_payload: 1MB\nwrite_deadline: \"1s\"").await;
     let mut config_of_holder = config(&[server.url()]);
     config_of_holder.memory_bytes_max = BUDGET;
     let mut holder = Client::connect(config_of_holder).await;
@@ -107,7 +107,8 @@ async fn a_disconnect_because_of_slow_reading_is_reported() {
 /// no messages.
 #[tokio::test]
 async fn a_process_that_stood_still_knows_that_it_was_cut_for_reading_slowly() {
-    let server = NatsServer::start("max_pending: 1MB\nmax_payload: 1MB\nwrite_deadline: \"1s\"");
+    let server =
+        NatsServer::start("max_pending: 1MB\nmax_payload: 1MB\nwrite_deadline: \"1s\"").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     client.subscribed("a").await;
     // This thread is the only one: while it publishes, nothing is read.

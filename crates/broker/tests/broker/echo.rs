@@ -4,7 +4,7 @@ use crate::support::{Client, NatsServer, config};
 
 #[tokio::test]
 async fn without_echo_a_group_gives_our_messages_to_its_other_members() {
-    let server = NatsServer::start("");
+    let server = NatsServer::start("").await;
     let mut quiet = config(&[server.url()]);
     quiet.echo = false;
     let mut one = Client::connect(quiet.clone()).await;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_broker::{BrokerCommand, BrokerEvent};
 use tokio::sync::oneshot;
 
-use crate::support::{Client, NatsServer, RawClient, Relay, SlowCluster, config};
+use crate::support::{Client, NatsServer, RawClient, SlowCluster, config, relay};
 
 /// The number of times that the member leaves and joins again.
 const ROUNDS: usize = 40;
@@ -15,10 +15,10 @@ const DELAY: Duration = Duration::from_millis(4);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_leaves_and_rejoins_under_load_loses_nothing_and_repeats_nothing() {
-    let server = NatsServer::start("");
-    let relay = Relay::start(server.port(), DELAY).await;
-    let mut stays = Client::connect(config(&[relay.url()])).await;
-    let mut wanders = Client::connect(config(&[relay.url()])).await;
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), DELAY).await;
+    let mut stays = Client::connect(config(&[relay::url(&relay)])).await;
+    let mut wanders = Client::connect(config(&[relay::url(&relay)])).await;
     stays.subscribe("work", Some("g")).await;
     stays.barrier().await;
     let (stop, stopped) = oneshot::channel();
@@ -125,18 +125,19 @@ async fn a_message_for_groups_arrives_once_in_each_while_a_member_leaves_another
 
 #[tokio::test]
 async fn a_leave_that_the_connection_did_not_survive_ends_with_it() {
-    let server = NatsServer::start("");
-    let relay = Relay::start(server.port(), DELAY).await;
-    let mut client = Client::connect(config(&[relay.url()])).await;
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), DELAY).await;
+    let mut client = Client::connect(config(&[relay::url(&relay)])).await;
     let gone = client.subscribe("gone", None).await;
     client.subscribed("stays").await;
-    // The network drops the UNSUB, so no PONG will arrive.
-    relay.mute();
+    // The network holds the UNSUB, so no PONG will arrive.
+    relay.black_hole();
     client.send(BrokerCommand::Unsubscribe { id: gone }).await;
     while client.broker.commands.capacity() < client.broker.commands.max_capacity() {
         tokio::task::yield_now().await;
     }
-    relay.cut();
+    relay.reset();
+    relay.restore();
     let seen = client.until(|event| matches!(event, BrokerEvent::Connected(_))).await;
     assert!(seen.others[0].starts_with("Disconnected"), "{seen:?}");
     assert_eq!(seen.others[1], format!("Unsubscribed {{ id: {gone:?} }}"));

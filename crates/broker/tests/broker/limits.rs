@@ -8,7 +8,7 @@ use crate::support::{Client, NatsServer, config};
 
 #[tokio::test]
 async fn one_subscription_too_many_costs_that_one_until_there_is_room() {
-    let server = NatsServer::start("max_subscriptions: 2");
+    let server = NatsServer::start("max_subscriptions: 2").await;
     let mut config = config(&[server.url()]);
     config.ping_interval = Duration::from_millis(20);
     let mut client = Client::connect(config).await;
@@ -29,7 +29,7 @@ async fn one_subscription_too_many_costs_that_one_until_there_is_room() {
 
 #[tokio::test]
 async fn limits_that_a_server_reloads_are_reported_and_nothing_is_lost() {
-    let server = NatsServer::start("max_payload: 1000");
+    let server = NatsServer::start("max_payload: 1000").await;
     let mut config = config(&[server.url()]);
     config.limits_interval = Some(Duration::from_millis(100));
     let mut client = Client::start(config);
@@ -56,7 +56,7 @@ async fn limits_that_a_server_reloads_are_reported_and_nothing_is_lost() {
 async fn the_smaller_limit_of_an_account_is_known_from_the_start() {
     let user = "{ user: gw, password: p }";
     let account = format!("{{ users: [ {user} ], limits: {{ max_payload: 500 }} }}");
-    let server = NatsServer::start(&format!("accounts {{ A: {account} }}"));
+    let server = NatsServer::start(&format!("accounts {{ A: {account} }}")).await;
     let mut config = config(&[server.url()]);
     let password = Secret::Text("p".to_owned());
     config.auth = Auth::Password { user: "gw".to_owned(), password };

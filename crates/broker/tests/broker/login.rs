@@ -22,7 +22,7 @@ fn password(password: &str) -> Auth {
 
 #[tokio::test]
 async fn a_password_opens_and_a_wrong_one_does_not() {
-    let server = NatsServer::start("authorization { user: gw, password: right }");
+    let server = NatsServer::start("authorization { user: gw, password: right }").await;
     Client::connect(logging_in(&server, password("right"))).await;
     let event = Client::start(logging_in(&server, password("wrong"))).next().await;
     let BrokerEvent::ConnectFailed { server: url, reason } = event else { panic!("{event:?}") };
@@ -32,7 +32,7 @@ async fn a_password_opens_and_a_wrong_one_does_not() {
 
 #[tokio::test]
 async fn a_secret_in_a_file_is_read_at_each_attempt() {
-    let server = NatsServer::start("authorization { token: second }");
+    let server = NatsServer::start("authorization { token: second }").await;
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("token");
     let mut client =
@@ -49,7 +49,7 @@ async fn a_secret_in_a_file_is_read_at_each_attempt() {
 
 #[tokio::test]
 async fn a_choria_token_is_sent_as_token_too() {
-    let server = NatsServer::start("authorization { token: \"a.choria.jwt\" }");
+    let server = NatsServer::start("authorization { token: \"a.choria.jwt\" }").await;
     let auth = Auth::Choria { token: text("a.choria.jwt"), seed: text(&"ab".repeat(32)) };
     Client::connect(logging_in(&server, auth)).await;
 }
@@ -60,7 +60,8 @@ async fn an_nkey_signs_the_servers_nonce() {
     let server = NatsServer::start(&format!(
         "authorization {{ users: [ {{ nkey: {} }} ] }}",
         known.public()
-    ));
+    ))
+    .await;
     let nkey = |key: &Key| Auth::Nkey { seed: text(&key.seed()) };
     Client::connect(logging_in(&server, nkey(&known))).await;
     let event = Client::start(logging_in(&server, nkey(&unknown))).next().await;
@@ -76,7 +77,8 @@ async fn a_credentials_file_opens_until_its_user_expires() {
         jwt(&operator, &operator, None),
         account.public(),
         jwt(&operator, &account, None),
-    ));
+    ))
+    .await;
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("gw.creds");
     fs::write(&file, credentials(&jwt(&account, &user, Some(8)), &user)).unwrap();

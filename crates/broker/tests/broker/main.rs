@@ -10,6 +10,7 @@ mod budget;
 mod echo;
 mod leave;
 mod limits;
+mod load;
 mod login;
 mod monitors;
 mod moves;

@@ -11,7 +11,6 @@ use tokio::{
 
 use crate::support::{Client, NatsServer, config};
 
-const HTTP: &str = "http: \"127.0.0.1:-1\"";
 const NODE: &str = "mcollective.node.n1.example.net";
 
 async fn read(servers: &[&str]) -> (BTreeSet<String>, Option<String>) {
@@ -42,9 +41,9 @@ async fn nodes_behind_a_leaf_connection_are_known_by_its_own_monitor_or_without(
     let free = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = free.local_addr().unwrap();
     drop(free);
-    let hub = NatsServer::start(&format!("{HTTP}\nleafnodes {{ listen: \"{address}\" }}"));
+    let hub = NatsServer::start(&format!("leafnodes {{ listen: \"{address}\" }}")).await;
     let remote = format!("leafnodes {{ remotes: [ {{ url: \"nats-leaf://{address}\" }} ] }}");
-    let leaf = NatsServer::start(&format!("server_name: leaf\n{HTTP}\n{remote}"));
+    let leaf = NatsServer::start(&format!("server_name: leaf\n{remote}")).await;
     let mut node = Client::connect(config(&[leaf.url()])).await;
     node.subscribed(NODE).await;
     // The leaf connection is up when a message from the hub arrives.
@@ -53,7 +52,7 @@ async fn nodes_behind_a_leaf_connection_are_known_by_its_own_monitor_or_without(
         sender.publish(NODE, "x").await;
         tokio::task::yield_now().await;
     }
-    let (hub, leaf) = (hub.address("monitoring"), leaf.address("monitoring"));
+    let (hub, leaf) = (hub.monitor(), leaf.monitor());
     let (found, problem) = read(&[&hub, &leaf]).await;
     assert_eq!((found, problem), ([NODE.to_owned()].into(), None));
     let (found, problem) = read(&[&hub]).await;

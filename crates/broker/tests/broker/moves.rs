@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_broker::BrokerEvent;
 use tokio::time::interval;
 
-use crate::support::{Client, RawClient, Relay, Seen, SlowCluster, config};
+use crate::support::{Client, RawClient, Seen, SlowCluster, config, relay};
 
 /// The pause between two messages.
 const PACE: Duration = Duration::from_millis(5);
@@ -113,9 +113,9 @@ async fn each_publication_arrives_once_while_its_publisher_moves_to_another_serv
 #[tokio::test]
 async fn each_publication_arrives_once_after_its_publisher_has_lost_another_server() {
     let cluster = SlowCluster::start().await;
-    let network = Relay::start(cluster.first.port(), Duration::ZERO).await;
-    let mut publisher = Publisher::connect(&cluster, network.url()).await;
-    network.cut();
+    let network = relay::delayed(cluster.first.port(), Duration::ZERO).await;
+    let mut publisher = Publisher::connect(&cluster, relay::url(&network)).await;
+    network.reset();
     assert_eq!(publisher.client.connected().await.name, "n2");
     for number in 0..AFTER {
         publisher.client.publish("a", number.to_string()).await;

@@ -1,14 +1,17 @@
 //! Servers that stop, start again, or do not answer.
 
-use std::{net::TcpListener, time::Duration};
+use std::{
+    net::{SocketAddr, TcpListener},
+    time::Duration,
+};
 
 use antiphon_broker::BrokerEvent;
 
-use crate::support::{Client, NatsServer, Relay, Seen, await_cluster, config};
+use crate::support::{Client, NatsServer, Seen, await_cluster, config, relay};
 
 #[tokio::test]
 async fn a_broker_that_is_away_at_the_start_is_reported_and_tried_again() {
-    let mut server = NatsServer::start("");
+    let mut server = NatsServer::start("").await;
     server.kill();
     let mut client = Client::start(config(&[server.url()]));
     for _ in 0..3 {
@@ -17,7 +20,7 @@ async fn a_broker_that_is_away_at_the_start_is_reported_and_tried_again() {
         assert_eq!(url, server.url());
         assert!(reason.starts_with("cannot open a TCP connection"), "{reason}");
     }
-    let _server = server.restart();
+    server.restart().await;
     client.connected().await;
 }
 
@@ -33,12 +36,12 @@ async fn a_server_that_takes_the_call_and_says_nothing_is_given_up() {
 
 #[tokio::test]
 async fn a_server_that_comes_back_is_subscribed_again() {
-    let server = NatsServer::start("");
+    let mut server = NatsServer::start("").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     let left = client.subscribed("left").await;
     client.subscribed("kept").await;
     client.leave(left).await;
-    let server = server.restart();
+    server.restart().await;
     let seen = client.until(|event| matches!(event, BrokerEvent::Connected(_))).await;
     assert!(seen.others[0].starts_with("Disconnected"), "{seen:?}");
     client.barrier().await;
@@ -50,9 +53,9 @@ async fn a_server_that_comes_back_is_subscribed_again() {
 
 #[tokio::test]
 async fn the_loss_of_a_server_moves_the_connection_within_its_cluster() {
-    let mut first = NatsServer::start_member("n1", None);
-    let second = NatsServer::start_member("n2", Some(&first));
-    let third = NatsServer::start_member("n3", Some(&first));
+    let mut first = NatsServer::start_member("n1", None).await;
+    let second = NatsServer::start_member("n2", Some(&first)).await;
+    let third = NatsServer::start_member("n3", Some(&first)).await;
     // Only the first server is configured. The others are discovered.
     let mut client = Client::connect(config(&[first.url()])).await;
     client.subscribed("a").await;
@@ -70,8 +73,8 @@ async fn the_loss_of_a_server_moves_the_connection_within_its_cluster() {
 
 #[tokio::test]
 async fn a_lame_duck_is_left_for_another_server_without_a_gap() {
-    let first = NatsServer::start_member("n1", None);
-    let second = NatsServer::start_member("n2", Some(&first));
+    let first = NatsServer::start_member("n1", None).await;
+    let second = NatsServer::start_member("n2", Some(&first)).await;
     let mut client = Client::connect(config(&[first.url(), second.url()])).await;
     client.subscribed("a").await;
     client.subscribe("b", Some("group")).await;
@@ -103,16 +106,16 @@ async fn a_lame_duck_is_left_for_another_server_without_a_gap() {
 
 #[tokio::test]
 async fn a_lame_duck_behind_the_only_name_is_left_for_another_server_without_a_gap() {
-    let first = NatsServer::start_member("n1", None);
-    let second = NatsServer::start_member("n2", Some(&first));
-    let name = Relay::start(first.port(), Duration::ZERO).await;
-    let mut config = config(&[name.url()]);
+    let first = NatsServer::start_member("n1", None).await;
+    let second = NatsServer::start_member("n2", Some(&first)).await;
+    let name = relay::delayed(first.port(), Duration::ZERO).await;
+    let mut config = config(&[relay::url(&name)]);
     // As in a cluster with `no_advertise`.
     config.discover = false;
     let mut client = Client::connect(config).await;
     client.subscribed("a").await;
     await_cluster(&[&first, &second]).await;
-    name.lead_to(second.port());
+    name.set_target(SocketAddr::new(name.address().ip(), second.port()));
     first.retire();
     while client.broker.stats.handovers() == 0 {
         client.barrier().await;
@@ -124,12 +127,12 @@ async fn a_lame_duck_behind_the_only_name_is_left_for_another_server_without_a_g
 
 #[tokio::test]
 async fn a_silent_connection_is_given_up_after_two_pings() {
-    let server = NatsServer::start("");
-    let relay = Relay::start(server.port(), Duration::ZERO).await;
-    let mut config = config(&[relay.url()]);
+    let server = NatsServer::start("").await;
+    let relay = relay::delayed(server.port(), Duration::ZERO).await;
+    let mut config = config(&[relay::url(&relay)]);
     config.ping_interval = Duration::from_millis(50);
     let mut client = Client::connect(config).await;
-    relay.mute();
+    relay.black_hole();
     let seen = client.until(|event| matches!(event, BrokerEvent::Disconnected { .. })).await;
     assert!(seen.others[0].contains("stopped responding"), "{seen:?}");
 }

@@ -12,7 +12,7 @@ async fn a_denied_operation_is_reported_before_the_next_barrier_and_the_connecti
     let permissions =
         "permissions: { publish: { deny: \"secret.>\" }, subscribe: { deny: \"hidden.>\" } }";
     let user = format!("{{ user: gw, password: p, {permissions} }}");
-    let server = NatsServer::start(&format!("authorization {{ users: [ {user} ] }}"));
+    let server = NatsServer::start(&format!("authorization {{ users: [ {user} ] }}")).await;
     let mut config = config(&[server.url()]);
     let password = Secret::Text("p".to_owned());
     config.auth = Auth::Password { user: "gw".to_owned(), password };
@@ -36,7 +36,7 @@ async fn a_subscription_that_permissions_take_away_comes_back_when_they_allow_it
         let user = format!("{{ user: gw, password: p, {permissions} }}");
         format!("authorization {{ users: [ {user} ] }}")
     };
-    let server = NatsServer::start(&denying("nothing"));
+    let server = NatsServer::start(&denying("nothing")).await;
     let mut config = config(&[server.url()]);
     let password = Secret::Text("p".to_owned());
     config.auth = Auth::Password { user: "gw".to_owned(), password };
@@ -55,7 +55,7 @@ async fn a_subscription_that_permissions_take_away_comes_back_when_they_allow_it
 
 #[tokio::test]
 async fn what_the_server_would_not_take_never_leaves() {
-    let server = NatsServer::start("max_payload: 1024");
+    let server = NatsServer::start("max_payload: 1024").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     client.subscribed(">").await;
     client.publish("a", vec![b'x'; 1025]).await;
@@ -70,7 +70,7 @@ async fn what_the_server_would_not_take_never_leaves() {
 
 #[tokio::test]
 async fn a_subject_of_any_bytes_does_not_end_the_connection() {
-    let server = NatsServer::start("");
+    let server = NatsServer::start("").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     client.subscribed("a.>").await;
     let mut odd = TcpStream::connect(("127.0.0.1", server.port())).unwrap();
@@ -83,7 +83,7 @@ async fn a_subject_of_any_bytes_does_not_end_the_connection() {
 
 #[tokio::test]
 async fn headers_arrive_as_they_were_sent() {
-    let server = NatsServer::start("");
+    let server = NatsServer::start("").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     client.subscribed("a").await;
     let headers = vec![
@@ -99,7 +99,7 @@ async fn headers_arrive_as_they_were_sent() {
 
 #[tokio::test]
 async fn without_a_connection_publications_are_refused_and_subscriptions_remembered() {
-    let mut server = NatsServer::start("");
+    let mut server = NatsServer::start("").await;
     let mut client = Client::connect(config(&[server.url()])).await;
     server.kill();
     client.until(|event| matches!(event, BrokerEvent::Disconnected { .. })).await;
@@ -108,7 +108,7 @@ async fn without_a_connection_publications_are_refused_and_subscriptions_remembe
     let refused = |event: &BrokerEvent| matches!(event, BrokerEvent::PublishRefused { .. });
     let seen = client.until(refused).await;
     assert!(seen.others.last().unwrap().contains("reason: Disconnected"), "{seen:?}");
-    let _server = server.restart();
+    server.restart().await;
     client.connected().await;
     client.barrier().await;
     client.publish("a", "2").await;

@@ -72,7 +72,7 @@ async fn a_failing_name_server_is_distinguished_from_one_without_records() {
 
 #[tokio::test]
 async fn a_broker_that_dns_names_is_connected_to() {
-    let (dns, server) = (NameServer::start().await, NatsServer::start(""));
+    let (dns, server) = (NameServer::start().await, NatsServer::start("").await);
     dns.set(FIRST, &[(0, 0, server.port(), "localhost.")]);
     let config = BrokerConfig { srv: Some(brokers(&dns)), ..config(&[]) };
     let mut client = Client::connect(config).await;
@@ -81,7 +81,7 @@ async fn a_broker_that_dns_names_is_connected_to() {
 
 #[tokio::test]
 async fn without_records_the_configured_server_is_used() {
-    let (dns, server) = (NameServer::start().await, NatsServer::start(""));
+    let (dns, server) = (NameServer::start().await, NatsServer::start("").await);
     for fails in [false, true] {
         if fails {
             dns.fail(FIRST);
@@ -93,7 +93,7 @@ async fn without_records_the_configured_server_is_used() {
 
 #[tokio::test]
 async fn records_that_appear_later_are_found_without_a_restart() {
-    let (dns, server) = (NameServer::start().await, NatsServer::start(""));
+    let (dns, server) = (NameServer::start().await, NatsServer::start("").await);
     let config = BrokerConfig { srv: Some(brokers(&dns)), ..config(&[]) };
     let mut client = Client::start(config);
     let event = client.next().await;

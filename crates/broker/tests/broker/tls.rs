@@ -24,7 +24,7 @@ async fn failure(config: BrokerConfig) -> String {
 #[tokio::test]
 async fn messages_pass_over_mutual_tls() {
     let pki = Pki::new();
-    let server = NatsServer::start(&pki.server_section(&["localhost"]));
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
     let mut client = Client::connect(tls(&server, pki.client("gw"))).await;
     client.subscribed("a.*").await;
     let large = "x".repeat(900_000);
@@ -43,8 +43,8 @@ async fn tls_may_start_before_the_server_says_anything() {
     }
     let pki = Pki::new();
     let section =
-        pki.server_section(&["localhost"]).replace("verify:", "handshake_first: true, verify:");
-    let server = NatsServer::start(&section);
+        pki.server_section("localhost").replace("verify:", "handshake_first: true, verify:");
+    let server = NatsServer::start(&section).await;
     let mut config = tls(&server, pki.client("gw"));
     config.connect_timeout = Duration::from_millis(300);
     let reason = failure(config.clone()).await;
@@ -57,10 +57,10 @@ async fn tls_may_start_before_the_server_says_anything() {
 #[tokio::test]
 async fn a_server_of_another_name_or_authority_is_refused() {
     let pki = Pki::new();
-    let server = NatsServer::start(&pki.server_section(&["elsewhere.example.net"]));
+    let server = NatsServer::start(&pki.server_section("elsewhere.example.net")).await;
     let reason = failure(tls(&server, pki.client("gw"))).await;
     assert!(reason.contains("not valid for name"), "{reason}");
-    let server = NatsServer::start(&pki.server_section(&["localhost"]));
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
     let reason = failure(tls(&server, Pki::new().client("gw"))).await;
     assert!(reason.contains("invalid peer certificate"), "{reason}");
 }
@@ -68,7 +68,7 @@ async fn a_server_of_another_name_or_authority_is_refused() {
 #[tokio::test]
 async fn a_client_without_a_certificate_is_refused_until_it_is_renewed() {
     let pki = Pki::new();
-    let server = NatsServer::start(&pki.server_section(&["localhost"]));
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
     let (renew, renewed) = watch::channel(pki.nobody());
     let mut config = tls(&server, pki.nobody());
     config.tls = Some(TlsOptions::renewed(renewed));
@@ -81,7 +81,7 @@ async fn a_client_without_a_certificate_is_refused_until_it_is_renewed() {
 #[tokio::test]
 async fn each_message_arrives_once_while_certificates_are_renewed() {
     let pki = Pki::new();
-    let server = NatsServer::start(&pki.server_section(&["localhost"]));
+    let server = NatsServer::start(&pki.server_section("localhost")).await;
     let mut publisher = Client::connect(tls(&server, pki.client("publisher"))).await;
     let (renew, renewed) = watch::channel(pki.client("gw"));
     let mut config = tls(&server, pki.client("gw"));
@@ -106,7 +106,8 @@ async fn each_message_arrives_once_while_certificates_are_renewed() {
 async fn a_server_that_is_full_says_so_before_tls() {
     let pki = Pki::new();
     let server =
-        NatsServer::start(&format!("max_connections: 1\n{}", pki.server_section(&["localhost"])));
+        NatsServer::start(&format!("max_connections: 1\n{}", pki.server_section("localhost")))
+            .await;
     let _first = Client::connect(tls(&server, pki.client("gw"))).await;
     let reason = failure(tls(&server, pki.client("gw"))).await;
     assert_eq!(reason, "server error: maximum connections exceeded");
@@ -115,10 +116,10 @@ async fn a_server_that_is_full_says_so_before_tls() {
 #[tokio::test]
 async fn neither_side_goes_without_tls_if_the_other_wants_it() {
     let pki = Pki::new();
-    let secure = NatsServer::start(&pki.server_section(&["localhost"]));
+    let secure = NatsServer::start(&pki.server_section("localhost")).await;
     let reason = failure(config(&[secure.url()])).await;
     assert_eq!(reason, "the server requires TLS, but TLS is not configured");
-    let plain = NatsServer::start("");
+    let plain = NatsServer::start("").await;
     let reason = failure(tls(&plain, pki.client("gw"))).await;
     assert_eq!(reason, "TLS is configured, but the server does not offer it");
 }

@@ -13,7 +13,7 @@ use crate::machine::Machine;
 fn new(machine: &Machine, words: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
     command.args(["config", "new"]).args(words.split_whitespace());
-    command.current_dir(machine.folder.path()).stdin(Stdio::null()).output().unwrap()
+    command.current_dir(machine.folder()).stdin(Stdio::null()).output().unwrap()
 }
 
 fn said(output: &Output) -> String {
@@ -21,7 +21,7 @@ fn said(output: &Output) -> String {
 }
 
 fn read(machine: &Machine, file: &str) -> Config {
-    config::check(&machine.folder.path().join(file)).unwrap()
+    config::check(&machine.folder().join(file)).unwrap()
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_certificate_that_names_its_gateway_leaves_little_to_say() {
 fn host_names_come_to_stand_for_the_region_and_a_plain_broker_stays_plain() {
     let machine = Machine::new();
     machine.issue("gw", "gw1.us.example.net", None);
-    fs::create_dir(machine.folder.path().join("etc")).unwrap();
+    fs::create_dir(machine.folder().join("etc")).unwrap();
     let written = new(
         &machine,
         "etc/us.toml --certificate gw.pem --key gw-key.pem --ca ca.pem --fabric acme --region us \
@@ -110,7 +110,7 @@ fn regions_that_cannot_be_dialled_are_reported_if_no_third_one_carries_their_tra
              --broker localhost --seed hub.example.net:7440"
         );
         assert!(new(&machine, &words).status.success());
-        let file = machine.folder.path().join(format!("{region}.toml"));
+        let file = machine.folder().join(format!("{region}.toml"));
         let text = fs::read_to_string(&file).unwrap();
         let text = match region {
             "ap" => text + "\n[transit]\nallow = true\n",
@@ -121,14 +121,14 @@ fn regions_that_cannot_be_dialled_are_reported_if_no_third_one_carries_their_tra
     let check = |files: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
         let checked = command.args(["config", "check"]).args(files);
-        let checked = checked.current_dir(machine.folder.path()).output().unwrap();
+        let checked = checked.current_dir(machine.folder()).output().unwrap();
         assert!(checked.status.success(), "{}", said(&checked));
         said(&checked)
     };
     let change = |file: &str, into: &str, from: &str, to: &str| {
-        let text = fs::read_to_string(machine.folder.path().join(file)).unwrap();
+        let text = fs::read_to_string(machine.folder().join(file)).unwrap();
         assert!(text.contains(from), "{text}");
-        fs::write(machine.folder.path().join(into), text.replacen(from, to, 1)).unwrap();
+        fs::write(machine.folder().join(into), text.replacen(from, to, 1)).unwrap();
     };
     let is_reported = |files: &[&str]| check(files).contains("regions eu, us cannot be dialled");
     assert!(is_reported(&["eu.toml", "us.toml"]));
@@ -154,7 +154,7 @@ fn the_next_steps_are_right_for_any_file_name() {
     command.args(["config", "new", "my gateway.toml", "--certificate", "eu-1.pem"]);
     command.args(["--key", "eu-1-key.pem", "--ca", "ca.pem", "--broker", "localhost"]);
     command.args(["--seed", "localhost:25740"]);
-    let written = command.current_dir(machine.folder.path()).stdin(Stdio::null()).output().unwrap();
+    let written = command.current_dir(machine.folder()).stdin(Stdio::null()).output().unwrap();
     assert!(said(&written).contains("run --config 'my gateway.toml'"), "{}", said(&written));
 }
 
@@ -166,14 +166,14 @@ fn in_a_pipe_everything_that_is_missing_is_named_at_once() {
     for flag in ["--certificate", "--key", "--ca", "--fabric", "--gateway", "--broker"] {
         assert!(said(&missing).contains(flag), "{}", said(&missing));
     }
-    assert!(!machine.folder.path().join("gateway.toml").exists());
+    assert!(!machine.folder().join("gateway.toml").exists());
 }
 
 #[test]
 fn whoever_sits_at_a_terminal_is_asked_until_it_makes_sense() {
     let machine = Machine::new();
     machine.issue("eu-1", "eu-1.example.net", Some("antiphon://acme/eu/eu-1"));
-    let typed = machine.folder.path().join("typed");
+    let typed = machine.folder().join("typed");
     fs::write(&typed, "eu-1-key.pem\nno url://\nnats1.example.net\nus-1.example.net:7440\n")
         .unwrap();
     let program = env!("CARGO_BIN_EXE_antiphon");
@@ -181,7 +181,7 @@ fn whoever_sits_at_a_terminal_is_asked_until_it_makes_sense() {
     let mut script = Command::new("script");
     script.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
     let typed = fs::File::open(typed).unwrap();
-    let asked = script.current_dir(machine.folder.path()).stdin(typed).output().unwrap();
+    let asked = script.current_dir(machine.folder()).stdin(typed).output().unwrap();
     assert!(asked.status.success(), "{}", String::from_utf8_lossy(&asked.stdout));
     let config = read(&machine, "gateway.toml");
     assert_eq!(config.broker.servers, ["tls://nats1.example.net".parse().unwrap()]);
@@ -196,7 +196,7 @@ fn what_no_gateway_would_start_with_is_not_written_and_a_file_is_not_replaced_un
     let refused = new(&machine, &format!("{words} --region us"));
     assert_eq!(refused.status.code(), Some(64));
     assert!(said(&refused).starts_with("region: us is configured"), "{}", said(&refused));
-    let file = machine.folder.path().join("gateway.toml");
+    let file = machine.folder().join("gateway.toml");
     assert!(!file.exists());
     fs::write(&file, "mine").unwrap();
     let kept = new(&machine, words);

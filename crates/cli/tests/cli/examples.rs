@@ -12,10 +12,10 @@ use crate::machine::Machine;
 
 /// Copies a file to the machine, and replaces the folders in its paths by the machine's folder.
 fn put(machine: &Machine, file: &Path) -> PathBuf {
-    let here = machine.folder.path().display().to_string();
+    let here = machine.folder().display().to_string();
     let text = fs::read_to_string(file).unwrap();
     let text = text.replace("/etc/antiphon", &here).replace("/etc/nats", &here);
-    let path = machine.folder.path().join(file.file_name().unwrap());
+    let path = machine.folder().join(file.file_name().unwrap());
     fs::write(&path, text).unwrap();
     path
 }

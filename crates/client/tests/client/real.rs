@@ -1,10 +1,9 @@
 //! Complete commands with a real nats-server and mutual TLS, for properties that the in-memory
 //! broker does not have.
 
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use antiphon_broker::{Broker, BrokerConfig, TlsOptions};
 use antiphon_client::cli::{PingArgs, ReqArgs};
@@ -12,45 +11,25 @@ use antiphon_client::render::Style;
 use antiphon_client::{Console, Environment};
 use antiphon_identity::Credentials;
 use antiphon_identity::tls::broker_client_config;
+use antiphon_testkit::nats::{NatsServer, tls_section};
+use antiphon_testkit::pki::{Authority, Subject};
 use serde_json::Value;
-use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
-use crate::signing::{Parse as _, server_certificate};
+use crate::signing::Parse as _;
 use crate::support::{Log, Written, good, node, vectors};
 
-/// A nats-server that is stopped when this value is dropped.
+/// A nats-server that requires a certificate from the recorded CA.
 struct Server {
-    process: Child,
-    folder: TempDir,
-    port: u16,
+    nats: NatsServer,
+    authority: Authority,
 }
 
 impl Server {
-    /// Starts a server that requires a certificate from the test CA.
-    fn start() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let (certificate, key) = server_certificate();
-        std::fs::write(folder.path().join("server.pem"), certificate).unwrap();
-        std::fs::write(folder.path().join("server-key.pem"), key).unwrap();
-        let here = folder.path().display();
-        let ca = vectors().join("keys/ca.pem");
-        let text = format!(
-            "listen: \"127.0.0.1:-1\"\nports_file_dir: \"{here}\"\n\
-             tls {{ cert_file: \"{here}/server.pem\", key_file: \"{here}/server-key.pem\", ca_file: \"{}\", verify: true }}\n",
-            ca.display()
-        );
-        let config = folder.path().join("nats.conf");
-        std::fs::write(&config, text).unwrap();
-        let process = Command::new(nats_server())
-            .arg("-c")
-            .arg(config)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let port = port(folder.path(), process.id());
-        Self { process, folder, port }
+    async fn start() -> Self {
+        let authority = Authority::read(&vectors().join("keys"));
+        let own = authority.write("server", &Subject::host("localhost"));
+        Self { nats: NatsServer::start(&tls_section(&own)).await, authority }
     }
 
     /// Writes a configuration for alice in Choria's format, and returns its path.
@@ -63,9 +42,9 @@ impl Server {
              plugin.security.file.certificate = {keys}/alice.mcollective.pem\n\
              plugin.security.file.key = {keys}/alice.mcollective-key.pem\n\
              plugin.security.file.ca = {keys}/ca.pem\n",
-            self.port
+            self.nats.port()
         );
-        let path = self.folder.path().join("client.conf");
+        let path = self.authority.folder().join("client.conf");
         std::fs::write(&path, text).unwrap();
         path
     }
@@ -79,54 +58,11 @@ impl Server {
             &keys.join("ca.pem"),
         )
         .unwrap();
-        let url = format!("nats://localhost:{}", self.port).parse().unwrap();
+        let url = format!("nats://localhost:{}", self.nats.port()).parse().unwrap();
         let mut config = BrokerConfig::new(vec![url], "n1.example.net");
         let tls = broker_client_config(own.trust(), Some(&own));
         config.tls = Some(TlsOptions::fixed(Arc::new(tls)));
         antiphon_broker::connect(config, shutdown.clone()).unwrap()
-    }
-}
-
-impl Server {
-    /// Stops the process. The folder remains.
-    fn stop(&mut self) {
-        self.process.kill().ok();
-        self.process.wait().ok();
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.stop();
-    }
-}
-
-fn nats_server() -> PathBuf {
-    let named = std::env::var_os("NATS_SERVER").map(PathBuf::from);
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let in_path = std::env::split_paths(&path).map(|folder| folder.join("nats-server"));
-    let home = std::env::var_os("HOME").map(PathBuf::from).unwrap_or_default();
-    let cached = home.join(".cache/antiphon/nats-server");
-    named
-        .into_iter()
-        .chain(in_path)
-        .chain([cached])
-        .find(|candidate| candidate.is_file())
-        .expect("this test needs nats-server: `make nats-server` fetches it, or set NATS_SERVER")
-}
-
-/// Returns the port that the server chose, from the file that the server writes.
-fn port(folder: &Path, pid: u32) -> u16 {
-    let file = folder.join(format!("nats-server_{pid}.ports"));
-    let deadline = Instant::now() + Duration::from_secs(20);
-    loop {
-        let text = std::fs::read_to_string(&file).unwrap_or_default();
-        if let Ok(ports) = serde_json::from_str::<Value>(&text) {
-            let url = ports["nats"][0].as_str().unwrap();
-            return url.rsplit(':').next().unwrap().parse().unwrap();
-        }
-        assert!(Instant::now() < deadline, "nats-server does not start");
-        std::thread::yield_now();
     }
 }
 
@@ -155,7 +91,7 @@ fn code(exit: ExitCode) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn ping_and_req_reach_a_node_through_a_real_broker() {
-    let (server, log, shutdown) = (Server::start(), Log::default(), CancellationToken::new());
+    let (server, log, shutdown) = (Server::start().await, Log::default(), CancellationToken::new());
     node(server.connect_node(&shutdown), "n1.example.net", good, &log).await;
     let config = server.client_config();
     let config = config.to_str().unwrap();
@@ -185,7 +121,7 @@ async fn ping_and_req_reach_a_node_through_a_real_broker() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_ping_still_shows_its_statistics() {
-    let (server, log, shutdown) = (Server::start(), Log::default(), CancellationToken::new());
+    let (server, log, shutdown) = (Server::start().await, Log::default(), CancellationToken::new());
     node(server.connect_node(&shutdown), "n1.example.net", good, &log).await;
     let config = server.client_config();
     let (mut console, out, err) = console();
@@ -207,14 +143,14 @@ async fn an_interrupted_ping_still_shows_its_statistics() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_that_is_not_there_is_named() {
-    let mut server = Server::start();
+    let mut server = Server::start().await;
     let config = server.client_config();
     let text = std::fs::read_to_string(&config).unwrap();
     std::fs::write(&config, text + "plugin.choria.network.connect_timeout = 1s\n").unwrap();
     let (mut console, _, err) = console();
     let ping = PingArgs::parse(&["--config", config.to_str().unwrap()]);
-    let port = server.port;
-    server.stop();
+    let port = server.nats.port();
+    server.nats.kill();
 
     let exit = ping.run(&mut console, &environment()).await;
 

@@ -9,11 +9,9 @@ use antiphon_client::render::Style;
 use antiphon_client::{Console, Environment, SignError, Signer, SignerError, one_line};
 use antiphon_identity::v1::SigningKey;
 use antiphon_identity::v2::Seed;
+use antiphon_testkit::pki::{Authority, Clients};
 use antiphon_wire::NewSecureRequest;
 use data_encoding::{BASE64, HEXLOWER};
-use rcgen::{CertificateParams, Issuer, KeyPair};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -137,29 +135,8 @@ async fn read_request(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> Value
     }
 }
 
-/// Returns a certificate for localhost from the test CA, and its key, in PEM.
-pub(crate) fn server_certificate() -> (String, String) {
-    let keys = vectors().join("keys");
-    let read = |name: &str| std::fs::read_to_string(keys.join(name)).unwrap();
-    let ca_key = KeyPair::from_pem(&read("ca-key.pem")).unwrap();
-    let issuer = Issuer::from_ca_cert_pem(&read("ca.pem"), ca_key).unwrap();
-    let key = KeyPair::generate().unwrap();
-    let params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
-    (params.signed_by(&key, &issuer).unwrap().pem(), key.serialize_pem())
-}
-
 fn acceptor() -> TlsAcceptor {
-    let (certificate, key) = server_certificate();
-    let certificate = CertificateDer::from_pem_slice(certificate.as_bytes()).unwrap();
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(vec![certificate], key)
-        .unwrap();
-    TlsAcceptor::from(Arc::new(config))
+    TlsAcceptor::from(Authority::read(&vectors().join("keys")).server_config(Clients::Any))
 }
 
 fn remote(url: String, base: Config) -> Config {

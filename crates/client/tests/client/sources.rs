@@ -8,12 +8,7 @@ use antiphon_client::Console;
 use antiphon_client::cli::FindArgs;
 use antiphon_client::config::Profile;
 use antiphon_client::render::Style;
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose,
-};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
+use antiphon_testkit::pki::{Authority, Clients, Subject};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -54,7 +49,7 @@ fn is(code: ExitCode, number: u8) -> bool {
 /// A PuppetDB that gives one answer, with a CA of its own.
 struct PuppetDb {
     port: u16,
-    ca: CertifiedIssuer<'static, KeyPair>,
+    ca: Authority,
     /// The queries that it received.
     queries: Arc<Mutex<Vec<String>>>,
     _server: AbortOnDropHandle<()>,
@@ -62,14 +57,10 @@ struct PuppetDb {
 
 impl PuppetDb {
     async fn start(status: &'static str, answer: &'static str) -> Self {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, format!("CA {answer:.40}"));
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let ca = Authority::new(&format!("CA {answer:.40}"));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let acceptor = acceptor(&ca);
+        let acceptor = TlsAcceptor::from(ca.server_config(Clients::Certified));
         let queries = Arc::<Mutex<Vec<String>>>::default();
         let asked = queries.clone();
         let server = tokio::spawn(async move {
@@ -90,41 +81,16 @@ impl PuppetDb {
 
     /// Writes the CA and a certificate for the client, and returns the entry for `[puppetdb]`.
     fn entry(&self, name: &str, files: &Files) -> String {
-        let (certificate, key) = issue("alice", &self.ca);
+        let alice = Subject::dns("alice");
         files.write(&format!("{name}-ca.pem"), &self.ca.pem());
-        files.write(&format!("{name}.pem"), &certificate);
-        files.write(&format!("{name}-key.pem"), &key);
+        files.write(&format!("{name}.pem"), &self.ca.sign(&alice));
+        files.write(&format!("{name}-key.pem"), &alice.key_pem());
         format!(
             "{name} = {{ url = \"https://localhost:{}\", ca = \"{name}-ca.pem\", \
              certificate = \"{name}.pem\", key = \"{name}-key.pem\" }}\n",
             self.port
         )
     }
-}
-
-/// Returns a certificate and its key, in PEM.
-fn issue(name: &str, ca: &CertifiedIssuer<'static, KeyPair>) -> (String, String) {
-    let key = KeyPair::generate().unwrap();
-    let params = CertificateParams::new(vec![name.to_owned()]).unwrap();
-    (params.signed_by(&key, ca).unwrap().pem(), key.serialize_pem())
-}
-
-/// Returns the settings of a server that only accepts clients with a certificate from its CA.
-fn acceptor(ca: &CertifiedIssuer<'static, KeyPair>) -> TlsAcceptor {
-    let (certificate, key) = issue("localhost", ca);
-    let certificate = CertificateDer::from_pem_slice(certificate.as_bytes()).unwrap();
-    let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let mut roots = rustls::RootCertStore::empty();
-    roots.add(ca.der().clone()).unwrap();
-    let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());
-    let config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_client_cert_verifier(clients.build().unwrap())
-        .with_single_cert(vec![certificate], key)
-        .unwrap();
-    TlsAcceptor::from(Arc::new(config))
 }
 
 /// Reads a request and returns its query.

@@ -8,8 +8,10 @@ mod secured;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
+use antiphon_broker::{BrokerEvent, Operation, Publication};
 use antiphon_core::{HintsConfig, Limits, NodeEventsConfig, Periods, Reach};
 use antiphon_identity::PeerIdentity;
+use antiphon_testkit::MemoryBroker;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::{net::TcpListener, time::Instant};
@@ -27,7 +29,7 @@ use crate::{
     environment::LinkSource,
     link::memory::MemoryNetwork,
     shell::{Purpose, Report},
-    testing::{Authority, Bus},
+    testing::Authority,
 };
 
 const PING: &str = "mcollective.broadcast.agent.discovery";
@@ -39,7 +41,7 @@ const NEXT_YEAR: Duration = Duration::from_secs(1_827_022_669);
 struct Fabric {
     authority: Authority,
     network: MemoryNetwork,
-    buses: BTreeMap<String, Bus>,
+    buses: BTreeMap<String, MemoryBroker>,
     gateways: BTreeMap<String, Daemon>,
     clock: Clock,
     sockets: TempDir,
@@ -77,7 +79,7 @@ impl Fabric {
         let environment = Environment {
             clock: self.clock,
             seed: 7,
-            broker: self.bus(region).connect(),
+            broker: self.bus(region).connect(gateway),
             monitors: None,
             links: LinkSource::Memory(place),
             enrolment: None,
@@ -146,8 +148,8 @@ impl Fabric {
         }
     }
 
-    fn bus(&mut self, region: &str) -> Bus {
-        self.buses.entry(region.to_owned()).or_default().clone()
+    fn bus(&mut self, region: &str) -> MemoryBroker {
+        self.buses.entry(region.to_owned()).or_insert_with(|| MemoryBroker::new(region, 0)).clone()
     }
 
     async fn report(&self, gateway: &str) -> Box<Report> {
@@ -179,8 +181,20 @@ impl Fabric {
     }
 }
 
+/// Publishes a message as a client.
+fn publish(bus: &MemoryBroker, subject: &str, payload: impl Into<bytes::Bytes>) {
+    let message =
+        Publication { subject: subject.to_owned(), headers: Vec::new(), payload: payload.into() };
+    bus.publish(&message).unwrap();
+}
+
+/// Returns true if any connection is in a queue group.
+fn is_joined(bus: &MemoryBroker) -> bool {
+    bus.interest().iter().any(|subscription| subscription.group.is_some())
+}
+
 /// Lets virtual time pass until messages have been published on a subject, and returns them.
-async fn published(bus: &Bus, subject: &str) -> Vec<antiphon_broker::Publication> {
+async fn published(bus: &MemoryBroker, subject: &str) -> Vec<Publication> {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
         let found = bus.published_on(subject);
@@ -232,13 +246,13 @@ async fn a_request_reaches_the_other_region_and_the_reply_comes_back() {
     let (request, mut reply) = recorded_ping();
     let reply_to = request["headers"]["reply-to"].as_str().unwrap();
 
-    eu.publish(PING, request.to_string());
+    publish(&eu, PING, request.to_string());
     let arrived: Value = serde_json::from_slice(&published(&us, PING).await[0].payload).unwrap();
     assert_eq!(arrived["data"], request["data"]);
     assert_eq!(arrived["headers"]["reply-to"], "choria.federation.us.collective");
 
     reply["headers"]["federation"] = arrived["headers"]["federation"].clone();
-    us.publish("choria.federation.us.collective", reply.to_string());
+    publish(&us, "choria.federation.us.collective", reply.to_string());
     let answer = published(&eu, reply_to).await;
     assert_eq!(answer.len(), 1);
     let received: Value = serde_json::from_slice(&answer[0].payload).unwrap();
@@ -259,7 +273,7 @@ async fn a_drained_gateway_leaves_its_queue_groups_and_closes_its_links() {
     let leaving = fabric.gateways.remove("us-1").unwrap();
     leaving.shell().drain(None).await.unwrap();
     leaving.wait().await.unwrap();
-    assert!(!fabric.bus("us").is_joined());
+    assert!(!is_joined(&fabric.bus("us")));
     fabric
         .until("knows that it left", |report| {
             report.core.links.iter().all(|link| link.state != "up")
@@ -287,7 +301,7 @@ async fn a_killed_gateway_comes_back_with_a_new_incarnation() {
 async fn an_adapter_that_exits_unexpectedly_ends_the_gateway() {
     let mut fabric = Fabric::of(&["eu-1"]).await;
     let daemon = fabric.gateways.remove("eu-1").unwrap();
-    fabric.bus("eu").break_adapters();
+    fabric.bus("eu").abandon_connections();
     let ended = daemon.wait().await;
     assert!(matches!(ended, Err(DaemonError::Shell(ShellError::BrokerEnded))), "{ended:?}");
 }
@@ -298,7 +312,7 @@ async fn a_lone_gateway_joins_after_its_wait() {
     assert!(!fabric.report("eu-1").await.core.joined);
     fabric.until("is joined", |report| report.core.joined).await;
     let bus = fabric.bus("eu");
-    assert!(bus.is_joined());
+    assert!(is_joined(&bus));
     let beacon = "antiphon.beacon.acme.eu.eu-1";
     assert!(!published(&bus, beacon).await.is_empty());
 }
@@ -308,8 +322,12 @@ async fn denied_subscriptions_and_forged_beacons_are_in_the_report() {
     let mut fabric = Fabric::of(&["eu-1"]).await;
     fabric.until("is joined", |report| report.core.joined).await;
     let bus = fabric.bus("eu");
-    bus.deny_subscription("mcollective.node.>");
-    bus.publish("antiphon.beacon.acme.eu.eu-2", "no beacon");
+    let subject = || "mcollective.node.>".to_owned();
+    bus.report(|| BrokerEvent::PermissionDenied {
+        operation: Operation::Subscribe,
+        subject: subject(),
+    });
+    publish(&bus, "antiphon.beacon.acme.eu.eu-2", "no beacon");
     fabric
         .until("reports both", |report| {
             let refused =
@@ -317,7 +335,7 @@ async fn denied_subscriptions_and_forged_beacons_are_in_the_report() {
             report.daemon.denied.len() == 1 && refused == Some(&1)
         })
         .await;
-    bus.allow_subscription("mcollective.node.>");
+    bus.report(|| BrokerEvent::SubscriptionAllowed { subject: subject() });
     fabric.until("reports no denied subscription", |report| report.daemon.denied.is_empty()).await;
 }
 
@@ -333,7 +351,7 @@ async fn a_new_policy_applies_at_once_and_an_invalid_one_changes_nothing() {
     fabric.until_meshed().await;
     let (eu, us) = (fabric.bus("eu"), fabric.bus("us"));
     let (request, _) = recorded_ping();
-    eu.publish(PING, request.to_string());
+    publish(&eu, PING, request.to_string());
     published(&us, PING).await;
     let policies = fabric.gateways["us-1"].policies().clone();
     let quiet = || ("quiet.toml".to_owned(), QUIET.to_owned());
@@ -343,7 +361,7 @@ async fn a_new_policy_applies_at_once_and_an_invalid_one_changes_nothing() {
     assert_eq!(accept_rules(&*fabric.report("us-1").await), 0, "nothing has changed");
 
     assert!(policies.apply(quiet(), Purpose::Apply, "ops").await.unwrap().applied);
-    eu.publish(PING, request.to_string());
+    publish(&eu, PING, request.to_string());
     fabric
         .until("has seen it refused", |report| {
             report.core.region.as_str() == "eu"

@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use antiphon_testkit::pki::{Authority, Clients};
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Full;
@@ -11,9 +12,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use rcgen::{CertifiedKey, generate_simple_self_signed};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -93,25 +92,8 @@ impl Running {
 /// Starts a server for `localhost` that answers every request with its path. Returns the TLS settings
 /// for its clients too.
 pub(super) async fn answering() -> (Running, Arc<ClientConfig>) {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let CertifiedKey { cert, signing_key } =
-        generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let certificate: CertificateDer<'static> = cert.der().clone();
-    let key = PrivateKeyDer::try_from(signing_key.serialize_der()).unwrap();
-    let server = ServerConfig::builder_with_provider(provider.clone())
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_no_client_auth()
-        .with_single_cert(vec![certificate.clone()], key)
-        .unwrap();
-    let mut roots = RootCertStore::empty();
-    roots.add(certificate).unwrap();
-    let client = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .unwrap()
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    let acceptor = TlsAcceptor::from(Arc::new(server));
+    let authority = Authority::new("Test CA");
+    let acceptor = TlsAcceptor::from(authority.server_config(Clients::Any));
     let running = Running::start(move |stream| {
         let acceptor = acceptor.clone();
         async move {
@@ -123,5 +105,5 @@ pub(super) async fn answering() -> (Running, Arc<ClientConfig>) {
             http1::Builder::new().serve_connection(TokioIo::new(stream), answer).await.ok();
         }
     });
-    (running.await, Arc::new(client))
+    (running.await, authority.client_config(None))
 }

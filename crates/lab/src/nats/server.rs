@@ -4,20 +4,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde::Deserialize;
-use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
-
 use super::NatsError;
 use super::config::{Config, Ports};
-use crate::ports;
 use crate::process::{Process, ProcessError};
 
 /// Longest time in which a server must start on a busy machine.
 const READY_LIMIT: Duration = Duration::from_secs(30);
-/// Longest time in which a server must send its greeting on a new connection.
-const GREETING_LIMIT: Duration = Duration::from_secs(2);
+/// The text that a server logs when it accepts clients.
+const LISTENING: &str = "Listening for client connections";
 
 /// One server of a cluster. Its process is killed when this value is dropped.
 #[derive(Debug)]
@@ -26,12 +20,8 @@ pub struct Server {
     config: PathBuf,
     ports: Ports,
     process: Process,
-}
-
-/// The part of a server's greeting that identifies the server.
-#[derive(Deserialize)]
-struct Info {
-    server_name: String,
+    /// The number of lines with [`LISTENING`] that earlier processes left in the log.
+    earlier_starts: usize,
 }
 
 impl Server {
@@ -47,6 +37,7 @@ impl Server {
             config: file,
             ports: config.ports,
             process: process.with_lifetime(config.options.lifetime),
+            earlier_starts: times_listening(&log),
         };
         server.process.start()?;
         Ok(server)
@@ -57,16 +48,21 @@ impl Server {
     /// # Errors
     /// Returns an error if the server does not start.
     pub async fn start(&mut self) -> Result<(), ProcessError> {
+        if self.process.is_running() {
+            return Ok(());
+        }
+        self.earlier_starts = times_listening(self.process.log());
         self.process.start()?;
         self.ready().await
     }
 
-    /// Waits until the server accepts connections. Checks its name, because another server might
-    /// use the port.
+    /// Waits until the server logs that it accepts connections. A trial connection would not do:
+    /// another server might answer on the port, and one with `handshake_first` sends no greeting.
     pub(super) async fn ready(&mut self) -> Result<(), ProcessError> {
-        let (name, port) = (self.name.clone(), self.ports.client);
-        let greeted = async || (greeting(port).await? == name).then_some(());
-        self.process.ready(READY_LIMIT, "does not accept connections", greeted).await
+        let log = self.process.log().to_owned();
+        let earlier = self.earlier_starts;
+        let listens = async || (times_listening(&log) > earlier).then_some(());
+        self.process.ready(READY_LIMIT, "does not accept connections", listens).await
     }
 
     /// Returns the name of the server, which it also sends to clients.
@@ -111,12 +107,7 @@ impl Server {
     }
 }
 
-/// Returns the name of the server that answers on a port, if any.
-async fn greeting(port: u16) -> Option<String> {
-    let stream = TcpStream::connect(ports::local(port)).await.ok()?;
-    let mut line = String::new();
-    let mut reader = BufReader::new(stream);
-    timeout(GREETING_LIMIT, reader.read_line(&mut line)).await.ok()?.ok()?;
-    let info: Info = serde_json::from_str(line.strip_prefix("INFO ")?).ok()?;
-    Some(info.server_name)
+/// Returns the number of times that a server has begun to listen, by its log.
+fn times_listening(log: &Path) -> usize {
+    String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).matches(LISTENING).count()
 }

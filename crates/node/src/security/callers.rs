@@ -61,12 +61,10 @@ fn verifier(ca: &Path, lists: &CallerLists) -> Result<Arc<Verifier>, TrustError>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+    use antiphon_testkit::pki::Authority;
 
     fn write_ca(path: &Path) {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        let ca = Authority::new("Test CA");
         // Padding changes the length, in case both files get the same time.
         let padding = "\n".repeat(std::fs::metadata(path).map_or(0, |_| 100));
         std::fs::write(path, ca.pem() + &padding).unwrap();

@@ -102,21 +102,19 @@ fn load(files: &TlsFiles) -> Result<Arc<ClientConfig>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rcgen::{CertificateParams, KeyPair};
+    use antiphon_testkit::pki::{Authority, Subject};
 
     fn issue(folder: &Path) -> TlsFiles {
-        let key = KeyPair::generate().unwrap();
-        let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
-        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-        let certificate = params.self_signed(&key).unwrap().pem();
+        let authority = Authority::new("Test CA");
+        let subject = Subject::dns("localhost");
         let file = |name: &str, text: String| {
             std::fs::write(folder.join(name), text).unwrap();
             folder.join(name)
         };
         TlsFiles {
-            certificate: Some(file("own.pem", certificate.clone())),
-            key: Some(file("key.pem", key.serialize_pem())),
-            ca: Some(file("ca.pem", certificate)),
+            certificate: Some(file("own.pem", authority.sign(&subject))),
+            key: Some(file("key.pem", subject.key_pem())),
+            ca: Some(file("ca.pem", authority.pem())),
         }
     }
 

@@ -15,7 +15,6 @@ mod replies;
 mod rpc;
 mod rules;
 mod server_conf;
-mod servers;
 mod shell;
 mod tasks;
 mod unreadable;

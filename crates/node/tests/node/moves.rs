@@ -1,15 +1,14 @@
 //! A node runs each request once, also while it moves to another server of its broker's cluster.
 
-use crate::harness;
-use crate::servers;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::harness::DEADLINE;
 use crate::harness::caller::Caller;
 use crate::harness::nodes::{N1, TestNode};
 use crate::harness::vectors;
-use crate::servers::{NatsServer, SlowCluster};
+use antiphon_testkit::{adapter, cluster::SlowCluster, nats::NatsServer};
 use serde_json::json;
 use tokio::time::{interval, timeout};
 
@@ -63,9 +62,9 @@ async fn a_node_answers_each_request_once_while_it_moves_to_another_server() {
     let cluster = SlowCluster::start().await;
     let SlowCluster { first, second, third, .. } = &cluster;
     // Because of this one, requests are under way to the second server before the node moves there.
-    let mut neighbour = servers::Client::connect(servers::config(&[second.url()])).await;
+    let mut neighbour = adapter::Client::connect(adapter::config(&[second.url()])).await;
     neighbour.subscribed(&format!("mcollective.node.{N1}")).await;
-    let mut caller = Caller::over(servers::config(&[first.url()])).await;
+    let mut caller = Caller::over(adapter::config(&[first.url()])).await;
     let folder = tempfile::tempdir().unwrap();
     let config = write_config(folder.path(), [third, second]);
     let node = TestNode::start(config, Caller::AT_MS).await;
@@ -89,7 +88,7 @@ async fn a_node_answers_each_request_once_while_it_moves_to_another_server() {
             answers.read(&mut caller).await;
         }
     };
-    timeout(harness::DEADLINE, all).await.expect("each request is answered");
+    timeout(DEADLINE, all).await.expect("each request is answered");
 
     // The node has run everything that it received, also what it received twice.
     let stopped = node.node().clone();

@@ -41,7 +41,7 @@ impl OpenBolt {
     async fn send(&mut self, action: &str) -> Value {
         let (agent, request) = self.requests.pop_front().unwrap();
         assert_eq!(request["action"], action);
-        let folder = format!("{}/bolt-", self.machine.server.folder.path().display());
+        let folder = format!("{}/bolt-", self.machine.server.folder().display());
         let data = request["data"].to_string().replace("/tmp/bolt-", &folder);
         let mut data: Value = serde_json::from_str(&data).unwrap();
         let started = &self.started;

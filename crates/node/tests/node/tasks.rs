@@ -4,9 +4,6 @@
 mod choria;
 mod programs;
 mod server;
-#[path = "../../../puppet/tests/stand_in/mod.rs"]
-#[allow(unreachable_pub, dead_code, reason = "shared with other tests")]
-mod stand_in;
 mod trust;
 
 use std::path::{Path, PathBuf};
@@ -18,8 +15,8 @@ use crate::harness::client::CLIENT;
 use crate::harness::nodes::{N1, TestNode, write_config};
 use crate::harness::wait_for;
 use antiphon_puppet::{Modules, TaskFile};
+use antiphon_testkit::puppet::StandIn;
 use serde_json::{Value, json};
-use stand_in::StandIn;
 
 /// A node that runs tasks, and a caller.
 struct Machine {
@@ -46,7 +43,7 @@ impl Machine {
         config: impl AsyncFnOnce(&Path, &Path) -> String,
     ) -> Self {
         Self::with_file(tasks, async |server, modules| {
-            write_config(server, &config(server.folder.path(), modules).await)
+            write_config(server, &config(server.folder(), modules).await)
         })
         .await
     }
@@ -372,7 +369,7 @@ async fn a_task_runs_as_another_user_who_owns_its_folder() {
     let own = std::os::unix::fs::MetadataExt::uid(&std::fs::metadata("/proc/self").unwrap());
     if own == 0 {
         // The test's folder is private, unlike a node's spool.
-        let folder = machine.server.folder.path();
+        let folder = machine.server.folder();
         std::fs::set_permissions(folder, std::os::unix::fs::PermissionsExt::from_mode(0o711))
             .unwrap();
         let reply = machine.run("t", json!({}), json!({"run_as": "nobody"})).await;

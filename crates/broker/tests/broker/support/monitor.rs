@@ -10,7 +10,7 @@ use super::NatsServer;
 
 /// Returns the number of bytes that the server holds back for all its clients.
 pub(crate) async fn pending_bytes(server: &NatsServer) -> u64 {
-    let address = server.address("monitoring");
+    let address = server.monitor();
     let authority = address.trim_start_matches("http://");
     let mut stream = TcpStream::connect(authority).await.unwrap();
     let request = format!("GET /connz HTTP/1.0\r\nHost: {authority}\r\n\r\n");

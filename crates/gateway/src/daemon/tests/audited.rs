@@ -52,7 +52,7 @@ async fn requests_and_commands_are_in_the_audit_log() {
     fabric.until_meshed().await;
     let (request, _) = recorded_ping();
     let begin = Instant::now();
-    fabric.bus("eu").publish(PING, request.to_string());
+    publish(&fabric.bus("eu"), PING, request.to_string());
     let at = fabric.logged(is_request).await;
     assert!(begin.elapsed() < Duration::from_secs(1));
     let line = &fabric.lines()[at];
@@ -97,7 +97,7 @@ async fn a_log_that_cannot_be_written_stops_no_request_and_loses_no_line() {
     fabric.start_audited(vec!["us-1"]).await;
     fabric.until_meshed().await;
     let (request, _) = recorded_ping();
-    fabric.bus("eu").publish(PING, request.to_string());
+    publish(&fabric.bus("eu"), PING, request.to_string());
     published(&fabric.bus("us"), PING).await;
     let has_problem =
         |report: &Report| report.daemon.audit.as_ref().is_none_or(|audit| audit.problem.is_some());

@@ -48,7 +48,7 @@ async fn a_link_uses_the_renewed_certificate_early_and_loses_nothing() {
     let request = recorded_ping().0.to_string();
     let mut sent = 0;
     while fabric.clock.now().unix + QUARTER < old + MINUTE / 6 {
-        buses.iter().for_each(|bus| bus.publish(PING, request.clone()));
+        buses.iter().for_each(|bus| publish(bus, PING, request.clone()));
         sent += 1;
         tokio::time::sleep(PAUSE).await;
     }

@@ -70,7 +70,7 @@ impl Secured {
         let environment = Environment {
             clock: self.fabric.clock,
             seed: 7,
-            broker: self.fabric.bus(region_of(gateway)).connect(),
+            broker: self.fabric.bus(region_of(gateway)).connect(gateway),
             monitors: None,
             links: LinkSource::Sockets(listener),
             enrolment: None,

@@ -19,23 +19,18 @@ use antiphon_node::{
     processor::{Rules, Verdict},
     security::{Callers, Security},
 };
+use antiphon_testkit::pki::{Authority, Subject, serial_of};
 use antiphon_wire::{
     CallerId, Filter, NewRequest, NewSecureRequest, NewTransport, RequestId, Version,
 };
 use bytes::Bytes;
-use rcgen::{
-    BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType,
-    IsCa, KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams, SerialNumber, date_time_ymd,
-};
 use serde_json::json;
-use tempfile::TempDir;
 
 pub(crate) const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 /// A region.
 pub(crate) struct Region {
-    folder: TempDir,
-    ca: CertifiedIssuer<'static, KeyPair>,
+    ca: Authority,
     issuer: Issuer,
 }
 
@@ -59,34 +54,25 @@ pub(crate) fn now() -> Duration {
     Duration::from_secs(UnixTime::now().as_secs())
 }
 
-/// Returns a recorded RSA key, because a new one takes long to generate.
-fn rsa() -> KeyPair {
-    let keys = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wire/tests/vectors/keys");
-    KeyPair::from_pem(&fs::read_to_string(keys.join("alice.mcollective-key.pem")).unwrap()).unwrap()
-}
-
 impl Region {
     pub(crate) fn new(name: &str) -> Self {
-        let ca = CertifiedIssuer::self_signed(ca_params(name), KeyPair::generate().unwrap());
-        Self::with_ca(ca.unwrap(), "")
+        Self::with_ca(Authority::new(&format!("Puppet CA: {name}")))
     }
 
     /// Creates a region whose CA is below that of another one. Its `ca.pem` contains both, as
     /// Puppet's file does.
     pub(crate) fn below(name: &str, root: &Self) -> Self {
-        let key = KeyPair::generate().unwrap();
-        let ca = CertifiedIssuer::signed_by(ca_params(name), key, &root.ca).unwrap();
-        Self::with_ca(ca, &root.ca.pem())
+        let region = Self::with_ca(root.ca.intermediate(&format!("Puppet CA: {name}")));
+        fs::write(region.path("ca.pem"), region.ca.pem() + &root.ca.pem()).unwrap();
+        region
     }
 
-    fn with_ca(ca: CertifiedIssuer<'static, KeyPair>, above: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("ca.pem"), ca.pem() + above).unwrap();
-        Self { folder, ca, issuer: Issuer::new(Seed::generate().unwrap()) }
+    fn with_ca(ca: Authority) -> Self {
+        Self { ca, issuer: Issuer::new(Seed::generate().unwrap()) }
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {
-        self.folder.path().join(file)
+        self.ca.folder().join(file)
     }
 
     pub(crate) fn issuer(&self) -> String {
@@ -95,28 +81,15 @@ impl Region {
 
     /// Writes `<name>.pem` and `<name>-key.pem`, valid until the given year.
     pub(crate) fn certify(&self, name: &str, until: i32) {
-        self.certify_key(name, &rsa(), until);
+        // A recorded RSA key, because a new one takes long to generate.
+        let keys = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wire/tests/vectors/keys");
+        let subject = Subject::dns(name).with_key_file(&keys.join("alice.mcollective-key.pem"));
+        self.ca.write(name, &subject.with_serial(serial_of(name)).until(until));
     }
 
     /// Writes a certificate for a gateway's links, which contains a URI.
     pub(crate) fn certify_gateway(&self, uri: &str) {
-        let mut params = CertificateParams::default();
-        params.subject_alt_names.push(rcgen::SanType::URI(uri.try_into().unwrap()));
-        let key = KeyPair::generate().unwrap();
-        self.write("gw", &params.signed_by(&key, &self.ca).unwrap().pem(), &key);
-    }
-
-    pub(crate) fn certify_key(&self, name: &str, key: &KeyPair, until: i32) {
-        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
-        params.serial_number = Some(serial(name));
-        params.not_before = date_time_ymd(2000, 1, 1);
-        params.not_after = date_time_ymd(until, 1, 1);
-        self.write(name, &params.signed_by(key, &self.ca).unwrap().pem(), key);
-    }
-
-    fn write(&self, name: &str, certificate: &str, key: &KeyPair) {
-        fs::write(self.path(&format!("{name}.pem")), certificate).unwrap();
-        self.secret(&format!("{name}-key.pem"), &key.serialize_pem());
+        self.ca.write("gw", &Subject::uri(uri));
     }
 
     fn secret(&self, file: &str, text: &str) {
@@ -126,22 +99,7 @@ impl Region {
 
     /// Writes `revoked.pem`, which revokes these certificates.
     pub(crate) fn revoke(&self, names: &[&str]) {
-        let revoked = |name: &&str| RevokedCertParams {
-            serial_number: serial(name),
-            revocation_time: date_time_ymd(2020, 1, 1),
-            reason_code: None,
-            invalidity_date: None,
-        };
-        let list = CertificateRevocationListParams {
-            this_update: date_time_ymd(2020, 1, 1),
-            next_update: date_time_ymd(4000, 1, 1),
-            crl_number: SerialNumber::from(1),
-            issuing_distribution_point: None,
-            revoked_certs: names.iter().map(revoked).collect(),
-            key_identifier_method: KeyIdMethod::Sha256,
-        };
-        fs::write(self.path("revoked.pem"), list.signed_by(&self.ca).unwrap().pem().unwrap())
-            .unwrap();
+        fs::write(self.path("revoked.pem"), self.ca.crl_of(names)).unwrap();
     }
 
     /// Writes `<name>.jwt` and `<name>.seed`.
@@ -220,18 +178,6 @@ impl Region {
             Verdict::Refuse { .. } => None,
         }
     }
-}
-
-fn ca_params(name: &str) -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    params.distinguished_name.push(DnType::CommonName, format!("Puppet CA: {name}"));
-    params
-}
-
-fn serial(name: &str) -> SerialNumber {
-    SerialNumber::from_slice(format!("#{name}").as_bytes())
 }
 
 fn request(version: Version, ask: Ask<'_>) -> Bytes {

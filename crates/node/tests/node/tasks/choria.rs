@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::stand_in::StandIn;
 use super::{ECHO, Machine};
 use crate::harness::broker::NatsServer;
 use crate::harness::nodes::{N1, write_program};
 use crate::harness::vectors;
+use antiphon_testkit::puppet::StandIn;
 
 /// A script that imitates Choria's shim.
 const SHIM: &str = r#"
@@ -67,7 +67,7 @@ fn write_server_conf(server: &NatsServer, puppet: &StandIn, more: &str) -> PathB
 async fn start(tasks: &[(&str, &str)], more: &str) -> (Machine, StandIn) {
     let mut puppet = None;
     let machine = Machine::with_file(tasks, async |server, modules: &Path| {
-        let started = StandIn::start(server.folder.path(), modules).await;
+        let started = StandIn::start(server.folder(), modules).await;
         let path = write_server_conf(server, &started, more);
         puppet = Some(started);
         path

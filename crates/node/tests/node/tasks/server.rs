@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::stand_in::StandIn;
 use super::{ECHO, Machine, from_server};
+use antiphon_testkit::puppet::StandIn;
 
 /// Starts a node and its Puppet Server, which has these tasks.
 async fn start(tasks: &[(&str, &str)]) -> (Machine, StandIn) {

@@ -3,8 +3,8 @@
 use antiphon_puppet::TaskFile;
 use serde_json::{Value, json};
 
-use super::stand_in::StandIn;
 use super::{ECHO, FROM_MODULES, Machine, printed};
+use antiphon_testkit::puppet::StandIn;
 
 fn with_files(mut data: Value, files: &[TaskFile]) -> Value {
     data["files"] = json!(serde_json::to_string(files).unwrap());

@@ -1,4 +1,5 @@
-//! A client that waits for one event at a time, with a deadline.
+//! A connection through the NATS adapter, for tests of the adapter. It waits for one event at a time,
+//! with a deadline.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Returns a configuration for these servers, with short pauses between attempts.
-pub(crate) fn config(urls: &[String]) -> BrokerConfig {
+pub fn config(urls: &[String]) -> BrokerConfig {
     let servers = urls.iter().map(|url| url.parse().unwrap()).collect();
     let mut config = BrokerConfig::new(servers, "test");
     config.connect_timeout = Duration::from_secs(10);
@@ -25,21 +26,21 @@ pub(crate) fn config(urls: &[String]) -> BrokerConfig {
 
 /// A connection of a test.
 #[derive(Debug)]
-pub(crate) struct Client {
-    pub(crate) broker: Broker,
+pub struct Client {
+    pub broker: Broker,
     next_id: u64,
 }
 
 /// The events that arrived before the expected one.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
-    pub(crate) payloads: Vec<String>,
+pub struct Seen {
+    pub payloads: Vec<String>,
     /// Other events, as text.
-    pub(crate) others: Vec<String>,
+    pub others: Vec<String>,
 }
 
 impl Seen {
-    pub(crate) fn note(&mut self, event: BrokerEvent) {
+    pub fn note(&mut self, event: BrokerEvent) {
         if let BrokerEvent::Message(delivery) = event {
             self.payloads.push(text(&delivery));
         } else {
@@ -50,19 +51,19 @@ impl Seen {
 
 impl Client {
     /// Starts without waiting for anything.
-    pub(crate) fn start(config: BrokerConfig) -> Self {
+    pub fn start(config: BrokerConfig) -> Self {
         let broker = connect(config, CancellationToken::new()).unwrap();
         Self { broker, next_id: 0 }
     }
 
     /// Starts and waits for the connection.
-    pub(crate) async fn connect(config: BrokerConfig) -> Self {
+    pub async fn connect(config: BrokerConfig) -> Self {
         let mut client = Self::start(config);
         client.connected().await;
         client
     }
 
-    pub(crate) async fn connected(&mut self) -> ServerInfo {
+    pub async fn connected(&mut self) -> ServerInfo {
         let mut info = None;
         self.until(|event| {
             if let BrokerEvent::Connected(server) = event {
@@ -74,26 +75,26 @@ impl Client {
         info.unwrap()
     }
 
-    pub(crate) async fn send(&self, command: BrokerCommand) {
+    pub async fn send(&self, command: BrokerCommand) {
         let sent = timeout(DEADLINE, self.broker.commands.send(command)).await;
         sent.expect("commands are taken").unwrap();
     }
 
     /// Returns the next event.
-    pub(crate) async fn next(&mut self) -> BrokerEvent {
+    pub async fn next(&mut self) -> BrokerEvent {
         let event = timeout(DEADLINE, self.broker.events.recv()).await;
         event.expect("something happens in time").expect("the adapter lives")
     }
 
     /// Returns the next event, which must be a message.
-    pub(crate) async fn message(&mut self) -> Delivery {
+    pub async fn message(&mut self) -> Delivery {
         let event = self.next().await;
         let BrokerEvent::Message(delivery) = event else { panic!("no message: {event:?}") };
         delivery
     }
 
     /// Returns all events up to and including the one for which `is_last` returns true.
-    pub(crate) async fn until(&mut self, mut is_last: impl FnMut(&BrokerEvent) -> bool) -> Seen {
+    pub async fn until(&mut self, mut is_last: impl FnMut(&BrokerEvent) -> bool) -> Seen {
         let mut seen = Seen::default();
         loop {
             let event = self.next().await;
@@ -105,7 +106,7 @@ impl Client {
         }
     }
 
-    pub(crate) async fn subscribe(&mut self, subject: &str, group: Option<&str>) -> SubscriptionId {
+    pub async fn subscribe(&mut self, subject: &str, group: Option<&str>) -> SubscriptionId {
         self.next_id += 1;
         let id = SubscriptionId(self.next_id);
         let (subject, group) = (subject.to_owned(), group.map(str::to_owned));
@@ -114,7 +115,7 @@ impl Client {
     }
 
     /// Subscribes, and waits until the server has processed it.
-    pub(crate) async fn subscribed(&mut self, subject: &str) -> SubscriptionId {
+    pub async fn subscribed(&mut self, subject: &str) -> SubscriptionId {
         let id = self.subscribe(subject, None).await;
         let seen = self.barrier().await;
         assert!(seen.others.is_empty() && seen.payloads.is_empty(), "{seen:?}");
@@ -122,7 +123,7 @@ impl Client {
     }
 
     /// Unsubscribes, and returns what still arrived.
-    pub(crate) async fn leave(&mut self, id: SubscriptionId) -> Seen {
+    pub async fn leave(&mut self, id: SubscriptionId) -> Seen {
         self.send(BrokerCommand::Unsubscribe { id }).await;
         let ended = |event: &BrokerEvent| matches!(event, BrokerEvent::Unsubscribed { id: ended } if *ended == id);
         let mut seen = self.until(ended).await;
@@ -130,14 +131,14 @@ impl Client {
         seen
     }
 
-    pub(crate) async fn publish(&self, subject: &str, payload: impl Into<Bytes>) {
+    pub async fn publish(&self, subject: &str, payload: impl Into<Bytes>) {
         let (subject, payload) = (subject.to_owned(), payload.into());
         let publication = Publication { subject, headers: Vec::new(), payload };
         self.send(BrokerCommand::Publish(publication)).await;
     }
 
     /// Waits until the server has processed everything, and returns what arrived before.
-    pub(crate) async fn barrier(&mut self) -> Seen {
+    pub async fn barrier(&mut self) -> Seen {
         self.next_id += 1;
         let id = BarrierId(self.next_id);
         self.send(BrokerCommand::Barrier { id }).await;
@@ -148,7 +149,7 @@ impl Client {
     }
 
     /// Closes the connection, and returns what arrived before the end.
-    pub(crate) async fn close(mut self) -> Seen {
+    pub async fn close(mut self) -> Seen {
         self.send(BrokerCommand::Close).await;
         let mut seen = self.until(|event| matches!(event, BrokerEvent::Closed)).await;
         assert!(self.broker.events.recv().await.is_none(), "nothing follows");
