@@ -22,5 +22,5 @@ pub use fabric::{Fabric, collectives, drops, even_costs, program, run, vector};
 pub use hostile::{Hostile, Said};
 pub use load::{Answered, Load};
 pub use message::{Caller, echo, noise, pong, registration};
-pub use peer::Peer;
+pub use peer::{Peer, Received};
 pub use stream::{Outage, Seen, Stream};

@@ -1,27 +1,51 @@
-//! A raw connection to a region's broker.
+//! A raw connection to a region's broker. It uses async-nats, so that a fault in the gateway's own
+//! adapter cannot hide.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-
-use antiphon_broker::{
-    BarrierId, Broker, BrokerCommand, BrokerConfig, BrokerEvent, Delivery, Publication,
-    SubscriptionId, TlsOptions, connect,
+use std::{
+    collections::BTreeMap,
+    future::poll_fn,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::Poll,
+    time::Duration,
 };
-use antiphon_identity::{Credentials, tls};
+
 use antiphon_lab::Lab;
 use antiphon_wire::Transport;
+use async_nats::{Client, ConnectOptions, Event, Subscriber};
 use bytes::Bytes;
-use tokio::time::{Instant, timeout_at};
-use tokio_util::sync::CancellationToken;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::{
+    runtime::Handle,
+    task::unconstrained,
+    time::{Instant, timeout, timeout_at},
+};
 
 use crate::message::client_of;
 
 /// The time limit for each operation of a broker.
 const PATIENCE: Duration = Duration::from_secs(20);
+/// The most unread messages of one subscription. Beyond it, async-nats drops messages, and the test
+/// fails.
+const UNREAD_MAX: usize = 1 << 20;
 
-/// A client or node that sends and receives raw messages.
+/// A client or node that sends and receives raw messages. Messages keep their order only within one
+/// subscription.
 pub struct Peer {
-    broker: Broker,
-    next: u64,
+    client: Client,
+    subscriptions: Vec<Subscriber>,
+    /// True once async-nats has dropped a message.
+    lagged: Arc<AtomicBool>,
+}
+
+/// A message that a [`Peer`] received.
+#[derive(Debug)]
+pub struct Received {
+    pub subject: String,
+    pub headers: Vec<(String, String)>,
+    pub payload: Bytes,
 }
 
 impl Peer {
@@ -31,17 +55,25 @@ impl Peer {
     /// If the broker does not accept the connection.
     pub async fn connect(lab: &Lab, region: &str) -> Self {
         let files = client_of(lab, region);
-        let credentials = Credentials::from_files(&files.certificate, &files.key, &files.ca)
-            .expect("the user's certificate");
-        let tls = tls::broker_client_config(credentials.trust(), Some(&credentials));
         let urls = lab.region(region).expect("a region of that name").broker().urls();
-        let servers = urls.iter().map(|url| url.parse().expect("a broker URL")).collect();
-        let mut config = BrokerConfig::new(servers, "test");
-        config.tls = Some(TlsOptions::fixed(Arc::new(tls)));
-        config.queue_len_max = 64 * 1024;
-        let broker = connect(config, CancellationToken::new()).expect("a valid configuration");
-        let mut peer = Self { broker, next: 1 };
-        peer.until(|event| matches!(event, BrokerEvent::Connected(_))).await;
+        let lagged = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&lagged);
+        let options = ConnectOptions::new()
+            .name("test")
+            .add_root_certificates(files.ca.clone())
+            .add_client_certificate(files.certificate.clone(), files.key.clone())
+            .require_tls(true)
+            .retry_on_initial_connect()
+            .connection_timeout(PATIENCE)
+            .subscription_capacity(UNREAD_MAX)
+            .custom_inbox_prefix("barrier")
+            .event_callback(move |event| {
+                flag.fetch_or(matches!(event, Event::SlowConsumer(_)), Ordering::Relaxed);
+                std::future::ready(())
+            });
+        let client = Box::pin(options.connect(urls)).await.expect("valid settings");
+        let mut peer = Self { client, subscriptions: Vec::new(), lagged };
+        peer.barrier().await;
         peer
     }
 
@@ -50,7 +82,9 @@ impl Peer {
     /// # Panics
     /// If the connection is closed.
     pub async fn subscribe(&mut self, subject: &str) {
-        self.listen(subject, None).await;
+        let subscription = self.client.subscribe(subject.to_owned()).await;
+        self.subscriptions.push(subscription.expect("the client runs"));
+        self.barrier().await;
     }
 
     /// Subscribes in a queue group, and waits until the broker has processed that.
@@ -58,48 +92,42 @@ impl Peer {
     /// # Panics
     /// If the connection is closed.
     pub async fn join(&mut self, subject: &str, group: &str) {
-        self.listen(subject, Some(group.to_owned())).await;
-    }
-
-    async fn listen(&mut self, subject: &str, group: Option<String>) {
-        let id = SubscriptionId(self.number());
-        let subject = subject.to_owned();
-        self.order(BrokerCommand::Subscribe { id, subject, group }).await;
+        let subscription = self.client.queue_subscribe(subject.to_owned(), group.to_owned()).await;
+        self.subscriptions.push(subscription.expect("the client runs"));
         self.barrier().await;
     }
 
     /// Publishes a message.
     ///
     /// # Panics
-    /// If the connection is closed.
+    /// If the connection is closed, or the message is not valid for NATS.
     pub async fn publish(&mut self, subject: &str, payload: Bytes) {
-        let (subject, headers) = (subject.to_owned(), Vec::new());
-        self.order(BrokerCommand::Publish(Publication { subject, headers, payload })).await;
+        self.client.publish(subject.to_owned(), payload).await.expect("a valid message");
     }
 
-    /// Waits until the broker has processed everything. Messages that arrive meanwhile are
-    /// discarded, so call it before the test expects any.
+    /// Waits until the broker has processed everything, and returns the messages that arrived
+    /// until then.
     ///
     /// # Panics
     /// If the broker does not answer in time.
-    pub async fn barrier(&mut self) {
-        let id = BarrierId(self.number());
-        self.order(BrokerCommand::Barrier { id }).await;
-        self.until(
-            |event| matches!(event, BrokerEvent::BarrierPassed { id: passed } if *passed == id),
-        )
-        .await;
+    pub async fn barrier(&mut self) -> Vec<Received> {
+        // The flush of async-nats ends at the socket, so the peer sends a message to itself.
+        let subject = self.client.new_inbox();
+        let mut echo = self.client.subscribe(subject.clone()).await.expect("the client runs");
+        self.publish(&subject, Bytes::new()).await;
+        timeout(PATIENCE, echo.next()).await.expect("the broker answers in time");
+        // Without `unconstrained`, tokio pretends after some messages that no more are waiting.
+        std::iter::from_fn(|| unconstrained(self.next()).now_or_never().flatten()).collect()
     }
 
     /// Returns the next message, or `None` if there is none by the deadline.
-    pub async fn message(&mut self, deadline: Instant) -> Option<Delivery> {
-        loop {
-            match timeout_at(deadline, self.broker.events.recv()).await.ok()?? {
-                BrokerEvent::Message(delivery) => return Some(delivery),
-                BrokerEvent::Lagged { .. } => panic!("the test reads too slowly"),
-                _ => {}
-            }
-        }
+    ///
+    /// # Panics
+    /// If the test reads so slowly that a message was dropped.
+    pub async fn message(&mut self, deadline: Instant) -> Option<Received> {
+        let message = timeout_at(deadline, self.next()).await.ok().flatten();
+        assert!(!self.lagged.load(Ordering::Relaxed), "the test reads too slowly");
+        message
     }
 
     /// Counts answers by sender until `enough` senders have answered, and then for a moment longer,
@@ -118,23 +146,27 @@ impl Peer {
         answers
     }
 
-    async fn until(&mut self, wanted: impl Fn(&BrokerEvent) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            let event = timeout_at(deadline, self.broker.events.recv()).await;
-            let event = event.expect("the broker answers in time").expect("the adapter runs");
-            if wanted(&event) {
-                return;
-            }
+    /// Returns a message of the oldest subscription that has one, or `None` if the client has ended.
+    async fn next(&mut self) -> Option<Received> {
+        let message = poll_fn(|context| {
+            let mut polls = self.subscriptions.iter_mut().map(|from| from.poll_next_unpin(context));
+            polls.find(Poll::is_ready).unwrap_or(Poll::Pending)
+        });
+        let message = message.await?;
+        let mut headers = Vec::new();
+        for (name, values) in message.headers.iter().flat_map(async_nats::HeaderMap::iter) {
+            headers.extend(values.iter().map(|value| (name.to_string(), value.to_string())));
         }
+        Some(Received { subject: message.subject.to_string(), headers, payload: message.payload })
     }
+}
 
-    async fn order(&mut self, command: BrokerCommand) {
-        self.broker.commands.send(command).await.expect("the adapter runs");
-    }
-
-    fn number(&mut self) -> u64 {
-        self.next += 1;
-        self.next
+impl Drop for Peer {
+    /// Sends what was published, which async-nats would discard with its last handle.
+    fn drop(&mut self) {
+        let client = self.client.clone();
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(async move { timeout(PATIENCE, client.flush()).await });
+        }
     }
 }

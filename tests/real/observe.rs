@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_lab::wait;
-use antiphon_tests::{Caller, Fabric, Peer, run};
+use antiphon_tests::{Caller, Fabric, Peer, Received, run};
 use bytes::Bytes;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -40,9 +40,8 @@ struct Nodes {
 impl Nodes {
     async fn of(fabric: &Fabric, region: &str) -> Self {
         let mut all = Peer::connect(&fabric.lab, region).await;
-        for subject in ["mcollective.>", "choria.>"] {
-            all.subscribe(subject).await;
-        }
+        // One subscription, so that the messages keep their order.
+        all.subscribe(">").await;
         let mut sharing = Vec::new();
         for (subject, group) in
             [(SERVICE, "registry"), (SERVICE, "registry"), (FEDERATED, "us_federation")]
@@ -54,11 +53,21 @@ impl Nodes {
         Self { all, sharing }
     }
 
+    /// Returns the next message on one of Choria's subjects.
+    async fn message(&mut self, deadline: Instant) -> Option<Received> {
+        loop {
+            let message = self.all.message(deadline).await?;
+            if matches!(message.subject.split('.').next(), Some("mcollective" | "choria")) {
+                return Some(message);
+            }
+        }
+    }
+
     /// Returns the messages in order, and the number of those that sharing programs got.
     async fn received(&mut self, enough: usize) -> (Vec<(String, Bytes)>, usize) {
         let (mut all, mut served) = (Vec::new(), 0);
         let mut end = Instant::now() + PATIENCE;
-        while let Some(message) = self.all.message(end).await {
+        while let Some(message) = self.message(end).await {
             all.push((message.subject, message.payload));
             if all.len() == enough {
                 end = Instant::now() + Duration::from_secs(1); // Copies would arrive within that.
@@ -106,7 +115,7 @@ async fn nodes_get_the_same_messages_with_and_without_observing_gateways() {
             client.publish(subject, payload.clone()).await;
         }
         let near = nodes[0].received(requests.len()).await;
-        let far = nodes[1].all.message(Instant::now() + Duration::from_millis(100)).await;
+        let far = nodes[1].message(Instant::now() + Duration::from_millis(100)).await;
         assert!(far.is_none(), "{far:?} arrived in the other region");
         received.push(near);
     }

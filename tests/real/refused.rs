@@ -80,6 +80,8 @@ async fn what_must_not_cross_is_a_named_drop() {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(10);
     let crossed = far.message(deadline).await.expect("the fabric still works");
     assert_eq!(crossed.subject, BROADCAST);
+    let leaked = far.barrier().await;
+    assert!(leaked.is_empty(), "{leaked:?}");
     fabric.conserved().await;
 }
 
