@@ -25,6 +25,8 @@ FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMM
 PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
 ALLOCATOR = $(if $(filter dev,$(PROFILE)),,--features jemalloc)
+# The version of the release.
+VERSION = $(shell deploy/package/version package)
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
@@ -121,8 +123,8 @@ test-reproducible: ## Build a release of this commit in two folders, and compare
 test-package: ## Install, upgrade and remove the package on a separate systemd, and set up two regions (root)
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && export DEB_COMPRESS="-Zgzip -z1" && binary=target/debug/antiphon folder=target/deb/test \
-	  && old="$$(DEB_VERSION=0.1.0~test1 deploy/debian/build $$binary $$folder)" \
-	  && new="$$(DEB_VERSION=0.1.0~test2 deploy/debian/build $$binary $$folder)" \
+	  && old="$$(DEB_VERSION=$(VERSION)~test1 deploy/debian/build $$binary $$folder)" \
+	  && new="$$(DEB_VERSION=$(VERSION)~test2 deploy/debian/build $$binary $$folder)" \
 	  && tests/package/run "$$old" "$$new" && tests/package/two-regions "$$new" \
 	  && tests/package/rpm-scripts "$$binary" || [ $$? = 77 ]
 

@@ -143,7 +143,7 @@ def names():
     """Returns the names of the images: Antiphon's own, those that the chart uses by default, and
     OpenBao's."""
     defaults = yaml.safe_load((chart.CHART / "values.yaml").read_text())
-    return f"{region.REGISTRY}:0.1.0", defaults["broker"]["image"], defaults["exposure"]["wait"]["image"], vault.IMAGE
+    return f"{region.REGISTRY}:0.2.0", defaults["broker"]["image"], defaults["exposure"]["wait"]["image"], vault.IMAGE
 
 
 if __name__ == "__main__":

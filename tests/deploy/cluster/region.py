@@ -106,7 +106,7 @@ simulated = true
         security = {"allowPrivilegeEscalation": False, "runAsNonRoot": True, "capabilities": {"drop": ["ALL"]}}
         container = {
             "name": "nodes",
-            "image": f"{REGISTRY}:0.1.0",
+            "image": f"{REGISTRY}:0.2.0",
             "command": ["/usr/bin/antiphon", "node", "run", *configs],
             "securityContext": {**security, "seccompProfile": {"type": "RuntimeDefault"}},
             "volumeMounts": [{"name": "nodes", "mountPath": "/etc/nodes"}],
