@@ -5,7 +5,6 @@ Version: %{package_version}
 Release: 1
 Summary: Joins regional Choria/NATS broker clusters into one fabric
 License: Apache-2.0
-URL: https://github.com/antiphon-io/antiphon
 # Would also require what the manual's examples need.
 AutoReqProv: no
 Requires: systemd
