@@ -27,6 +27,8 @@ PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,an
 ALLOCATOR = $(if $(filter dev,$(PROFILE)),,--features jemalloc)
 # The version of the release.
 VERSION = $(shell deploy/package/version package)
+# The commit that `antiphon version` shows, with "-dirty" if tracked files have changed.
+export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 

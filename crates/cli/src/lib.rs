@@ -35,13 +35,13 @@ pub use antiphon_errors::Exit;
 use context::Contexts;
 pub use failure::Failure;
 
-/// Runs the command line and returns the exit code.
-pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+/// Runs the command line and returns the exit code. `commit` is that of the build, if it is known.
+pub fn main(args: impl IntoIterator<Item = OsString>, commit: Option<&str>) -> ExitCode {
     let cli = match args::Cli::read(args, Contexts::chosen()) {
         Ok(cli) => cli,
         Err(error) => return explain_usage(&error).into(),
     };
-    run::run(cli).unwrap_or_else(|failure| {
+    run::run(cli, commit).unwrap_or_else(|failure| {
         output::screen::message(format_args!("antiphon: {failure}"));
         failure.exit.into()
     })

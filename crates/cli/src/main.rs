@@ -10,6 +10,10 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
+/// The commit of this build, which `make` sets. It is read here and not in the library, so that a new
+/// commit compiles only this file again.
+const COMMIT: Option<&str> = option_env!("ANTIPHON_COMMIT");
+
 fn main() -> ExitCode {
-    antiphon_cli::main(std::env::args_os())
+    antiphon_cli::main(std::env::args_os(), COMMIT.filter(|commit| !commit.is_empty()))
 }

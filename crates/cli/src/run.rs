@@ -23,7 +23,7 @@ use crate::{
 ///
 /// # Errors
 /// Fails with an error for the user and the exit code that goes with it.
-pub(crate) fn run(Cli { command }: Cli) -> Result<ExitCode, Failure> {
+pub(crate) fn run(Cli { command }: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| read::run(&resource, &args).map(Into::into);
     match command {
         Command::Gateway(command) => Ok(gateway::run(command)),
@@ -68,6 +68,6 @@ pub(crate) fn run(Cli { command }: Cli) -> Result<ExitCode, Failure> {
         Command::Replay(args) => replay::run(&args).map(Into::into),
         Command::Context(command) => context::run(command).map(Into::into),
         Command::Completion(args) => completion::run(&args, args::command()).map(Into::into),
-        Command::Version(args) => version::run(&args).map(Into::into),
+        Command::Version(args) => version::run(&args, commit).map(Into::into),
     }
 }

@@ -28,11 +28,11 @@ pub struct Args {
     admin: AdminArgs,
 }
 
-/// Shows the version of this program, and those of all gateways if one can be queried.
+/// Shows the version and commit of this program, and the versions of all gateways if one can be queried.
 ///
 /// # Errors
 /// Fails if the user named a gateway and it does not answer.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
+pub fn run(args: &Args, commit: Option<&str>) -> Result<Exit, Failure> {
     let asked = runtime()?.block_on(async { args.admin.connect().await?.report().await });
     let (report, failure) = match asked {
         Ok(report) => (Some(report), None),
@@ -41,6 +41,9 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     match args.output {
         Format::Table => {
             print(&format!("antiphon {OWN}\n"))?;
+            if let Some(commit) = commit {
+                print(&format!("commit {commit}\n"))?;
+            }
             if let Some(report) = &report {
                 Screen::detect().show_tables(&[rows(report)])?;
             }
