@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_tests::metadata;
+use antiphon_tests::{libraries, metadata};
 use cargo_metadata::Package;
 use spdx::{Expression, ParseMode};
 
@@ -79,6 +79,16 @@ fn everything_comes_from_the_one_registry() {
         let source = package.source.as_ref().map(|source| source.repr.as_str());
         assert_eq!(source, Some(REGISTRY), "{} {}", package.name, package.version);
     }
+}
+
+/// Otherwise `make test` compiles most of the workspace again after `make demo`.
+#[test]
+fn command_and_tests_use_the_same_features() {
+    let command =
+        libraries(&["-e", "normal,no-proc-macro", "--features", "antiphon-tests/as-tested"]);
+    let tests = libraries(&["-e", "normal,dev,no-proc-macro"]);
+    let different: Vec<_> = command.difference(&tests).collect();
+    assert!(different.is_empty(), "add features to as-tested in tests/Cargo.toml: {different:#?}");
 }
 
 /// Returns the packages from outside the workspace that a build for this machine uses.

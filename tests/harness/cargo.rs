@@ -46,6 +46,21 @@ pub fn normal_tree(package: &str) -> BTreeSet<String> {
     text.lines().filter_map(|line| line.split(' ').next()).map(str::to_owned).collect()
 }
 
+/// Returns the libraries that cargo builds for the workspace with these arguments of `cargo tree`,
+/// each with its version and features.
+///
+/// # Panics
+/// If cargo fails.
+#[must_use]
+pub fn libraries(arguments: &[&str]) -> BTreeSet<String> {
+    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or("cargo".into()));
+    cargo.args(["tree", "--locked", "--offline", "--workspace", "--prefix", "none"]);
+    cargo.args(["--format", "{p} {f}"]).args(arguments);
+    let text = output(&mut cargo);
+    let others = text.lines().filter(|line| !line.starts_with("antiphon-"));
+    others.map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect()
+}
+
 /// Returns the target triple of this machine.
 fn host() -> String {
     let text = output(Command::new(env::var_os("RUSTC").unwrap_or("rustc".into())).arg("-vV"));

@@ -16,7 +16,7 @@ mod message;
 mod peer;
 mod stream;
 
-pub use cargo::{metadata, normal_tree, workspace_root};
+pub use cargo::{libraries, metadata, normal_tree, workspace_root};
 pub use emulation::memory_kib;
 pub use fabric::{Fabric, collectives, drops, even_costs, program, run, vector};
 pub use hostile::{Hostile, Said};
