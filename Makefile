@@ -32,22 +32,35 @@ export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty 
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
-.PHONY: help build demo test check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events nats-server
+.PHONY: help build demo test test-quick check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events nats-server
 
-help: ## List the targets
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | expand -t 14
+# Lists the targets whose line ends with "## GROUP: description".
+list = printf '$(2)\n'; sed -n 's/^\([a-z-]*\):.*\#\# $(1): /  \1\t/p' Makefile | expand -t 22
 
-build: ## Build the antiphon command: target/debug/antiphon
+help:
+	@$(call list,start,Start here)
+	@$(call list,build,\nBuild)
+	@$(call list,test,\nMore tests)
+	@$(call list,package,\nTest packages and deployments)
+	@$(call list,simulate,\nSimulate)
+	@$(call list,measure,\nMeasure)
+
+build: ## build: Build the antiphon command: target/debug/antiphon
 	$(CARGO) build $(COMMAND)
 
-demo: ## Demonstrate a fabric of three regions, with failures
+demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
 	  || echo "Building Antiphon. The first time, this takes some 7 minutes of processor time."
 	$(WITH_NATS) && $(CARGO) build $(FIRST_COMMAND) && target/debug/antiphon lab demo
 
-test: ## Run all tests, including those with real brokers
+test: ## start: Run all tests, including those with real brokers
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked $(TEST_FLAGS)
+
+test-quick: ## start: Run the unit tests and compare the golden files, without brokers
+	$(CARGO) test --workspace --locked --lib --test cli --test client --test proto --test wire \
+	  $(TEST_FLAGS) -- --skip real:: --skip nats::tests
+	$(CARGO) test --workspace --locked --test workspace $(TEST_FLAGS) -- architecture:: traces::
 
 .PHONY: image-root test-image deb test-package
 # Builds the program of packages and images without any path of this machine. PROFILE=dev keeps them,
@@ -58,12 +71,12 @@ PORTABLE = $(if $(filter dev,$(PROFILE)),,RUSTC_WRAPPER="$(CURDIR)/deploy/releas
 # DNS since 2.34. musl would need another toolchain, while all tests run with this one. Cost: a
 # larger binary. Only the last step of the build differs, so the static binary stays in target until
 # the next build.
-image-root: ## Write the files of the container image to target/image
+image-root: ## build: Write the files of the container image to target/image
 	$(PORTABLE) rustc --locked --profile $(PROFILE) $(ALLOCATOR) -p antiphon-cli --bin antiphon \
 	  -- -C target-feature=+crt-static
 	deploy/container/root target/$(PROFILE:dev=debug)/antiphon target/image
 
-test-image: ## Test the container's files: run a lab's gateway from them (root)
+test-image: ## package: Test the container's files: run a lab's gateway from them (root)
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) && $(MAKE) image-root PROFILE=$(PROFILE) \
 	  && { tests/package/image target/image target/debug/antiphon || [ $$? = 77 ]; }
 
@@ -71,7 +84,7 @@ test-image: ## Test the container's files: run a lab's gateway from them (root)
 PACKAGED = SOURCE_DATE_EPOCH="$$(git log -1 --format=%ct 2>/dev/null || echo 0)"
 
 .PHONY: image package-program rpmbuild rpm test-rpm
-image: image-root ## Pack the container image as a file for docker load, podman load and skopeo
+image: image-root ## build: Pack the container image as a file for docker load, podman load and skopeo
 	$(PACKAGED) python3 -B deploy/container/pack.py target/image target/antiphon-image.tar $(IMAGE)
 
 # Linked with the C library of EL 8, because a program runs with this library and all later ones. A
@@ -88,18 +101,18 @@ package-program:
 rpmbuild:
 	@command -v rpmbuild >/dev/null || { echo "rpmbuild is missing: install the package rpm (Debian) or rpm-build" >&2; exit 1; }
 
-rpm: rpmbuild package-program ## Build the package for EL 8, EL 9 and SUSE in target/rpm
+rpm: rpmbuild package-program ## build: Build the package for EL 8, EL 9 and SUSE in target/rpm
 	$(PACKAGED) deploy/rpm/build target/package/antiphon target/rpm
 
-test-rpm: rpm ## Install the RPM package into an empty folder (root)
+test-rpm: rpm ## package: Install the RPM package into an empty folder (root)
 	$(WITH_NATS) && tests/package/rpm "$$(ls -t target/rpm/*.rpm | head -1)" target/sysroot || [ $$? = 77 ]
 
-deb: ## Build the Debian package in target/deb (PROFILE=dev builds faster)
+deb: ## build: Build the Debian package in target/deb (PROFILE=dev builds faster)
 	$(PORTABLE) build --locked --profile $(PROFILE) $(ALLOCATOR) -p antiphon-cli
 	$(PACKAGED) deploy/debian/build target/$(PROFILE:dev=debug)/antiphon target/deb
 
 .PHONY: release release-files test-release test-install test-reproducible
-release: ## Write packages, image, chart, Puppet module, list of components and checksums to target/dist
+release: ## build: Write packages, image, chart, Puppet module, list of components and checksums to target/dist
 	deploy/release/committed
 	$(MAKE) release-files
 
@@ -108,21 +121,21 @@ release-files: rpmbuild
 	$(MAKE) image-root
 	$(PACKAGED) deploy/release/build target/package/antiphon target/image target/dist $(ALLOCATOR)
 
-test-release: ## Pack a release twice under different conditions, which must give the same files
+test-release: ## package: Pack a release twice under different conditions, which must give the same files
 	@command -v rpmbuild >/dev/null || { echo "the release was not tested: rpmbuild is not installed"; exit 0; }; \
 	$(CARGO) build $(COMMAND) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS \
 	  && SCHEMAS="$$(.ci/cyclonedx)" && export SCHEMAS && $(PACKAGED) tests/release/files target/debug/antiphon
 
 # Not part of .ci/run, because some crates are compiled again: 9 minutes of processor time.
-test-install: ## Install a release from its packages, its image, a folder and git, and run each (root)
+test-install: ## package: Install a release from its packages, its image, a folder and git, and run each (root)
 	export DEB_COMPRESS="-Zgzip -z1" RPM_COMPRESS=w1.gzdio && $(MAKE) release-files PROFILE=dev
 	$(WITH_NATS) && tests/release/install target/dist || [ $$? = 77 ]
 
 # Not part of .ci/run, because it compiles everything twice: some 35 minutes of processor time.
-test-reproducible: ## Build a release of this commit in two folders, and compare the files
+test-reproducible: ## package: Build a release of this commit in two folders, and compare the files
 	tests/release/twice
 
-test-package: ## Install, upgrade and remove the package on a separate systemd, and set up two regions (root)
+test-package: ## package: Install, upgrade and remove the package on a separate systemd, and set up two regions (root)
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && export DEB_COMPRESS="-Zgzip -z1" && binary=target/debug/antiphon folder=target/deb/test \
 	  && old="$$(DEB_VERSION=$(VERSION)~test1 deploy/debian/build $$binary $$folder)" \
@@ -131,104 +144,104 @@ test-package: ## Install, upgrade and remove the package on a separate systemd, 
 	  && tests/package/rpm-scripts "$$binary" || [ $$? = 77 ]
 
 .PHONY: test-puppet
-test-puppet: ## Build two regions with the Puppet module, each on a separate systemd (root)
+test-puppet: ## package: Build two regions with the Puppet module, each on a separate systemd (root)
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) && export DEB_COMPRESS="-Zgzip -z1" \
 	  && package="$$(deploy/debian/build target/debug/antiphon target/deb/test)" \
 	  && tests/puppet/run "$$package" || [ $$? = 77 ]
 
 .PHONY: test-network
-test-network: ## Test links behind firewalls, through a proxy and without IPv4, in network namespaces (root)
+test-network: ## test: Test links behind firewalls, through a proxy and without IPv4, in network namespaces (root)
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) && { tests/network/run || [ $$? = 77 ]; }
 
 .PHONY: test-upgrade
 # Gets PREVIOUS from a package: dpkg-deb --fsys-tarfile antiphon_OLD.deb | tar -x ./usr/bin/antiphon
-test-upgrade: ## Upgrade a fabric under load from PREVIOUS, the binary of the last release, and downgrade it
+test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of the last release, and downgrade it
 	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of the previous release))
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade --nocapture
 
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
-test-choria: build ## Test events with Choria's own server and tools, which it builds with Go
+test-choria: build ## test: Test events with Choria's own server and tools, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
 	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored choria_shows --nocapture
 
 .PHONY: test-causes
-test-causes: ## Make 20 faults in running fabrics: `antiphon check` must name the cause of each first
+test-causes: ## test: Make 20 faults in running fabrics: `antiphon check` must name the cause of each first
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && $(CARGO) test --locked --workspace --test workspace -- --ignored causes:: --nocapture
 
 .PHONY: test-rules test-deploy test-vault deploy-readme
-test-rules: ## Test the alert rules for Prometheus
+test-rules: ## package: Test the alert rules for Prometheus
 	promtool="$$(.ci/promtool)" && cd deploy/prometheus \
 	  && "$$promtool" check rules antiphon.rules.yaml && "$$promtool" test rules antiphon.tests.yaml
 
-test-deploy: build ## Test the Helm chart: render it, validate the objects, check the configurations, run a fabric
+test-deploy: build ## package: Test the Helm chart: render it, validate the objects, check the configurations, run a fabric
 	$(WITH_NATS) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS \
 	  && "$$DEPLOY_TOOLS/bin/python" -B tests/deploy/run.py
 
 .PHONY: test-kubernetes
 # Not part of .ci/run: the first run downloads a Kubernetes of 100 MB (.ci/cluster-tools).
-test-kubernetes: ## Validate the rendered charts with a real Kubernetes API server
+test-kubernetes: ## package: Validate the rendered charts with a real Kubernetes API server
 	DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS && CLUSTER_TOOLS="$$(.ci/cluster-tools)" && export CLUSTER_TOOLS \
 	  && "$$DEPLOY_TOOLS/bin/python" -B tests/deploy/kubernetes.py
 
 .PHONY: test-cluster
 # Not part of .ci/run: containers need root, and all steps take half an hour. The image has the same
 # files as that of a release.
-test-cluster: ## Run two regions on a local Kubernetes through an operator's usual tasks and faults (root)
+test-cluster: ## package: Run two regions on a local Kubernetes through an operator's usual tasks and faults (root)
 	$(MAKE) image-root PROFILE=$(PROFILE)
 	$(WITH_NATS) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS && CLUSTER_TOOLS="$$(.ci/cluster-tools)" \
 	  && export CLUSTER_TOOLS && OPENBAO="$$(.ci/openbao)" && export OPENBAO && IMAGE_ROOT=target/image PYTHONPATH=tests/deploy:deploy/container \
 	  "$$DEPLOY_TOOLS/bin/python" -B -m cluster
 
 # Builds with the features of the whole workspace, so that nothing is compiled twice.
-test-vault: build ## Test certificates from Vault with a real OpenBao
+test-vault: build ## test: Test certificates from Vault with a real OpenBao
 	$(WITH_NATS) && OPENBAO="$$(.ci/openbao)" && export OPENBAO \
 	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked --test vault $(TEST_FLAGS)
 
 .PHONY: test-puppetdb
 # Not part of .ci/run: it installs PuppetDB with 150 packages.
-test-puppetdb: build ## Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
+test-puppetdb: build ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
 	.ci/puppetdb && tests/puppetdb/run target/debug/antiphon || [ $$? = 77 ]
 
 .PHONY: test-console
-test-console: build ## Test the console in a headless Chromium, on a lab with failures
+test-console: build ## test: Test the console in a headless Chromium, on a lab with failures
 	$(WITH_NATS) && CONSOLE_TOOLS="$$(.ci/console-tools)" && export CONSOLE_TOOLS \
 	  && $(CARGO) test --workspace --locked --test console $(TEST_FLAGS)
 
 .PHONY: soak-vault
 # Not part of .ci/run: the two tests need a quarter of an hour in real time. They run in parallel.
-soak-vault: build ## Renew certificates from a real OpenBao for 15 minutes, 10 of them sealed
+soak-vault: build ## test: Renew certificates from a real OpenBao for 15 minutes, 10 of them sealed
 	$(WITH_NATS) && OPENBAO="$$(.ci/openbao)" && export OPENBAO \
 	  && $(CARGO) test --workspace --locked --test vault -- --ignored --nocapture lasting
 
-deploy-readme: ## Generate the chart's README.md from its schema
+deploy-readme: ## build: Generate the chart's README.md from its schema
 	python3 -B tests/deploy/readme.py
 
 # Scripts have no file extension. Their first line names the shell.
 SCRIPTS = $$(git grep --untracked -lE '^\#!.*\b(ba|da)?sh\b' -- ':!*.md' ':!*.rs' ':!*.py')
 
 .PHONY: check-scripts
-check-scripts: ## Check shell scripts and Python
+check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet
 
-check: check-scripts ## Check format, lints, documentation and dependencies
+check: check-scripts ## start: Check format, lints, documentation and dependencies
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 	$(CARGO) test --locked --workspace --test workspace -- architecture:: dependencies::
 
-sim: ## Run the long simulations, which must find planted defects
+sim: ## simulate: Run the long simulations, which must find planted defects
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
 
-sim-speed: ## Measure simulated seconds per real second: 30 gateways, all linked
+sim-speed: ## measure: Measure simulated seconds per real second: 30 gateways, all linked
 	$(CARGO) bench --locked -p antiphon-bench --bench speed
 
 # The second part has a twentieth of the seeds. It runs even if the first part fails.
-soak: ## Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
+soak: ## simulate: Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
 	$(CARGO) build --locked --release --features jemalloc -p antiphon-cli
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants --no-run
 	from=$${SOAK_FROM:-$$(date +%s)}; seeds=$${SOAK_SEEDS:-2000}; lying=$$(( (seeds + 19) / 20 )); failed=0; \
@@ -239,38 +252,38 @@ soak: ## Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on;
 	  a_malicious_region -- --nocapture || failed=1; \
 	exit $$failed
 
-replay: ## Replay the golden traces (UPDATE=1 records them again)
+replay: ## simulate: Replay the golden traces (UPDATE=1 records them again)
 	$(CARGO) build $(COMMAND)
 	$(CARGO) test --locked --workspace --test workspace traces::
 
-outages: ## Measure how long outages last on a real fabric of three regions
+outages: ## measure: Measure how long outages last on a real fabric of three regions
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) --bin outages && target/debug/outages
 
-bench: ## Measure single parts: messages, events, routes, filters, batches (BENCH_FLAGS=--quick)
+bench: ## measure: Measure single parts: messages, events, routes, filters, batches (BENCH_FLAGS=--quick)
 	$(CARGO) bench --locked -p antiphon-bench -- $(BENCH_FLAGS)
 
-bench-fabric: ## Compare the fabric with a flat broker, NATS gateways and a leaf node (FABRIC_FLAGS=--quick)
+bench-fabric: ## measure: Compare the fabric with a flat broker, NATS gateways and a leaf node (FABRIC_FLAGS=--quick)
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-fabric \
 	  && target/release/bench-fabric $(FABRIC_FLAGS)
 
-bench-growth: ## Measure how cost grows with nodes, regions, collectives and identities
+bench-growth: ## measure: Measure how cost grows with nodes, regions, collectives and identities
 	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)
 
-bench-nodes: ## Measure 2,000 emulated nodes on one broker
+bench-nodes: ## measure: Measure 2,000 emulated nodes on one broker
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-nodes \
 	  && target/release/bench-nodes
 
-bench-commands: ## Measure the operator's read-only commands on six gateways
+bench-commands: ## measure: Measure the operator's read-only commands on six gateways
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-commands \
 	  && target/release/bench-commands
 
-bench-audit: ## Measure what the audit log costs a gateway
+bench-audit: ## measure: Measure what the audit log costs a gateway
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-audit \
 	  && target/release/bench-audit
 
-bench-events: ## Measure the registration data of 2,000 nodes in each of three regions
+bench-events: ## measure: Measure the registration data of 2,000 nodes in each of three regions
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-events \
 	  && target/release/bench-events
 
-nats-server: ## Print the path of nats-server, and fetch it if it is missing
+nats-server: ## build: Print the path of nats-server, and fetch it if it is missing
 	@.ci/nats-server
