@@ -6,6 +6,5 @@ mod architecture;
 mod causes;
 mod dependencies;
 mod real;
-mod simulations;
 mod tasks;
 mod traces;

@@ -6,6 +6,7 @@ mod expected;
 mod folding;
 mod mixed_releases;
 mod registrations;
+mod scenarios;
 mod slow_region;
 mod swarm;
 mod trust;

@@ -6,7 +6,7 @@ use antiphon_sim::{Outcome, Scenario, gateway, run};
 
 /// Returns the file name and the text of each scenario, in order of their names.
 fn scenarios() -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../simulations");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../simulations");
     let mut files: Vec<_> = fs::read_dir(&folder).unwrap().map(|one| one.unwrap().path()).collect();
     files.retain(|path| path.extension().is_some_and(|extension| extension == "toml"));
     files.sort();
@@ -51,7 +51,7 @@ fn the_same_seed_leaves_the_same_trace() {
 
 #[test]
 fn every_scenario_is_in_the_table() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../simulations");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../simulations");
     let table = fs::read_to_string(folder.join("README.md")).unwrap();
     for (file, _) in scenarios() {
         let name = Path::new(&file).file_stem().unwrap().to_string_lossy().into_owned();
