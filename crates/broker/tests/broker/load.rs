@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::support::{Client, NatsCluster, NatsServer, Pki, config, relay};
+use crate::support::{Client, NatsServer, Pki, await_cluster, config, relay};
 
 const SUBJECT: &str = "work.item";
 
@@ -183,12 +183,14 @@ async fn a_server_that_is_away_at_the_start_is_waited_for() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_followed_to_another_server() {
-    let mut nats = NatsCluster::start(3, "").await;
-    let mut connection = Client::connect(config(&nats.cluster.urls()[..1])).await;
-    nats.cluster.servers_mut()[0].process_mut().kill();
+    let mut first = NatsServer::start_member("n1", None).await;
+    let second = NatsServer::start_member("n2", Some(&first)).await;
+    await_cluster(&[&first, &second]).await;
+    let mut connection = Client::connect(direct(&first)).await;
+    first.kill();
     connection.until(|event| matches!(event, BrokerEvent::Disconnected { .. })).await;
     let info = connection.connected().await;
-    assert_ne!(info.name, nats.cluster.servers()[0].name());
+    assert_eq!(info.name, "n2");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,7 +9,7 @@ mod raw;
 pub(crate) use antiphon_testkit::{
     adapter::{Client, Seen, config},
     cluster::{SlowCluster, await_cluster},
-    nats::{NatsCluster, NatsServer},
+    nats::NatsServer,
     relay,
 };
 pub(crate) use dns::NameServer;
