@@ -11,6 +11,7 @@ mod broker;
 mod callers;
 mod collectives;
 pub mod docs;
+pub mod document;
 mod end_to_end;
 mod events;
 pub mod evidence;

@@ -8,8 +8,10 @@ use antiphon_identity::{
     CredentialsError, IdentityError, Names, PeerIdentity, Purpose, TrustBundle, UnixTime,
     inspect::Inspected,
 };
+use schemars::JsonSchema;
+use serde::Serialize;
 
-pub use show::{SCHEMA, document, tables};
+pub use show::{Document, document, tables};
 
 /// The rules for judging certificates.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +29,8 @@ pub struct Rules {
 }
 
 /// The part of a certificate that identifies the region.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
 pub enum Rule {
     /// A URI `antiphon://fabric/region`, with or without a gateway.
     Uri,

@@ -2,13 +2,18 @@
 
 mod words;
 
-use antiphon_core::{Action, DropReason, Event, Now};
+use antiphon_core::{Action, DropReason, Event, GatewayId, Now, RegionId};
 use antiphon_gateway::record::{Begin, End, Step, kinds};
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
 
-use crate::output::{
-    human,
-    table::{Cell, Column, Table, Tone},
+use crate::{
+    output::{
+        human,
+        table::{Cell, Column, Table, Tone},
+    },
+    resource::{document::Timestamp, micros},
 };
 
 /// The filter for the turns to show.
@@ -48,15 +53,61 @@ struct Shown {
 }
 
 /// A turn that differs from the recording.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Difference {
     /// The number of the turn, from 1.
+    #[serde(rename = "turn")]
     pub number: u64,
     /// The kinds of the recorded actions.
     pub recorded: Vec<String>,
     /// The kinds of the actions that the machine returns now. If they equal the recorded ones, the
     /// contents differ.
     pub decided: Vec<String>,
+}
+
+/// The decisions about the events in a recording, by this program.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.replay.v1")]
+pub struct Document<'a> {
+    /// The path of the recording.
+    file: &'a str,
+    /// The release of the gateway.
+    version: &'a str,
+    /// The name of the fabric.
+    fabric: &'a RegionId,
+    /// The region of the gateway.
+    region: &'a RegionId,
+    /// The name of the gateway.
+    gateway: &'a GatewayId,
+    /// The start time, RFC 3339 in UTC.
+    began: Timestamp,
+    /// The reason for the end of the recording: the process ended, the space was used up, or the
+    /// disk was too slow. Null if the process was killed or is still running.
+    end: Option<End>,
+    /// The number of events.
+    turns: u64,
+    /// The events for which this program decides differently.
+    differences: &'a [Difference],
+    /// The events that were asked for, and all whose decisions differ.
+    shown: Vec<Turn>,
+}
+
+/// One event, with the decision about it.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Turn {
+    /// The number of the event, from 1.
+    turn: u64,
+    /// The time since the start of the recording.
+    at_us: u64,
+    /// The time, RFC 3339 in UTC.
+    unix: Timestamp,
+    /// The event, as recorded, with the sizes of payloads instead of their content. The form
+    /// depends on the release.
+    event: Value,
+    /// The decision of this program, in the same form.
+    actions: Vec<Value>,
+    /// True if it differs from the recording.
+    differs: bool,
 }
 
 impl Replayed {
@@ -166,34 +217,28 @@ impl Replayed {
 
     /// Returns the document for programs. It contains the size of payloads instead of their bytes.
     #[must_use]
-    pub fn document(&self) -> Value {
+    pub fn document(&self) -> Document<'_> {
         let Begin { version, config, now, .. } = &self.begin;
-        let turn = |shown: &Shown| {
-            json!({
-                "turn": shown.number,
-                "at_us": micros(shown.now.mono.saturating_sub(now.mono)),
-                "unix": human::moment(shown.now.unix),
-                "event": words::without_payloads(&shown.event),
-                "actions": shown.actions.iter().map(words::without_payloads).collect::<Vec<_>>(),
-                "differs": shown.differs,
-            })
-        };
-        let difference = |difference: &Difference| json!({ "turn": difference.number, "recorded": difference.recorded, "decided": difference.decided });
-        let mut document = Map::new();
-        document.insert("schema".to_owned(), json!("antiphon.replay.v1"));
-        document.insert("file".to_owned(), json!(self.file));
-        document.insert("version".to_owned(), json!(version));
-        document.insert("fabric".to_owned(), json!(config.fabric));
-        document.insert("region".to_owned(), json!(config.region));
-        document.insert("gateway".to_owned(), json!(config.gateway));
-        document.insert("began".to_owned(), json!(human::moment(now.unix)));
-        document.insert("end".to_owned(), json!(self.end));
-        document.insert("turns".to_owned(), json!(self.turns));
-        let differences: Vec<_> = self.differences.iter().map(difference).collect();
-        document.insert("differences".to_owned(), json!(differences));
-        let shown: Vec<_> = self.shown.iter().map(turn).collect();
-        document.insert("shown".to_owned(), json!(shown));
-        Value::Object(document)
+        let shown = self.shown.iter().map(|shown| Turn {
+            turn: shown.number,
+            at_us: micros(shown.now.mono.saturating_sub(now.mono)),
+            unix: shown.now.unix.into(),
+            event: words::without_payloads(&shown.event),
+            actions: shown.actions.iter().map(words::without_payloads).collect(),
+            differs: shown.differs,
+        });
+        Document {
+            file: &self.file,
+            version,
+            fabric: &config.fabric,
+            region: &config.region,
+            gateway: &config.gateway,
+            began: now.unix.into(),
+            end: self.end,
+            turns: self.turns,
+            differences: &self.differences,
+            shown: shown.collect(),
+        }
     }
 }
 
@@ -214,8 +259,4 @@ impl TurnFilter {
         }
         self.all || self.reason.is_some() || words::is_decision(step)
     }
-}
-
-fn micros(span: std::time::Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }

@@ -4,6 +4,7 @@
 pub mod audit;
 pub(crate) mod certificates;
 pub mod collectives;
+pub mod document;
 pub mod drops;
 pub mod events;
 pub mod explain;
@@ -18,18 +19,20 @@ pub mod regions;
 pub mod requests;
 pub mod routes;
 pub mod status;
+pub mod topology;
 pub mod trace;
 
 use std::{borrow::Borrow, collections::BTreeMap, time::Duration};
 
 use antiphon_core::{GatewayId, RegionId, Route, Stamp};
-use antiphon_gateway::shell::{Answer, Report};
+use antiphon_gateway::shell::Report;
 use anyhow::anyhow;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use crate::{
     Exit, Failure,
     output::{
+        document::sorted,
         human,
         screen::message,
         table::{Cell, Table, Tone},
@@ -153,21 +156,20 @@ impl Resource {
         }
     }
 
-    /// Returns the fields of the document for programs, without those that every document has.
+    /// Returns the fields of the document for programs.
     #[must_use]
-    pub fn json(&self, report: &Report, held: &Held) -> Map<String, Value> {
-        let core = &report.core;
+    pub fn document(&self, report: &Report, held: &Held) -> Map<String, Value> {
         match self {
-            Self::Status { .. } => status::json(report),
-            Self::Regions => regions::json(core),
-            Self::Gateways => gateways::json(report, held),
-            Self::Links => links::json(report),
-            Self::Routes { to, .. } => routes::json(report, to.as_ref()),
-            Self::Collectives => collectives::json(report),
-            Self::Drops { .. } => drops::json(report),
-            Self::Policy => policy::json(report),
-            Self::Halts => halts::json(core),
-            Self::Observe => observe::json(report),
+            Self::Status { .. } => sorted(&status::document(report)),
+            Self::Regions => sorted(&regions::document(report)),
+            Self::Gateways => sorted(&gateways::document(report, held)),
+            Self::Links => sorted(&links::document(report)),
+            Self::Routes { to, .. } => sorted(&routes::document(report, to.as_ref())),
+            Self::Collectives => sorted(&collectives::document(report)),
+            Self::Drops { .. } => sorted(&drops::document(report)),
+            Self::Policy => sorted(&policy::document(report)),
+            Self::Halts => sorted(&halts::document(report)),
+            Self::Observe => sorted(&observe::document(report)),
         }
     }
 
@@ -218,46 +220,6 @@ fn unknown(region: &RegionId, report: &Report) -> anyhow::Error {
     anyhow!("{} knows no region {region}, only {known}{hint}", report.core.gateway)
 }
 
-/// Returns a document: its schema, the gateway and time of the report, and the resource's own
-/// fields.
-///
-/// Durations are whole numbers with their unit in the key (`since_ms`). Times are in RFC 3339.
-#[must_use]
-pub fn document(resource: &str, report: &Report, fields: Map<String, Value>) -> Value {
-    let core = &report.core;
-    let by = (core.fabric.as_str(), &core.region, &core.gateway);
-    document_by(resource, report.at, by, fields)
-}
-
-/// Returns the document of an answer that is not a report.
-#[must_use]
-pub fn document_of<T>(resource: &str, answer: &Answer<T>, fields: Map<String, Value>) -> Value {
-    let by = (answer.fabric.as_str(), &answer.region, &answer.gateway);
-    document_by(resource, answer.at, by, fields)
-}
-
-fn document_by(
-    resource: &str,
-    at: Duration,
-    (fabric, region, gateway): (&str, &RegionId, &GatewayId),
-    fields: Map<String, Value>,
-) -> Value {
-    let mut document = Map::new();
-    document.insert("schema".to_owned(), json!(format!("antiphon.{resource}.v1")));
-    document.insert("at".to_owned(), json!(human::moment(at)));
-    document.insert("fabric".to_owned(), json!(fabric));
-    document.insert("region".to_owned(), json!(region));
-    document.insert("gateway".to_owned(), json!(gateway));
-    document.extend(fields);
-    Value::Object(document)
-}
-
-/// Returns the fields of a document that contains one list, under the resource's name.
-fn list_of(resource: &str, values: impl IntoIterator<Item = Value>) -> Map<String, Value> {
-    let list = Value::Array(values.into_iter().collect());
-    Map::from_iter([(resource.to_owned(), list)])
-}
-
 /// Adds up counts that gateways report. Gateways of other regions may report any number, so a sum
 /// that is too large becomes the largest number.
 pub(crate) trait Total {
@@ -282,29 +244,13 @@ pub(crate) fn millis(span: Duration) -> u64 {
 }
 
 /// Returns whole microseconds.
-fn micros(span: Duration) -> u64 {
+pub(crate) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Returns `None` for an empty text, which stands for an unknown value.
 fn some(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
-}
-
-fn route_json(route: &Route) -> Value {
-    let backup = route.backup.as_ref().map(|backup| {
-        json!({
-            "next_hop": backup.next_hop,
-            "cost": backup.cost,
-            "node_protecting": backup.node_protecting,
-        })
-    });
-    json!({
-        "cost": route.cost,
-        "next_hops": route.next_hops,
-        "ends": route.ends,
-        "backup": backup,
-    })
 }
 
 /// Returns the cells for a route's cost and next hops.

@@ -29,11 +29,15 @@ pub use missing::{ExpectedRegions, PingedNodes};
 pub use options::{ConnectArgs, FilterArgs, FormatArgs};
 pub use ping::PingArgs;
 pub use playbook::{
-    CheckArgs, FileArgs, ListRunsArgs, PlanArgs, PlaybookCommand, ResumeArgs, RunPlaybookArgs,
-    ShowRunArgs, SimulatePlaybookArgs, StopArgs, TasksFromArgs, UndoArgs, VirtualRegion,
+    CheckArgs, FileArgs, ListRunsArgs, PlanArgs, PlanDocument, PlaybookCommand, ResumeArgs,
+    RunPlaybookArgs, RunsDocument, ShowRunArgs, SimulatePlaybookArgs, SimulationDocument, StopArgs,
+    TasksFromArgs, UndoArgs, VirtualRegion,
 };
 pub use req::{BatchArgs, DisplayArg, ReqArgs};
-pub use tasks::{ListArgs, RunArgs, ShowArgs, StatusArgs, TaskSourceArgs, TasksCommand};
+pub use tasks::{
+    ListArgs, RunArgs, ShowArgs, StatusArgs, TaskDocument, TaskSourceArgs, TasksCommand,
+    TasksDocument,
+};
 
 use antiphon_wire::Filter;
 

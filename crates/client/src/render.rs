@@ -21,4 +21,4 @@ pub(crate) use ping::ping_document;
 pub use ping::{PingAnswer, PingOutcome, ping_json, ping_line, ping_summary};
 pub use reply::{Show, replies, senders, summaries};
 pub use style::Style;
-pub use tasks::{Tally, TaskRun};
+pub use tasks::{Tally, TaskRun, TaskRunDocument};

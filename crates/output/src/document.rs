@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use serde::Serialize;
-use serde_json::{Serializer, ser::PrettyFormatter};
+use serde_json::{Map, Serializer, ser::PrettyFormatter};
 use serde_yaml_ng::Value;
 
 /// Words that YAML 1.1 reads as booleans and YAML 1.2 as strings. Our library writes YAML 1.2
@@ -15,6 +15,18 @@ const QUOTES: [char; 2] = ['\u{e000}', '\u{e001}'];
 
 /// The reason why a document can always be written.
 const WRITABLE: &str = "documents have text keys, and go to memory";
+
+/// Returns the fields of a document, with the keys of all its objects in alphabetical order.
+///
+/// # Panics
+/// Panics if the document is not a struct or a map with text keys.
+#[must_use]
+pub fn sorted(document: &impl Serialize) -> Map<String, serde_json::Value> {
+    let Ok(serde_json::Value::Object(fields)) = serde_json::to_value(document) else {
+        panic!("{WRITABLE}");
+    };
+    fields
+}
 
 /// Returns a document as JSON, indented by `indent` spaces and with a line feed at the end.
 ///

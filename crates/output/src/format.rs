@@ -5,7 +5,7 @@ use std::io;
 use serde::Serialize;
 
 use crate::{
-    document::{json, json_line, yaml},
+    document::{json, json_line, sorted, yaml},
     screen::print,
 };
 
@@ -32,20 +32,21 @@ impl Format {
         }
     }
 
-    /// Writes a document to standard output.
+    /// Writes a document to standard output, with its keys in alphabetical order.
     ///
     /// # Errors
     /// Fails if standard output cannot be written. A closed pipe is not an error.
     pub fn show(self, document: &impl Serialize) -> io::Result<()> {
-        print(&self.write(document, 2))
+        print(&self.write(&sorted(document), 2))
     }
 
-    /// Writes a document to standard output as a part of a stream: JSON on one line, and YAML after
-    /// a line with `---`.
+    /// Writes a document as [`show`](Self::show) does, as a part of a stream: JSON on one line, and
+    /// YAML after a line with `---`.
     ///
     /// # Errors
     /// Fails if standard output cannot be written. A closed pipe is not an error.
     pub fn show_next(self, document: &impl Serialize) -> io::Result<()> {
+        let document = &sorted(document);
         match self {
             Self::Table | Self::Json => print(&json_line(document)),
             Self::Yaml => print(&format!("---\n{}", yaml(document))),

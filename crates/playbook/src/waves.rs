@@ -5,6 +5,7 @@ use std::{
     fmt,
 };
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Fleet, Grouping, Name, Rollout, Wanted};
@@ -21,7 +22,7 @@ pub struct Wave {
 }
 
 /// The nodes of a region with the same value of a fact, such as the nodes of a rack.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Group {
     /// The name of the fact.
     pub fact: Name,

@@ -1,5 +1,8 @@
 //! Results of checks.
 
+use schemars::JsonSchema;
+use serde::Serialize;
+
 use super::Advice;
 use crate::resource::finding::Severity;
 
@@ -29,7 +32,8 @@ pub struct Finding {
 }
 
 /// The state in which a check ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum State {
     /// No fault was found.
     Good,

@@ -1,21 +1,15 @@
-//! Output of `antiphon check`, for people and for programs.
+//! Output of `antiphon check` for people.
 
 use std::{collections::BTreeMap, time::Duration};
 
-use serde_json::{Map, Value, json};
-
-use super::{
-    Advice, Answer, Finding, State,
-    facts::{Pair, Proof},
-    order,
-};
+use super::{Advice, Answer, Finding, State, facts::Pair, order};
 use crate::{
     output::{
         human, render,
         screen::Screen,
         table::{Cell, Column, Table, Tone},
     },
-    resource::{finding::Severity, millis},
+    resource::finding::Severity,
 };
 
 /// The results of all checks, with the fabric and gateway that they are about.
@@ -114,36 +108,6 @@ impl Checked {
         };
         reasons.iter().map(line).collect()
     }
-
-    /// Returns the document `antiphon.check.v1`.
-    #[must_use]
-    pub fn json(&self) -> Value {
-        let asked = self.asked.iter().map(|(gateway, error)| {
-            json!({ "gateway": gateway, "answered": error.is_none(), "error": error })
-        });
-        json!({
-            "schema": "antiphon.check.v1",
-            "at": human::moment(self.at),
-            "fabric": self.fabric,
-            "region": self.region,
-            "gateway": self.gateway,
-            "before_start": self.preflight,
-            "verdict": self.verdict().label(),
-            "good": self.count(State::Good),
-            "unknown": self.count(State::Unknown),
-            "warnings": self.count(State::Warning),
-            "problems": self.count(State::Problem),
-            "asked": asked.collect::<Vec<_>>(),
-            "pairs": self.pairs.iter().map(pair_value).collect::<Vec<_>>(),
-            "checks": self.answers.iter().map(answer_value).collect::<Vec<_>>(),
-        })
-    }
-
-    /// Returns the worst state of all checks, not counting unknown ones.
-    fn verdict(&self) -> State {
-        let states = self.answers.iter().map(|answer| answer.outcome.state());
-        states.filter(|state| *state != State::Unknown).max().unwrap_or(State::Good)
-    }
 }
 
 /// Returns the advice of the finding, or else that of the check.
@@ -195,51 +159,4 @@ fn rows(answer: &Answer) -> Vec<Vec<Cell>> {
         format!("   antiphon check --explain {}", check.code).into(),
     ]);
     rows
-}
-
-fn answer_value(answer: &Answer) -> Value {
-    let (check, outcome) = (answer.check, &answer.outcome);
-    let findings = outcome.findings.iter().map(|finding| {
-        json!({
-            "severity": finding.severity,
-            "text": finding.text,
-            "next": next_of(answer, finding).to_string(),
-        })
-    });
-    json!({
-        "code": check.code,
-        "category": check.category(),
-        "title": check.title,
-        "state": outcome.state().label(),
-        "result": outcome.line(),
-        "findings": findings.collect::<Vec<_>>(),
-        "anchor": check.anchor(),
-    })
-}
-
-fn pair_value(pair: &Pair) -> Value {
-    let mut value = Map::new();
-    let mut put = |key: &str, field| value.insert(key.to_owned(), field);
-    put("from", json!(pair.from));
-    put("to", json!(pair.to));
-    let (by, answered, reason) = match &pair.proof {
-        Proof::Ping { .. } => (Some("ping"), Some(true), None),
-        Proof::Silence { .. } => (Some("ping"), Some(false), None),
-        Proof::Probe { .. } => (Some("probe"), Some(true), None),
-        Proof::ProbeLost { reason } => (Some("probe"), Some(false), Some(reason)),
-        Proof::Nothing { reason } => (None, None, Some(reason)),
-    };
-    put("by", json!(by));
-    put("answered", json!(answered));
-    put("reason", json!(reason));
-    let (nodes, known, took) = match &pair.proof {
-        Proof::Ping { nodes, known, slowest } => (Some(*nodes), *known, Some(*slowest)),
-        Proof::Silence { known } => (Some(0), Some(*known), None),
-        Proof::Probe { took } => (None, None, Some(*took)),
-        Proof::ProbeLost { .. } | Proof::Nothing { .. } => (None, None, None),
-    };
-    put("nodes", json!(nodes));
-    put("nodes_known", json!(known));
-    put("took_ms", json!(took.map(millis)));
-    Value::Object(value)
 }

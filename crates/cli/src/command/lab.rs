@@ -9,7 +9,6 @@ use antiphon_lab::{
     cli::{self, DirOptions, StatusRow, UpCommandError, UpOptions},
     progress::Terminal,
 };
-use serde_json::json;
 
 use super::runtime;
 use crate::{
@@ -88,7 +87,7 @@ fn status(lab: &DirOptions, output: Format) -> Result<Exit, Failure> {
     let status = cli::status(&lab.dir).map_err(Failure::usage)?;
     match output {
         Format::Table => Screen::detect().show_tables(&[rows(&status.rows)])?,
-        Format::Json | Format::Yaml => output.show(&json!(status))?,
+        Format::Json | Format::Yaml => output.show(&status)?,
     }
     Ok(if status.is_complete() { Exit::Good } else { Exit::Problem })
 }

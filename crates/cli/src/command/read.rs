@@ -14,18 +14,20 @@ mod watch;
 
 use antiphon_gateway::shell::Report;
 use anyhow::anyhow;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
 use super::runtime;
 use crate::{
     Exit, Failure,
     output::{
-        Format, human,
+        Format,
+        document::sorted,
+        human,
         pick::PickArgs,
         screen::{Screen, message},
         table::{Column, Table},
     },
-    resource::{Resource, document},
+    resource::{Resource, document::AllGateways},
     source::{
         SourceArgs,
         view::{Scope, View},
@@ -178,23 +180,19 @@ fn side_by_side(resource: &Resource, view: &View) -> Vec<Table> {
 ///
 /// # Errors
 /// Fails if a filter or the sort order names an unknown key.
-pub fn whole_document(resource: &Resource, view: &View, pick: &PickArgs) -> Result<Value, Failure> {
-    let mut documents = Vec::new();
+pub fn whole_document(
+    resource: &Resource,
+    view: &View,
+    pick: &PickArgs,
+) -> Result<Map<String, Value>, Failure> {
+    let mut gateways = Vec::new();
     for report in view.reports() {
-        let mut fields: Map<String, Value> = resource.json(report, &view.held_of(report));
-        pick.fields(&mut fields)?;
-        documents.push(document(resource.name(), report, fields));
-    }
-    match (view.scope, documents.pop()) {
-        (Scope::One, Some(only)) => Ok(only),
-        (_, last) => {
-            documents.extend(last);
-            Ok(json!({
-                "schema": "antiphon.all-gateways.v1",
-                "noun": resource.name(),
-                "gateways": documents,
-                "silent": view.silent,
-            }))
+        let mut document = resource.document(report, &view.held_of(report));
+        pick.fields(&mut document)?;
+        if view.scope == Scope::One {
+            return Ok(document);
         }
+        gateways.push(document);
     }
+    Ok(sorted(&AllGateways { noun: resource.name(), gateways, silent: &view.silent }))
 }

@@ -1,8 +1,9 @@
 //! `antiphon version`.
 
-use antiphon_core::{GatewayState, MemberView};
+use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
 use antiphon_gateway::shell::Report;
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::runtime;
 use crate::{
@@ -82,13 +83,34 @@ fn rows(report: &Report) -> Table {
     table
 }
 
-/// Returns the document `antiphon.version.v1`.
+/// The release of this program, and those of the gateways.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.version.v1")]
+pub struct Document<'a> {
+    /// The release of this program.
+    version: &'static str,
+    /// All gateways of the fabric; empty if none could be asked.
+    gateways: Vec<Gateway<'a>>,
+}
+
+/// One gateway.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Gateway<'a> {
+    /// The name.
+    gateway: &'a GatewayId,
+    /// The region.
+    region: &'a RegionId,
+    /// The release; null if it is not known.
+    version: Option<&'a str>,
+}
+
+/// Returns the releases for programs.
 #[must_use]
-pub fn document(report: Option<&Report>) -> Value {
-    let gateway = |(member, version): (&MemberView, &str)| {
-        let version = Some(version).filter(|text| !text.is_empty());
-        json!({ "gateway": member.gateway, "region": member.region, "version": version })
-    };
-    let gateways: Vec<Value> = report.into_iter().flat_map(gateways).map(gateway).collect();
-    json!({ "schema": "antiphon.version.v1", "version": OWN, "gateways": gateways })
+pub fn document(report: Option<&Report>) -> Document<'_> {
+    let gateways = report.into_iter().flat_map(gateways).map(|(member, version)| Gateway {
+        gateway: &member.gateway,
+        region: &member.region,
+        version: Some(version).filter(|text| !text.is_empty()),
+    });
+    Document { version: OWN, gateways: gateways.collect() }
 }

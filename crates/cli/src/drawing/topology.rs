@@ -5,8 +5,8 @@ mod links;
 use std::collections::BTreeMap;
 
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId, Snapshot};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
 
 /// A fabric at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,9 +20,10 @@ pub struct Topology {
 }
 
 /// One region.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Region {
     /// Its name.
+    #[serde(rename = "region")]
     pub name: RegionId,
     /// The state of its best gateway.
     pub mark: Mark,
@@ -31,31 +32,35 @@ pub struct Region {
 }
 
 /// One gateway.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Gateway {
     /// Its name.
+    #[serde(rename = "gateway")]
     pub name: GatewayId,
-    /// The state.
+    /// The severity of the state.
     pub mark: Mark,
-    /// The state in words.
+    /// The state, for people.
     pub state: &'static str,
 }
 
 /// A link, or a pair of gateways that should have one.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Link {
     /// The gateways at its ends, ordered by name.
     pub ends: [GatewayId; 2],
     /// Their regions.
     pub regions: [RegionId; 2],
-    /// The cost of sending over the link, as each end advertises it.
+    /// The cost of sending over the link, as each end advertises it; `None` if it does not.
     pub costs: [Option<u32>; 2],
-    /// The state.
+    /// Whether both gateways advertise the link, one, or none. held: none does, because an operator
+    /// keeps messages off it.
     pub state: LinkState,
 }
 
 /// The severity of a state, from good to bad.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Mark {
     /// The part works.
@@ -67,7 +72,9 @@ pub enum Mark {
 }
 
 /// The state of a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum LinkState {
     /// Both ends advertise it.
@@ -210,34 +217,6 @@ impl Topology {
             }
         }
         bundles.into_values().collect()
-    }
-
-    /// Returns the fields of the document for programs, without those that all documents have.
-    #[must_use]
-    pub fn json(&self) -> Map<String, Value> {
-        let regions = self.regions.iter().map(|region| {
-            let gateways = region
-                .gateways
-                .iter()
-                .map(|gateway| json!({ "gateway": gateway.name, "state": gateway.state, "mark": gateway.mark }));
-            json!({
-                "region": region.name,
-                "mark": region.mark,
-                "gateways": gateways.collect::<Vec<_>>(),
-            })
-        });
-        let links = self.links.iter().map(|link| {
-            json!({
-                "ends": link.ends,
-                "regions": link.regions,
-                "costs": link.costs,
-                "state": link.state,
-            })
-        });
-        Map::from_iter([
-            ("regions".to_owned(), regions.collect()),
-            ("links".to_owned(), links.collect()),
-        ])
     }
 }
 

@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use antiphon_identity::{Date, UnixTime, inspect::Inspected};
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::{InspectedFile, Rule};
 use crate::output::{
     human,
     table::{Cell, Table, Tone},
 };
-
-/// The schema of [`document`].
-pub const SCHEMA: &str = "antiphon.identity.v1";
 
 /// Returns one table for each certificate. The first is the holder's, and contains the verdict.
 #[must_use]
@@ -90,45 +88,105 @@ fn verdict(inspected: &InspectedFile) -> Vec<(&'static str, Cell)> {
     heads.zip(inspected.refusals.iter().map(refused)).collect()
 }
 
-/// Returns the document for programs.
-#[must_use]
-pub fn document(inspected: &InspectedFile) -> Value {
-    let member = inspected.member.as_ref().map(|(fabric, identity, rule)| {
-        json!({
-            "fabric": fabric,
-            "region": identity.region,
-            "gateway": identity.gateway,
-            "rule": rule.label(),
-        })
-    });
-    json!({
-        "schema": SCHEMA,
-        "file": inspected.file,
-        "certificates":
-            inspected.certificates.iter().map(|certificate| value(certificate, inspected.at)).collect::<Vec<_>>(),
-        "member": member,
-        "trusted": inspected.trusted,
-        "refusals": inspected.refusals,
-    })
+/// The certificates in a file, and whether gateways accept them.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.identity.v1")]
+pub struct Document<'a> {
+    /// The path of the file.
+    file: &'a str,
+    /// The certificate of the holder first, then the intermediate certificates.
+    certificates: Vec<Certificate<'a>>,
+    /// The gateway that the certificate identifies; null if it identifies none, or if names were
+    /// not checked.
+    member: Option<Member<'a>>,
+    /// True if the chain leads to the given CAs and allows the given use; null if no CA was given.
+    trusted: Option<bool>,
+    /// The reason why it would be refused; empty if it would be accepted.
+    refusals: &'a [String],
 }
 
-fn value(certificate: &Inspected, at: Duration) -> Value {
-    let millis = u64::try_from(left(certificate, at).as_millis()).unwrap_or(u64::MAX);
-    json!({
-        "subject": certificate.subject,
-        "issuer": certificate.issuer,
-        "serial": certificate.serial,
-        "common_names": certificate.leaf.common_names,
-        "dns_names": certificate.leaf.dns_names,
-        "uris": certificate.leaf.uris,
-        "not_before": date(certificate.leaf.validity.not_before),
-        "not_after": date(certificate.leaf.validity.not_after),
-        "left_ms": millis,
-        "ca": certificate.is_ca,
-        "client": certificate.client,
-        "server": certificate.server,
-        "fingerprint": certificate.leaf.fingerprint.to_string(),
-    })
+/// One certificate.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Certificate<'a> {
+    /// The subject.
+    subject: &'a str,
+    /// The issuer.
+    issuer: &'a str,
+    /// The serial number, hexadecimal with colons.
+    serial: &'a str,
+    /// The Common Names of the subject. Choria's policies use the first.
+    common_names: &'a [String],
+    /// The DNS names among the alternative names.
+    dns_names: &'a [String],
+    /// The URIs among the alternative names.
+    uris: &'a [String],
+    /// The first second of its validity, RFC 3339.
+    #[schemars(extend("format" = "date-time"))]
+    not_before: String,
+    /// The last second of its validity, RFC 3339.
+    #[schemars(extend("format" = "date-time"))]
+    not_after: String,
+    /// The time until it expires; 0 if it has expired.
+    left_ms: u64,
+    /// True for a CA certificate.
+    ca: bool,
+    /// True if it can be used to open connections.
+    client: bool,
+    /// True if it can be used to accept connections.
+    server: bool,
+    /// The SHA-256 digest of the certificate in DER, hexadecimal.
+    fingerprint: String,
+}
+
+/// The gateway that a certificate identifies.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Member<'a> {
+    /// The name of the fabric.
+    fabric: &'a str,
+    /// The region.
+    region: &'a str,
+    /// The name of the gateway; null if the certificate is for any gateway of the region.
+    gateway: Option<&'a str>,
+    /// The name in the certificate that identifies it.
+    rule: Rule,
+}
+
+/// Returns the document for programs.
+#[must_use]
+pub fn document(inspected: &InspectedFile) -> Document<'_> {
+    let member = inspected.member.as_ref().map(|(fabric, identity, rule)| Member {
+        fabric,
+        region: &identity.region,
+        gateway: identity.gateway.as_deref(),
+        rule: *rule,
+    });
+    let certificates = inspected.certificates.iter();
+    Document {
+        file: &inspected.file,
+        certificates: certificates.map(|certificate| entry(certificate, inspected.at)).collect(),
+        member,
+        trusted: inspected.trusted,
+        refusals: &inspected.refusals,
+    }
+}
+
+fn entry(certificate: &Inspected, at: Duration) -> Certificate<'_> {
+    let leaf = &certificate.leaf;
+    Certificate {
+        subject: &certificate.subject,
+        issuer: &certificate.issuer,
+        serial: &certificate.serial,
+        common_names: &leaf.common_names,
+        dns_names: &leaf.dns_names,
+        uris: &leaf.uris,
+        not_before: date(leaf.validity.not_before),
+        not_after: date(leaf.validity.not_after),
+        left_ms: u64::try_from(left(certificate, at).as_millis()).unwrap_or(u64::MAX),
+        ca: certificate.is_ca,
+        client: certificate.client,
+        server: certificate.server,
+        fingerprint: leaf.fingerprint.to_string(),
+    }
 }
 
 fn date(time: UnixTime) -> String {
@@ -140,16 +198,6 @@ fn left(certificate: &Inspected, at: Duration) -> Duration {
 }
 
 impl Rule {
-    /// Returns the stable name for documents.
-    #[must_use]
-    pub fn label(self) -> &'static str {
-        match self {
-            Self::Uri => "uri",
-            Self::DnsName => "dns-name",
-            Self::CommonName => "common-name",
-        }
-    }
-
     fn words(self) -> &'static str {
         match self {
             Self::Uri => "URI",

@@ -11,11 +11,14 @@ use antiphon_core::{
     Tally, policy::CallerProof,
 };
 use antiphon_gateway::audit::{AuditEvent, AuditLine, SignedCaller};
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Map, Value};
 
 pub use self::{events::Events, gaps::Gap};
 use super::{
     Total,
+    document::Header,
     requests::{Merged, Outcome, caller, nodes, what},
 };
 use crate::{
@@ -30,7 +33,8 @@ use crate::{
 const ID_SHOWN: usize = 10;
 
 /// An event of one region, or a time in which its log has a gap.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub enum Entry {
     /// An event. Requests are merged from the lines of all gateways of the region.
     Event(AuditLine),
@@ -254,28 +258,20 @@ fn of_content(from: &RegionId, entry: &AuditedRequest, content: &AuditedContent)
     }
 }
 
-/// Returns the entries for programs, in the format of the log itself.
-///
-/// # Errors
-/// Returns an error if an entry cannot be encoded as JSON, which is a bug.
-pub fn json(
-    entries: &[Entry],
-    silent: &[Silent],
-    is_complete: bool,
-) -> serde_json::Result<Map<String, Value>> {
-    let event = |entry: &Entry| match entry {
-        Entry::Event(line) => serde_json::to_value(line),
-        Entry::Gap(gap) => Ok(json!({
-            "timestamp": gap.from,
-            "region": gap.region,
-            "event": "gap",
-            "until": gap.until,
-        })),
-    };
-    let events: Vec<Value> = entries.iter().map(event).collect::<Result<_, _>>()?;
-    Ok(Map::from_iter([
-        ("events".to_owned(), json!(events)),
-        ("more".to_owned(), json!(!is_complete)),
-        ("silent".to_owned(), json!(silent)),
-    ]))
+/// Events from the audit logs of all gateways.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.audit.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    pub header: Header<'a>,
+    /// The events, the newest first, in the format of the log itself: antiphon.audit-log.v1.
+    /// Requests include their outcome, and are merged from the logs of all gateways of their
+    /// region. The event gap is a time in which no gateway of the region listened, from timestamp
+    /// until until.
+    #[schemars(with = "Vec<Map<String, Value>>")]
+    pub events: &'a [Entry],
+    /// True if there are older events.
+    pub more: bool,
+    /// The gateways that did not answer.
+    pub silent: &'a [Silent],
 }

@@ -4,9 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_gateway::{OwnCertificate, Use, shell::Report};
 use antiphon_identity::Lifetime;
-use serde_json::{Value, json};
 
-use super::millis;
 use crate::output::human;
 
 /// Returns a line for each expiry date, the one of the link certificate first. Certificates with
@@ -53,22 +51,6 @@ pub(crate) fn refused(report: &Report) -> impl Iterator<Item = String> {
         let reason = certificate.refused.as_ref()?;
         Some(format!("a renewed certificate for {} is not used: {reason}", name(certificate.of)))
     })
-}
-
-/// Returns the certificates for programs.
-pub(super) fn value(report: &Report) -> Value {
-    let value = |certificate: &OwnCertificate| {
-        json!({
-            "for": certificate.of.as_str(),
-            "file": certificate.file,
-            "not_after": certificate.not_after_date,
-            "left_ms": millis(certificate.not_after.saturating_sub(report.at)),
-            "fingerprint": certificate.fingerprint,
-            "renewals": certificate.renewals,
-            "refused": certificate.refused,
-        })
-    };
-    all(report).iter().map(value).collect()
 }
 
 fn name(of: Use) -> &'static str {

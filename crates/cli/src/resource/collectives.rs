@@ -6,11 +6,16 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{HintView, RegionId, Snapshot, Tally, TallyView, UnitKind};
+use antiphon_core::{GatewayId, HintView, RegionId, Snapshot, Tally, TallyView, UnitKind};
 use antiphon_gateway::shell::Report;
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{Total, list_of, millis};
+use super::{
+    Total,
+    document::{Header, Units},
+    millis,
+};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -159,52 +164,95 @@ fn dropped(tally: &Tally) -> u64 {
     tally.dropped.values().total()
 }
 
+/// The collectives of each region, and the messages of this gateway for them.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.collectives.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// Ordered by name.
+    collectives: Vec<Collective<'a>>,
+}
+
+/// One collective.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Collective<'a> {
+    /// The name; null for replies on subjects that belong to no exported collective.
+    collective: Option<String>,
+    /// Ordered by name.
+    regions: Vec<Region<'a>>,
+}
+
+/// The collective in one region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Region<'a> {
+    /// The region.
+    region: &'a RegionId,
+    /// True if the region exports the collective.
+    offered: bool,
+    /// True for the region of the gateway that was asked.
+    ours: bool,
+    /// True if there is a route for its messages.
+    reachable: bool,
+    /// The nodes and agents that are known there; null if nothing is known.
+    hints: Option<Hints<'a>>,
+    /// Requests, where created = delivered + dropped + in doubt + pending; null if there were none.
+    requests: Option<Units<'a>>,
+    /// Replies, where created = delivered + dropped + in doubt + pending; null if there were none.
+    replies: Option<Units<'a>>,
+}
+
+/// The nodes and agents that are known in a region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Hints<'a> {
+    /// True if the list contains all nodes of the region. Only then are requests for other nodes
+    /// not sent there.
+    complete: bool,
+    /// The number of known nodes.
+    identities: u64,
+    /// Agents with listening nodes.
+    agents: &'a [String],
+    /// Service agents with listening nodes.
+    services: &'a [String],
+    /// The time when the region's brokers were last read, in seconds since 1970-01-01 UTC. Null if
+    /// they never were: the data then comes from answers, startup events or the configuration.
+    read: Option<u64>,
+    /// The time since `read`, in milliseconds.
+    age_ms: Option<u64>,
+    /// The gateways of the region that advertise this.
+    gateways: &'a [GatewayId],
+}
+
 /// Returns the collectives for programs.
 #[must_use]
-pub fn json(report: &Report) -> Map<String, Value> {
+pub fn document(report: &Report) -> Document<'_> {
     let holdings = holdings(&report.core);
     let names: BTreeSet<&Name> = holdings.keys().map(|(name, _)| name).collect();
     let collectives = names.into_iter().map(|name| {
         let of_name = holdings.iter().filter(|((other, _), _)| other == name);
-        let regions: Vec<Value> =
-            of_name.map(|((_, region), holding)| value(region, holding, report.at)).collect();
-        json!({ "collective": name.collective(), "regions": regions })
+        let regions = of_name.map(|((_, region), holding)| entry(region, holding, report.at));
+        Collective { collective: name.collective().map(str::to_owned), regions: regions.collect() }
     });
-    list_of("collectives", collectives)
+    Document { header: report.into(), collectives: collectives.collect() }
 }
 
-fn value(region: &RegionId, holding: &Holding<'_>, at: Duration) -> Value {
-    json!({
-        "region": region,
-        "offered": holding.offered,
-        "ours": holding.ours,
-        "reachable": holding.reachable,
-        "hints": holding.hints.map(|hints| hints_value(hints, at)),
-        "requests": holding.requests.map(tally_value),
-        "replies": holding.replies.map(tally_value),
-    })
-}
-
-/// Returns the hints about the region's nodes.
-fn hints_value(hints: &HintView, at: Duration) -> Value {
-    json!({
-        "complete": hints.complete,
-        "identities": hints.identities,
-        "agents": hints.agents,
-        "services": hints.services,
-        "read": hints.read.map(|read| read.as_secs()),
-        "age_ms": age(hints, at).map(millis),
-        "gateways": hints.gateways,
-    })
-}
-
-/// Returns the counts of units, where created = delivered + dropped + in doubt + pending.
-fn tally_value(view: &TallyView) -> Value {
-    json!({
-        "created": view.tally.created,
-        "delivered": view.tally.delivered,
-        "dropped": view.tally.dropped,
-        "in_doubt": view.tally.in_doubt,
-        "pending": view.pending,
-    })
+fn entry<'a>(region: &'a RegionId, holding: &Holding<'a>, at: Duration) -> Region<'a> {
+    let units = |view: &'a TallyView| Units::new(&view.tally, view.pending);
+    Region {
+        region,
+        offered: holding.offered,
+        ours: holding.ours,
+        reachable: holding.reachable,
+        hints: holding.hints.map(|hints| Hints {
+            complete: hints.complete,
+            identities: hints.identities,
+            agents: &hints.agents,
+            services: &hints.services,
+            read: hints.read.map(|read| read.as_secs()),
+            age_ms: age(hints, at).map(millis),
+            gateways: &hints.gateways,
+        }),
+        requests: holding.requests.map(units),
+        replies: holding.replies.map(units),
+    }
 }

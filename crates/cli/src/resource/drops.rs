@@ -8,22 +8,26 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{DropExample, DropReason, RegionId, Snapshot};
 use antiphon_gateway::shell::Report;
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{Total, add_count, list_of};
+use super::{
+    Total, add_count,
+    document::{Header, Timestamp},
+};
 use crate::output::{
     human,
     table::{Cell, Column, Table},
 };
 
 /// Numbers of drops for one reason and destination.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, JsonSchema)]
 struct Count {
-    /// Messages that this gateway dropped, including those of other gateways.
+    /// Messages that this gateway dropped, including those that other gateways routed.
     here: u64,
-    /// Messages that this gateway dropped in the last minute.
-    recent: u64,
-    /// Messages that this gateway created, dropped by any gateway.
+    /// The part of them that was dropped in the last minute.
+    last_minute: u64,
+    /// Messages that this gateway routed, and any gateway dropped.
     ours: u64,
 }
 
@@ -45,7 +49,7 @@ pub fn rows(snapshot: &Snapshot) -> Table {
             reason.label().into(),
             to,
             count.here.into(),
-            count.recent.into(),
+            count.last_minute.into(),
             count.ours.into(),
             meaning(reason).into(),
         ]
@@ -90,7 +94,7 @@ fn counts(snapshot: &Snapshot) -> BTreeMap<(DropReason, Option<&RegionId>), Coun
     for view in &snapshot.drops {
         let count = counts.entry((view.reason, view.to.as_ref())).or_default();
         add_count(&mut count.here, view.count);
-        add_count(&mut count.recent, view.recent);
+        add_count(&mut count.last_minute, view.recent);
     }
     for view in snapshot.tallies.iter().chain(&snapshot.events) {
         for (reason, count) in &view.tally.dropped {
@@ -124,39 +128,86 @@ pub fn recent(report: &Report) -> Recent {
     }
 }
 
-/// Returns the drops for programs, with all examples, newest first.
-#[must_use]
-pub fn json(report: &Report) -> Map<String, Value> {
-    let drops = counts(&report.core).into_iter().map(|((reason, to), count)| {
-        json!({
-            "reason": reason,
-            "to": to,
-            "here": count.here,
-            "last_minute": count.recent,
-            "ours": count.ours,
-        })
-    });
-    let mut fields = list_of("drops", drops);
-    let local = report.core.local.iter().map(
-        |view| json!({ "reason": view.reason, "count": view.count, "last_minute": view.recent }),
-    );
-    fields.extend(list_of("local", local));
-    let examples = report.core.examples.iter().rev().map(example_value);
-    fields.extend(list_of("examples", examples));
-    fields
+/// Dropped messages, and the reasons.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.drops.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// Ordered by reason and destination.
+    drops: Vec<Drops<'a>>,
+    /// Requests that stay in their region because no other region needs them. Nothing is lost.
+    local: Vec<Local>,
+    /// The latest messages that this gateway dropped, newest first.
+    examples: Vec<Example<'a>>,
 }
 
-fn example_value(example: &DropExample) -> Value {
-    let dropped = &example.dropped;
-    json!({
-        "at": human::moment(example.at),
-        "reason": dropped.reason,
-        "to": dropped.to,
-        "subject": dropped.subject,
-        "request": dropped.request,
-        "size_bytes": dropped.size,
-        "count": dropped.count,
-    })
+/// The drops for one reason and destination.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Drops<'a> {
+    /// The reason; a stable label.
+    reason: DropReason,
+    /// The destination region; null if the message was refused before routing.
+    to: Option<&'a RegionId>,
+    #[serde(flatten)]
+    count: Count,
+}
+
+/// The requests that stay in their region for one reason.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Local {
+    /// The reason; a stable label.
+    reason: DropReason,
+    /// The number of requests.
+    count: u64,
+    /// The part of them in the last minute.
+    last_minute: u64,
+}
+
+/// One dropped message.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Example<'a> {
+    /// The time, RFC 3339 in UTC.
+    at: Timestamp,
+    /// The reason.
+    reason: DropReason,
+    /// The destination region.
+    to: Option<&'a RegionId>,
+    /// The subject that the message came from or was for, at most 256 characters of it.
+    subject: &'a str,
+    /// The id of the request, if it could be read.
+    request: Option<&'a str>,
+    /// The size of the payload.
+    size_bytes: u64,
+    /// The number of messages. It is more than one for a message to several nodes.
+    count: u64,
+}
+
+/// Returns the drops for programs, with all examples, newest first.
+#[must_use]
+pub fn document(report: &Report) -> Document<'_> {
+    let core = &report.core;
+    let drops = counts(core).into_iter().map(|((reason, to), count)| Drops { reason, to, count });
+    let local = core.local.iter().map(|view| Local {
+        reason: view.reason,
+        count: view.count,
+        last_minute: view.recent,
+    });
+    let examples = core.examples.iter().rev().map(|DropExample { at, dropped }| Example {
+        at: (*at).into(),
+        reason: dropped.reason,
+        to: dropped.to.as_ref(),
+        subject: &dropped.subject,
+        request: dropped.request.as_deref(),
+        size_bytes: dropped.size,
+        count: dropped.count,
+    });
+    Document {
+        header: report.into(),
+        drops: drops.collect(),
+        local: local.collect(),
+        examples: examples.collect(),
+    }
 }
 
 #[cfg(test)]

@@ -2,9 +2,10 @@
 
 use antiphon_core::{NodeChangeView, NodeChangesView, RegionId};
 use antiphon_gateway::shell::Answer;
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::list_of;
+use super::document::{Header, Timestamp};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -24,14 +25,36 @@ pub fn rows(answers: &[Answer<NodeChangesView>]) -> Table {
     table
 }
 
-/// Returns the fields of the document of one gateway.
+/// New events of nodes in one region, from one of its gateways, the oldest first.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.events.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// The events.
+    events: Vec<Event<'a>>,
+}
+
+/// One event.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Event<'a> {
+    /// The time when the gateway heard of it.
+    at: Timestamp,
+    /// The name of the node.
+    node: &'a str,
+    /// What has happened, for people.
+    event: &'a str,
+}
+
+/// Returns the events that one gateway has read from its broker, for programs.
 #[must_use]
-pub fn json(view: &NodeChangesView) -> Map<String, Value> {
-    let event = |event: &NodeChangeView| {
-        let at = human::moment(event.at);
-        json!({ "at": at, "node": event.node, "event": event.text })
-    };
-    list_of("events", view.changes.iter().map(event))
+pub fn document(answer: &Answer<NodeChangesView>) -> Document<'_> {
+    let events = answer.content.changes.iter().map(|event| Event {
+        at: event.at.into(),
+        node: event.node.as_str(),
+        event: &event.text,
+    });
+    Document { header: answer.into(), events: events.collect() }
 }
 
 fn by_time(answers: &[Answer<NodeChangesView>]) -> Vec<(&RegionId, &NodeChangeView)> {

@@ -1,13 +1,15 @@
 //! `antiphon explain`: the regions that a message would be sent to, and the reasons for each
 //! region.
 
+mod document;
+
 use antiphon_core::{
     Arrival, CandidateView, Check, CheckResult, DropReason, Explanation, Holding, MessageKind,
     NextStep, NodeHint, PathToRegion, Route,
 };
-use serde_json::{Map, Value, json};
 
-use super::{Total, drops, list_of, millis, route_json, some};
+pub use self::document::{Document, document};
+use super::{Total, drops, some};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -206,63 +208,4 @@ fn hint(hint: NodeHint) -> String {
         Some(age) => format!("; its hints, read {} ago, {says}", human::span(age)),
         None => format!("; its hints {says}"),
     }
-}
-
-/// Returns the explanation for programs.
-#[must_use]
-pub fn json(explanation: &Explanation, supposed: &[String]) -> Map<String, Value> {
-    let mut fields = Map::new();
-    let mut put = |key: &str, value: Value| drop(fields.insert(key.to_owned(), value));
-    put("subject", json!(explanation.subject));
-    put("kind", json!(explanation.kind));
-    put("caller", json!(explanation.caller));
-    put("request", json!(explanation.request));
-    put("from", json!(explanation.from));
-    put("entry", json!(explanation.entry));
-    put("first_hand", json!(explanation.first_hand));
-    put("table_version", json!(explanation.table_version));
-    put("supposed", json!(supposed));
-    put("deliverable", json!(explanation.is_deliverable()));
-    put("refused", json!(explanation.refused));
-    put("verdict", json!(verdict(explanation).text));
-    put("hold_ms", json!(millis(explanation.hold)));
-    let check = |check: &Check| json!({ "check": check.name, "result": check.result, "detail": check.detail });
-    fields.extend(list_of("checks", explanation.checks.iter().map(check)));
-    fields.extend(list_of("candidates", explanation.candidates.iter().map(candidate)));
-    fields
-}
-
-fn candidate(candidate: &CandidateView) -> Value {
-    json!({
-        "region": candidate.region,
-        "asked": candidate.rejection.is_none(),
-        "why": some(&candidate.why),
-        "detail": some(&candidate.detail),
-        "hint": candidate.hint.map(|hint| {
-            json!({ "holding": hint.holding, "age_ms": hint.age.map(millis) })
-        }),
-        "way": candidate.way.as_ref().map(way),
-        "arrival": candidate.arrival.as_ref().map(|arrival| {
-            json!({ "refused": arrival.refused, "detail": arrival.detail })
-        }),
-    })
-}
-
-fn way(way: &PathToRegion) -> Value {
-    let (next, peer, backup, reason) = match &way.next {
-        NextStep::Publish => ("publish", None, false, None),
-        NextStep::Hop { peer, backup } => ("hop", Some(peer), *backup, None),
-        NextStep::Wait => ("wait", None, false, None),
-        NextStep::Drop { reason } => ("drop", None, false, Some(reason)),
-    };
-    let leg = |leg: &antiphon_core::Leg| json!({ "from": leg.from, "to": leg.to, "region": leg.region, "cost": leg.cost });
-    json!({
-        "next": next,
-        "peer": peer,
-        "over_backup": backup,
-        "reason": reason,
-        "route": way.route.as_ref().map(route_json),
-        "path": way.path.iter().map(leg).collect::<Vec<_>>(),
-        "queued_bytes": way.queued,
-    })
 }

@@ -5,13 +5,14 @@ use std::time::Duration;
 use antiphon_core::{Alarm, GatewayState, LinkView, Snapshot};
 use antiphon_gateway::shell::Report;
 use antiphon_identity::{ExpiryStage, Lifetime};
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{certificates, drops, links, regions};
 use crate::{Exit, output::human};
 
 /// The severity of a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// Worth a look.
@@ -21,7 +22,7 @@ pub enum Severity {
 }
 
 /// One point that needs attention.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Finding {
     /// The severity.
     pub severity: Severity,

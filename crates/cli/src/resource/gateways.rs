@@ -1,10 +1,13 @@
 //! `antiphon gateways`: all gateways of the fabric, as the gateway that was asked knows them.
 
-use antiphon_core::{GatewayState, MemberView, Stamp};
-use antiphon_gateway::shell::Report;
-use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 
-use super::{Held, list_of, millis, route_cells, route_json, some};
+use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId, Route, Stamp};
+use antiphon_gateway::shell::Report;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::{Held, document::Header, millis, route_cells, some};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -133,29 +136,83 @@ fn known(text: &str) -> Cell {
     Cell::optional(some(text))
 }
 
-/// Returns the gateways for programs.
-#[must_use]
-pub fn json(report: &Report, held: &Held) -> Map<String, Value> {
-    list_of("gateways", report.core.gateways.iter().map(|member| value(member, report, held)))
+/// All gateways of the fabric that are known to the one that was asked.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.gateways.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// Ordered by name.
+    gateways: Vec<Gateway<'a>>,
 }
 
-fn value(member: &MemberView, report: &Report, held: &Held) -> Value {
-    let Place { version, endpoint } = place(member, report);
-    json!({
-        "gateway": member.gateway,
-        "region": member.region,
-        "ours": is_ours(member, report),
-        "state": member.state.map(GatewayState::label),
-        "observes": member.observes,
-        "broker": member.broker,
-        "incarnation": member.advert.map(|stamp| stamp.incarnation),
-        "advert_version": member.advert.map(|stamp| stamp.version),
-        "holds_advert_version": held.get(&member.gateway).map(|stamp| stamp.version),
-        "seen_ms": member.heard.map(millis),
-        "links": member.adjacencies,
-        "version": some(version),
-        "endpoint": some(endpoint),
-        "gossip": member.gossip,
-        "route": member.route.as_ref().map(route_json),
-    })
+/// A gateway, with the route to it.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct Member<'a> {
+    /// The name.
+    gateway: &'a GatewayId,
+    /// The region.
+    region: &'a RegionId,
+    /// The state; null if only gossip has reported the gateway.
+    state: Option<GatewayState>,
+    /// True if it is connected to its broker.
+    broker: Option<bool>,
+    /// The route; null if there is none, or if none is needed.
+    route: Option<&'a Route>,
+}
+
+/// One gateway.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Gateway<'a> {
+    #[serde(flatten)]
+    member: Member<'a>,
+    /// True for the gateway that was asked.
+    ours: bool,
+    /// True if it only observes requests, and forwards none.
+    observes: bool,
+    /// A number that grows with each start of the gateway.
+    incarnation: Option<u64>,
+    /// The version of its advert. It starts again with each start of the gateway.
+    advert_version: Option<u64>,
+    /// The version that this gateway has of the advert of the gateway that was asked; null if it is
+    /// not known.
+    holds_advert_version: Option<u64>,
+    /// The time since the last message on its link, or since its newest advert.
+    seen_ms: Option<u64>,
+    /// The costs of its links, as it advertises them, by the name of the other gateway.
+    links: &'a BTreeMap<GatewayId, u32>,
+    /// The release.
+    version: Option<&'a str>,
+    /// The address for other gateways, host:port.
+    endpoint: Option<&'a str>,
+    /// True if gossip lists it.
+    gossip: bool,
+}
+
+impl<'a> From<&'a MemberView> for Member<'a> {
+    fn from(MemberView { gateway, region, state, broker, route, .. }: &'a MemberView) -> Self {
+        Self { gateway, region, state: *state, broker: *broker, route: route.as_ref() }
+    }
+}
+
+/// Returns the gateways for programs.
+#[must_use]
+pub fn document<'a>(report: &'a Report, held: &Held) -> Document<'a> {
+    let gateways = report.core.gateways.iter().map(|member| {
+        let Place { version, endpoint } = place(member, report);
+        Gateway {
+            member: member.into(),
+            ours: is_ours(member, report),
+            observes: member.observes,
+            incarnation: member.advert.map(|stamp| stamp.incarnation.0),
+            advert_version: member.advert.map(|stamp| stamp.version),
+            holds_advert_version: held.get(&member.gateway).map(|stamp| stamp.version),
+            seen_ms: member.heard.map(millis),
+            links: &member.adjacencies,
+            version: some(version),
+            endpoint: some(endpoint),
+            gossip: member.gossip,
+        }
+    });
+    Document { header: report.into(), gateways: gateways.collect() }
 }

@@ -1,11 +1,12 @@
 //! `antiphon halt list`: the halts and held links of all regions, and whether they are in force
 //! here.
 
-use antiphon_core::{OrderView, Snapshot, Stop};
+use antiphon_core::{OrderView, RegionId, Snapshot, Stop, policy::Pattern};
 use antiphon_gateway::shell::Report;
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::list_of;
+use super::document::{Header, Timestamp};
 use crate::output::{
     CommandLine, human,
     table::{Cell, Column, Table, Tone},
@@ -92,37 +93,81 @@ fn state(view: &OrderView) -> &'static str {
     }
 }
 
-/// Returns the orders for programs.
-#[must_use]
-pub fn json(core: &Snapshot) -> Map<String, Value> {
-    list_of("halts", standing(core).map(value))
+/// The halts of operators in all regions, and the links that they keep messages off.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.halts.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// Ordered by what is halted.
+    halts: Vec<Halt<'a>>,
 }
 
-fn value(view: &OrderView) -> Value {
+/// One command of an operator that is still active.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Halt<'a> {
+    /// What is halted, for people.
+    what: String,
+    /// The kind of thing that is halted.
+    kind: Kind,
+    /// The collective; null for other kinds.
+    collective: Option<&'a str>,
+    /// The caller, where * stands for any characters; null for other kinds.
+    caller: Option<&'a Pattern>,
+    /// The two regions; empty for a collective or a caller.
+    between: Vec<&'a RegionId>,
+    /// The effect at the gateway that was asked: in force; from a region whose halts it ignores; or
+    /// about links of other regions.
+    #[schemars(extend("enum" = ["in force", "not followed", "elsewhere"]))]
+    state: &'static str,
+    /// The region where the command was given.
+    region: &'a RegionId,
+    /// The operator and the gateway, for people.
+    by: &'a str,
+    /// The reason, for people; may be empty.
+    reason: &'a str,
+    /// The time of the command, RFC 3339 in UTC.
+    since: Timestamp,
+    /// The time when it expires, RFC 3339 in UTC.
+    until: Timestamp,
+}
+
+/// The kind of thing that is halted.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+enum Kind {
+    Collective,
+    Caller,
+    Pair,
+    Link,
+}
+
+/// Returns the orders for programs.
+#[must_use]
+pub fn document(report: &Report) -> Document<'_> {
+    Document { header: report.into(), halts: standing(&report.core).filter_map(entry).collect() }
+}
+
+fn entry(view: &OrderView) -> Option<Halt<'_>> {
     let order = &view.order;
-    let mut value = json!({
-        "what": what(view),
-        "kind": "",
-        "collective": null,
-        "caller": null,
-        "between": [],
-        "state": state(view),
-        "region": view.region,
-        "by": order.by,
-        "reason": order.reason,
-        "since": human::moment(order.made),
-        "until": human::moment(order.until),
-    });
-    let (kind, key, of) = match &order.stop {
-        Stop::Collective { collective } => ("collective", "collective", json!(collective)),
-        Stop::Caller { caller } => ("caller", "caller", json!(caller)),
-        Stop::Pair { one: region, other } => ("pair", "between", json!([region, other])),
-        Stop::Link { with } => ("link", "between", json!([view.region, with])),
-        Stop::Forwarding { collective } => ("forwarding", "collective", json!(collective)),
+    let (kind, collective, caller, between) = match &order.stop {
+        Stop::Collective { collective } => (Kind::Collective, Some(collective), None, vec![]),
+        Stop::Caller { caller } => (Kind::Caller, None, Some(caller), vec![]),
+        Stop::Pair { one: region, other } => (Kind::Pair, None, None, vec![region, other]),
+        Stop::Link { with } => (Kind::Link, None, None, vec![&view.region, with]),
+        Stop::Forwarding { .. } => return None, // `antiphon observe` shows it.
     };
-    if let Some(fields) = value.as_object_mut() {
-        fields.insert("kind".to_owned(), json!(kind));
-        fields.insert(key.to_owned(), of);
-    }
-    value
+    Some(Halt {
+        what: what(view),
+        kind,
+        collective: collective.map(|collective| collective.as_str()),
+        caller,
+        between,
+        state: state(view),
+        region: &view.region,
+        by: &order.by,
+        reason: &order.reason,
+        since: order.made.into(),
+        until: order.until.into(),
+    })
 }

@@ -5,11 +5,12 @@ mod dials;
 
 use std::time::Duration;
 
-use antiphon_core::LinkView;
+use antiphon_core::{GatewayId, LinkView, RegionId};
 use antiphon_gateway::shell::{Connection, DialFacts, LinkTraffic, Report};
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{list_of, micros, millis, some};
+use super::{document::Header, micros, millis, some};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -148,43 +149,112 @@ pub(super) fn is_up(link: &LinkView) -> bool {
     link.state == "up"
 }
 
-/// Returns the links for programs.
-#[must_use]
-pub fn json(report: &Report) -> Map<String, Value> {
-    let dials = report.daemon.troubles.dials.iter().map(|dial| dials::value(report, dial));
-    let mut fields = list_of("links", report.core.links.iter().map(|link| value(link, report)));
-    fields.extend(list_of("dials", dials));
-    fields
+/// The links of one gateway, including those that are down.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.links.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// Ordered by the name of the other gateway.
+    links: Vec<Link<'a>>,
+    /// The gateways that cannot be reached, with the failed attempts since the last success.
+    dials: Vec<dials::Dial<'a>>,
 }
 
-fn value(link: &LinkView, report: &Report) -> Value {
+/// One link.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Link<'a> {
+    /// The name of the other gateway.
+    gateway: &'a GatewayId,
+    /// The region of the other gateway.
+    region: &'a RegionId,
+    /// The release of the other gateway.
+    version: &'a str,
+    /// The address for other gateways, host:port.
+    endpoint: &'a str,
+    /// The state.
+    #[schemars(extend("enum" = ["up", "opening", "down"]))]
+    state: &'a str,
+    /// The time since the state last changed.
+    since_ms: u64,
+    /// The gateway that opened the connection.
+    #[schemars(extend("enum" = ["us", "them", null]))]
+    dialed: Option<&'a str>,
+    /// The average round trip.
+    rtt_us: Option<u64>,
+    /// The cost that this gateway advertises.
+    cost: u32,
+    /// The number of bytes that may be sent before the other gateway allows more.
+    credit_bytes: u64,
+    /// The size of the messages that wait.
+    queued_bytes: u64,
+    /// The size of the messages that were sent and are not confirmed.
+    unacknowledged_bytes: u64,
+    /// The number of messages that were sent again after the connection was back.
+    retransmissions: u64,
+    /// Bytes received over this connection, including TLS; null while the link is down.
+    bytes_in: Option<u64>,
+    /// Bytes sent over this connection, including TLS; null while the link is down.
+    bytes_out: Option<u64>,
+    /// The recent rate, in bytes a second.
+    bytes_in_per_second: Option<u64>,
+    /// The recent rate, in bytes a second.
+    bytes_out_per_second: Option<u64>,
+    /// The number of messages received.
+    frames_in: u64,
+    /// The number of messages sent.
+    frames_out: u64,
+    /// The reason why it is down, or was the last time, for people.
+    reason: Option<&'a str>,
+    /// The time until the first certificate of the other gateway expires; null while the link is
+    /// down.
+    certificate_left_ms: Option<u64>,
+    /// True if the other gateway has asked for no more messages.
+    draining: bool,
+    /// True if an operator keeps messages off the link. It stays up for messages between the
+    /// gateways themselves.
+    held_down: bool,
+}
+
+/// Returns the links for programs.
+#[must_use]
+pub fn document(report: &Report) -> Document<'_> {
+    let dials = report.daemon.troubles.dials.iter();
+    Document {
+        header: report.into(),
+        links: report.core.links.iter().map(|link| entry(link, report)).collect(),
+        dials: dials.map(|dial| dials::entry(report, dial)).collect(),
+    }
+}
+
+fn entry<'a>(link: &'a LinkView, report: &Report) -> Link<'a> {
     let traffic = traffic(link, report);
     let bytes = |count: fn(&Connection) -> u64| {
         traffic.map(|traffic| count(&traffic.control).saturating_add(count(&traffic.data)))
     };
-    json!({
-        "gateway": link.gateway,
-        "region": link.region,
-        "version": link.version,
-        "endpoint": link.endpoint,
-        "state": link.state,
-        "since_ms": millis(link.since),
-        "dialed": some(&link.dialed),
-        "rtt_us": link.rtt.map(micros),
-        "cost": link.cost,
-        "credit_bytes": link.credit,
-        "queued_bytes": link.queued,
-        "unacknowledged_bytes": link.unacknowledged,
-        "retransmissions": link.retransmissions,
-        "bytes_in": bytes(|traffic| traffic.bytes_in),
-        "bytes_out": bytes(|traffic| traffic.bytes_out),
-        "bytes_in_per_second": traffic.map(|traffic| traffic.rate_in),
-        "bytes_out_per_second": traffic.map(|traffic| traffic.rate_out),
-        "frames_in": link.frames_in,
-        "frames_out": link.frames_out,
-        "reason": some(&link.reason),
-        "certificate_left_ms": certificate_left(link, report).map(millis),
-        "draining": link.draining,
-        "held_down": link.held_down,
-    })
+    Link {
+        gateway: &link.gateway,
+        region: &link.region,
+        version: &link.version,
+        endpoint: &link.endpoint,
+        state: &link.state,
+        since_ms: millis(link.since),
+        dialed: some(&link.dialed),
+        rtt_us: link.rtt.map(micros),
+        cost: link.cost,
+        credit_bytes: link.credit,
+        queued_bytes: link.queued,
+        unacknowledged_bytes: link.unacknowledged,
+        retransmissions: link.retransmissions,
+        bytes_in: bytes(|traffic| traffic.bytes_in),
+        bytes_out: bytes(|traffic| traffic.bytes_out),
+        bytes_in_per_second: traffic.map(|traffic| traffic.rate_in),
+        bytes_out_per_second: traffic.map(|traffic| traffic.rate_out),
+        frames_in: link.frames_in,
+        frames_out: link.frames_out,
+        reason: some(&link.reason),
+        certificate_left_ms: certificate_left(link, report).map(millis),
+        draining: link.draining,
+        held_down: link.held_down,
+    }
 }

@@ -2,23 +2,29 @@
 
 use std::time::Duration;
 
+use antiphon_core::{GatewayId, RegionId};
 use antiphon_gateway::nodes::{NodeState, NodeView};
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::list_of;
+use super::{
+    document::{Header, Timestamp},
+    some,
+};
 use crate::{
     output::{
         human,
         table::{Cell, Column, Table, Tone},
     },
-    source::nodes::{FabricNodes, RegionNodes},
+    source::nodes::{FabricNodes, RegionNodes, UnknownNodes},
 };
 
 /// The most names of each kind in a [`summary`].
 const NAMES_MAX: usize = 20;
 
 /// The state of a node in the list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum ShownState {
     /// It did not answer a ping, or its server closed the connection because it did not answer.
     Silent,
@@ -38,7 +44,7 @@ impl ShownState {
         }
     }
 
-    /// Returns the word in tables and documents.
+    /// Returns the word in tables.
     #[must_use]
     pub const fn label(self) -> &'static str {
         match self {
@@ -142,36 +148,73 @@ pub fn summary(found: &FabricNodes) -> Option<String> {
     (!parts.is_empty()).then(|| parts.join("; "))
 }
 
-/// Returns the nodes for programs, without the facts about their regions.
-#[must_use]
-pub fn json(found: &FabricNodes, shown: Shown) -> Map<String, Value> {
-    let moment = |secs: u64| (secs > 0).then(|| human::moment(Duration::from_secs(secs)));
-    let nodes = select(found, shown).into_iter().map(|(state, region, node)| {
-        json!({
-            "node": node.name,
-            "region": region.region,
-            "state": state.label(),
-            "collectives": node.collectives,
-            "server": node.server,
-            "since": moment(node.since_secs),
-            "seen": moment(node.seen_secs),
-        })
-    });
-    list_of("nodes", nodes)
+/// The nodes of all regions, or only the missing ones.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.nodes.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// The nodes by region and name; with --missing, those that are silent first.
+    nodes: Vec<Node<'a>>,
+    /// The regions whose nodes are listed.
+    regions: Vec<Region<'a>>,
+    /// The regions whose nodes are unknown.
+    unknown: &'a [UnknownNodes],
 }
 
-/// Returns how well the nodes of each region are known, for programs.
+/// One node.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Node<'a> {
+    /// Its identity.
+    node: &'a str,
+    /// Its region.
+    region: &'a RegionId,
+    /// connected; left: its connection ended; silent: its broker closed the connection because the
+    /// node did not answer, or it is connected but did not answer a ping. Only --missing sends
+    /// pings.
+    state: ShownState,
+    /// Its collectives, of those that the region exports.
+    collectives: &'a [String],
+    /// The name of the broker's server to which it is or was connected.
+    server: &'a str,
+    /// When it connected, RFC 3339 in UTC; null if the server does not report it.
+    since: Option<Timestamp>,
+    /// When it was last seen connected, RFC 3339 in UTC.
+    seen: Option<Timestamp>,
+}
+
+/// One region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Region<'a> {
+    /// Its name.
+    region: &'a RegionId,
+    /// The gateway that returned the list.
+    gateway: &'a GatewayId,
+    /// When the brokers of the region were last read completely, RFC 3339 in UTC.
+    read: Timestamp,
+    /// The reason why a later reading was incomplete, for people. Nodes that left since then are
+    /// still listed as connected. Null if there is no problem.
+    problem: Option<&'a str>,
+}
+
+/// Returns the nodes for programs, and how well those of each region are known.
 #[must_use]
-pub fn regions_json(found: &FabricNodes) -> Map<String, Value> {
-    let region = |view: &RegionNodes| {
-        json!({
-            "region": view.region,
-            "gateway": view.gateway,
-            "read": human::moment(view.read),
-            "problem": Some(&view.problem).filter(|problem| !problem.is_empty()),
-        })
-    };
-    let mut fields = list_of("regions", found.regions.iter().map(region));
-    fields.extend(list_of("unknown", found.unknown.iter().map(|unknown| json!(unknown))));
-    fields
+pub fn document<'a>(header: Header<'a>, found: &'a FabricNodes, shown: Shown) -> Document<'a> {
+    let time = |secs: u64| (secs > 0).then(|| Duration::from_secs(secs).into());
+    let nodes = select(found, shown).into_iter().map(|(state, region, node)| Node {
+        node: &node.name,
+        region: &region.region,
+        state,
+        collectives: &node.collectives,
+        server: &node.server,
+        since: time(node.since_secs),
+        seen: time(node.seen_secs),
+    });
+    let regions = found.regions.iter().map(|view| Region {
+        region: &view.region,
+        gateway: &view.gateway,
+        read: view.read.into(),
+        problem: some(&view.problem),
+    });
+    Document { header, nodes: nodes.collect(), regions: regions.collect(), unknown: &found.unknown }
 }

@@ -6,9 +6,13 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_core::{DropReason, ObservedView, RegionId, Snapshot};
 use antiphon_gateway::shell::Report;
 use antiphon_wire::Collective;
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{Total, list_of};
+use super::{
+    Total,
+    document::{Header, Timestamp},
+};
 use crate::{
     output::{
         human,
@@ -189,32 +193,50 @@ fn grouped(number: u64) -> String {
     text
 }
 
+/// What a gateway would do with the requests that it only observes.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.observe.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// True if the gateway only observes, and forwards nothing.
+    observes: bool,
+    /// The collectives that the region exports. Those that the gateway observes come first.
+    collectives: Vec<Entry<'a>>,
+}
+
+/// One collective.
+#[derive(Debug, Default, Serialize, JsonSchema)]
+struct Entry<'a> {
+    /// Its name.
+    collective: &'a str,
+    /// True if the gateway only observes its requests. Then the other fields count them.
+    observed: bool,
+    /// Since when requests are counted, at most 24 hours ago, RFC 3339 in UTC; null if none are.
+    since: Option<Timestamp>,
+    /// The number of requests. Every observing gateway of a region counts all of them.
+    requests: u64,
+    /// Requests that would have gone to other regions.
+    elsewhere: u64,
+    /// Requests that would have been refused, by reason.
+    refused: BTreeMap<DropReason, u64>,
+}
+
 /// Returns the collectives for programs.
 #[must_use]
-pub fn json(report: &Report) -> Map<String, Value> {
-    let observed = report.core.observed.iter().map(|view| {
-        json!({
-            "collective": view.collective,
-            "observed": true,
-            "since": view.since.map(human::moment),
-            "requests": view.requests,
-            "elsewhere": view.elsewhere,
-            "refused": view.refused,
-        })
+pub fn document(report: &Report) -> Document<'_> {
+    let core = &report.core;
+    let observed = core.observed.iter().map(|view| Entry {
+        collective: view.collective.as_str(),
+        observed: true,
+        since: view.since.map(Into::into),
+        requests: view.requests,
+        elsewhere: view.elsewhere,
+        refused: view.refused.clone(),
     });
-    let forwarded = forwarded(&report.core).map(|collective| {
-        json!({
-            "collective": collective,
-            "observed": false,
-            "since": null,
-            "requests": 0,
-            "elsewhere": 0,
-            "refused": {},
-        })
-    });
-    let mut fields = list_of("collectives", observed.chain(forwarded));
-    fields.insert("observes".to_owned(), json!(report.core.observes));
-    fields
+    let forwarded = forwarded(core).map(|collective| Entry { collective, ..Entry::default() });
+    let collectives = observed.chain(forwarded).collect();
+    Document { header: report.into(), observes: core.observes, collectives }
 }
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
 //! `antiphon policy show` and `policy apply`: the policy in force with its counts, and what a new
 //! policy would change.
 
+mod document;
+
 use antiphon_core::{
     PolicyTrial, PolicyView,
     policy::{Change, Direction, Effect, Judged, Rate, Rule},
 };
-use antiphon_gateway::{policies::PolicyOutcome, shell::Report};
-use serde_json::{Map, Value, json};
+use antiphon_gateway::shell::Report;
 
+pub use self::document::{Applied, Document, applied, document};
 use super::some;
 use crate::output::{
     human,
@@ -163,94 +165,4 @@ fn judged(judged: &Judged) -> Cell {
         Some(effect) => format!("{}{rule}", effect.label()).into(),
         None => Cell::from("depends on the action").tone(Tone::Warning),
     }
-}
-
-/// Returns the policy for programs.
-#[must_use]
-pub fn json(report: &Report) -> Map<String, Value> {
-    let (facts, view) = (&report.daemon.policy, &report.core.policy);
-    let rules = Direction::ALL.into_iter().flat_map(|direction| {
-        let list = view.policy.rules(direction);
-        let named = list.rules.iter().map(move |rule| rule_json(view, direction, rule));
-        let rest = json!({
-            "direction": direction, "rule": null, "effect": list.otherwise,
-            "from": [], "to": [], "collectives": [], "agents": [], "actions": [], "callers": [],
-            "messages": hits(view, direction, None),
-        });
-        named.chain([rest])
-    });
-    let refused = facts.refused.as_ref().map(|refused| {
-        json!({
-            "at": human::moment(refused.at), "by": refused.by, "source": refused.source,
-            "problems": refused.problems,
-        })
-    });
-    let fields = [
-        ("file", json!(some(&facts.file))),
-        ("source", json!(some(&facts.source))),
-        ("by", json!(some(&facts.by))),
-        ("since", json!(view.since.map(human::moment))),
-        ("refused", json!(refused)),
-        ("rules", Value::Array(rules.collect())),
-        ("limits", limits_json(view)),
-        ("recent_messages", json!(view.recent)),
-    ];
-    fields.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
-}
-
-fn rule_json(view: &PolicyView, direction: Direction, rule: &Rule) -> Value {
-    json!({
-        "direction": direction,
-        "rule": rule.name,
-        "effect": rule.effect,
-        "from": rule.from,
-        "to": rule.to,
-        "collectives": rule.collectives,
-        "agents": rule.agents,
-        "actions": rule.actions,
-        "callers": rule.callers,
-        "messages": hits(view, direction, Some(&rule.name)),
-    })
-}
-
-fn limits_json(view: &PolicyView) -> Value {
-    let limits = &view.policy.limits;
-    let rate = |of: &str, region: Option<&str>, rate: Rate| {
-        json!({
-            "of": of, "region": region, "per_second": rate.per_second, "burst": rate.burst,
-        })
-    };
-    let caller = limits.caller.map(|limit| rate("caller", None, limit));
-    let region = limits.region.map(|limit| rate("region", None, limit));
-    let each =
-        limits.regions.iter().map(|(name, limit)| rate("region", Some(name.as_str()), *limit));
-    Value::Array(caller.into_iter().chain(region).chain(each).collect())
-}
-
-/// Returns the result of applying or trying a new policy, for programs.
-#[must_use]
-pub fn outcome_json(outcome: &PolicyOutcome) -> Value {
-    let changes = outcome.trial.changes.iter().map(|change| {
-        json!({
-            "direction": change.direction,
-            "from": change.from,
-            "to": change.to,
-            "collective": change.collective,
-            "agent": change.agent,
-            "action": change.action,
-            "caller": change.caller,
-            "messages": change.count,
-            "before": {"effect": change.before.effect, "rule": change.before.rule},
-            "after": {"effect": change.after.effect, "rule": change.after.rule},
-        })
-    });
-    json!({
-        "schema": outcome.schema,
-        "applied": outcome.applied,
-        "source": outcome.source,
-        "problems": outcome.problems,
-        "recent_messages": outcome.trial.requests,
-        "untold_messages": outcome.trial.others,
-        "changes": changes.collect::<Vec<_>>(),
-    })
 }

@@ -1,9 +1,11 @@
 //! `antiphon regions`: all regions that the gateway knows.
 
-use antiphon_core::{GatewayState, MemberView, RegionId, RegionView, Snapshot, Stop};
-use serde_json::{Map, Value, json};
+use antiphon_core::{GatewayState, MemberView, RegionId, RegionView, Route, Snapshot, Stop};
+use antiphon_gateway::shell::Report;
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{list_of, route_cells, route_json};
+use super::{document::Header, route_cells};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -92,25 +94,62 @@ fn ordered(region: &RegionView, snapshot: &Snapshot) -> (bool, bool) {
     (halted, held)
 }
 
-/// Returns the regions for programs.
-#[must_use]
-pub fn json(snapshot: &Snapshot) -> Map<String, Value> {
-    list_of("regions", snapshot.regions.iter().map(|region| value(region, snapshot)))
+/// All known regions.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.regions.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// Ordered by name.
+    regions: Vec<Region<'a>>,
 }
 
-fn value(region: &RegionView, snapshot: &Snapshot) -> Value {
-    let (halted, held) = ordered(region, snapshot);
-    json!({
-        "region": region.region,
-        "ours": region.ours,
-        "gateways": region.gateways,
-        "usable": usable(snapshot, &region.region),
-        "collectives": region.collectives,
-        "observed": region.observed,
-        "route": region.route.as_ref().map(route_json),
-        "native": region.native,
-        "transit": region.transit,
-        "halted": halted,
-        "links_held_down": held,
-    })
+/// One region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Region<'a> {
+    /// The name.
+    region: &'a RegionId,
+    /// True for the region of the gateway that was asked.
+    ours: bool,
+    /// The number of known gateways.
+    gateways: u64,
+    /// The number of gateways that can be reached, and can publish on their broker.
+    usable: u64,
+    /// The collectives that it exports.
+    collectives: &'a [String],
+    /// The collectives whose requests it only observes.
+    observed: &'a [String],
+    /// The route; null if there is none, or if none is needed.
+    route: Option<&'a Route>,
+    /// True if its brokers and those of this region are joined by NATS, so that nothing is
+    /// forwarded between the two.
+    native: bool,
+    /// True if it carries traffic between other regions.
+    transit: bool,
+    /// True if an operator has halted the requests between it and this region.
+    halted: bool,
+    /// True if an operator keeps messages off the links between it and this region.
+    links_held_down: bool,
+}
+
+/// Returns the regions for programs.
+#[must_use]
+pub fn document(report: &Report) -> Document<'_> {
+    let regions = report.core.regions.iter().map(|region| {
+        let (halted, links_held_down) = ordered(region, &report.core);
+        Region {
+            region: &region.region,
+            ours: region.ours,
+            gateways: region.gateways,
+            usable: usable(&report.core, &region.region),
+            collectives: &region.collectives,
+            observed: &region.observed,
+            route: region.route.as_ref(),
+            native: region.native,
+            transit: region.transit,
+            halted,
+            links_held_down,
+        }
+    });
+    Document { header: report.into(), regions: regions.collect() }
 }

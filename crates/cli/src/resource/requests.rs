@@ -11,7 +11,7 @@ use antiphon_core::{RegionId, RequestView};
 
 pub use self::{
     content::{caller, nodes, what},
-    document::json,
+    document::{Document, document},
     merged::{Merged, Part, merge},
     outcome::{Outcome, Problem, ProblemKind, RegionOutcome, Sent},
 };

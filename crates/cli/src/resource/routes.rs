@@ -1,12 +1,13 @@
 //! `antiphon routes [REGION]`: the routes from the gateway to regions and their gateways.
 
 use antiphon_core::{
-    GatewayState, MemberView, PathUse, PeerPath, RegionId, RegionPaths, RegionView, Route, Snapshot,
+    GatewayId, MemberView, PathUse, PeerPath, RegionId, RegionPaths, RegionView, Route, Snapshot,
 };
 use antiphon_gateway::shell::Report;
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{Total, gateways, list_of, route_cells, route_json};
+use super::{Total, document::Header, gateways, route_cells};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -139,9 +140,52 @@ fn waiting(snapshot: &Snapshot, region: &RegionId) -> u64 {
     snapshot.queues.iter().filter(|queue| queue.region == *region).map(|queue| queue.bytes).total()
 }
 
+/// The routes of a gateway.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.routes.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// All other regions, or the one that was asked for.
+    regions: Vec<Region<'a>>,
+    /// All other gateways, or those of the region that was asked for.
+    gateways: Vec<gateways::Member<'a>>,
+    /// A number that grows with each change of the routes.
+    table_version: u64,
+}
+
+/// One region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Region<'a> {
+    /// The name.
+    region: &'a RegionId,
+    /// The route; null if there is none, or if none is needed.
+    route: Option<&'a Route>,
+    /// All routes that were considered, used or not.
+    ways: Vec<Way<'a>>,
+    /// The size of the messages that wait.
+    queued_bytes: u64,
+}
+
+/// A route through one other gateway.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Way<'a> {
+    /// The name of the other gateway.
+    via: &'a GatewayId,
+    /// The cost of the route; null if there is none.
+    cost: Option<u32>,
+    /// The cost of the link to the other gateway.
+    link_cost: u32,
+    /// The cost of the other gateway's own route, without this gateway; null if it has none.
+    rest_cost: Option<u32>,
+    /// best: a next hop. backup: used if no next hop can be used. dearer: costs more, or might lead
+    /// back here. no-way: the other gateway has no route without this one.
+    r#use: PathUse,
+}
+
 /// Returns the routes for programs: all, or those to one region and its gateways.
 #[must_use]
-pub fn json(report: &Report, only: Option<&RegionId>) -> Map<String, Value> {
+pub fn document<'a>(report: &'a Report, only: Option<&RegionId>) -> Document<'a> {
     let snapshot = &report.core;
     let wanted = |region: &RegionId| only.is_none_or(|only| only == region);
     let regions = others(snapshot).filter(|region| wanted(&region.region));
@@ -149,39 +193,27 @@ pub fn json(report: &Report, only: Option<&RegionId>) -> Map<String, Value> {
         .gateways
         .iter()
         .filter(|member| member.gateway != snapshot.gateway && wanted(&member.region));
-    let mut fields = list_of("regions", regions.map(|region| region_value(region, report)));
-    fields.extend(list_of("gateways", gateways.map(member_value)));
-    fields.insert("table_version".to_owned(), json!(snapshot.table_version));
-    fields
+    Document {
+        header: report.into(),
+        regions: regions.map(|region| region_entry(region, report)).collect(),
+        gateways: gateways.map(Into::into).collect(),
+        table_version: snapshot.table_version,
+    }
 }
 
-fn region_value(region: &RegionView, report: &Report) -> Value {
-    let of_region = ways(report, Some(&region.region)).flat_map(|paths| &paths.ways);
-    let ways: Vec<Value> = of_region
-        .map(|way| {
-            json!({
-                "via": way.via,
-                "cost": way.cost(),
-                "link_cost": way.link,
-                "rest_cost": way.rest,
-                "use": way.usage,
-            })
-        })
-        .collect();
-    json!({
-        "region": region.region,
-        "route": region.route.as_ref().map(route_json),
-        "ways": ways,
-        "queued_bytes": waiting(&report.core, &region.region),
-    })
-}
-
-fn member_value(member: &MemberView) -> Value {
-    json!({
-        "gateway": member.gateway,
-        "region": member.region,
-        "state": member.state.map(GatewayState::label),
-        "broker": member.broker,
-        "route": member.route.as_ref().map(route_json),
-    })
+fn region_entry<'a>(region: &'a RegionView, report: &'a Report) -> Region<'a> {
+    let ways = ways(report, Some(&region.region)).flat_map(|paths| &paths.ways);
+    let ways = ways.map(|way| Way {
+        via: &way.via,
+        cost: way.cost(),
+        link_cost: way.link,
+        rest_cost: way.rest,
+        r#use: way.usage,
+    });
+    Region {
+        region: &region.region,
+        route: region.route.as_ref(),
+        ways: ways.collect(),
+        queued_bytes: waiting(&report.core, &region.region),
+    }
 }

@@ -1,11 +1,15 @@
 //! `antiphon status`: the state of one gateway in about ten lines, and a verdict.
 
+mod document;
+
 use std::time::Duration;
 
 use antiphon_core::{BrokerView, Priority, QueueView, Snapshot};
 use antiphon_gateway::shell::{Daemon, EnrolmentFacts, Report};
-use serde_json::{Map, Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
+pub use self::document::{Document, document};
 use super::{
     Total, certificates, drops,
     finding::{Finding, Severity, findings},
@@ -221,12 +225,17 @@ fn finding_cell(finding: &Finding) -> Cell {
 }
 
 /// The sum of the units of all destinations.
-#[derive(Debug)]
+#[derive(Debug, Serialize, JsonSchema)]
 struct Account {
+    /// Messages for one destination region that this gateway routed.
     created: u64,
+    /// Messages that were published there and confirmed by the broker.
     delivered: u64,
+    /// Dropped messages.
     dropped: u64,
+    /// Messages whose outcome can no longer be found out.
     in_doubt: u64,
+    /// Messages whose outcome is not known yet.
     pending: u64,
 }
 
@@ -241,110 +250,4 @@ impl Account {
             pending: core.tallies.iter().map(|view| view.pending).total(),
         }
     }
-}
-
-/// Returns the status for programs.
-#[must_use]
-pub fn json(report: &Report) -> Map<String, Value> {
-    let Report { core, daemon, .. } = report;
-    let mut fields = Map::new();
-    let mut put = |key: &str, value| fields.insert(key.to_owned(), value);
-    put("state", json!(core.state.label()));
-    put("joined", json!(core.joined));
-    put("observes", json!(core.observes));
-    put("incarnation", json!(core.incarnation));
-    put("version", json!(daemon.version));
-    put("pid", json!(daemon.pid));
-    put("uptime_ms", json!(millis(daemon.uptime)));
-    put("config", json!(daemon.config));
-    put("endpoint", json!(daemon.endpoint));
-    put("broker", broker_value(&core.broker, daemon));
-    put(
-        "links",
-        json!({
-            "up": core.links.iter().filter(|link| links::is_up(link)).count(),
-            "known": core.links.len(),
-        }),
-    );
-    put("queues", queues_value(core));
-    put("certificate", certificate_value(report));
-    put("enrolment", enrolment_value(report));
-    put("certificates", certificates::value(report));
-    put("messages", messages_value(core));
-    put("drops", drops_value(report));
-    put("refusals", json!(daemon.refusals));
-    put("findings", json!(findings(report)));
-    fields
-}
-
-fn broker_value(broker: &BrokerView, daemon: &Daemon) -> Value {
-    json!({
-        "up": broker.up,
-        "since_ms": millis(broker.since),
-        "url": broker.url,
-        "name": broker.name,
-        "version": broker.version,
-        "max_payload_bytes": broker.max_payload,
-        "unconfirmed": broker.unconfirmed,
-        "received": daemon.broker.received,
-        "received_bytes": daemon.broker.received_bytes,
-        "published": daemon.broker.published,
-        "published_bytes": daemon.broker.published_bytes,
-        "connects": daemon.broker.connects,
-        "lagged": daemon.broker.lagged,
-        "lost": daemon.broker.lost,
-    })
-}
-
-fn queues_value(core: &Snapshot) -> Value {
-    let queue = |view: &QueueView| json!({ "region": view.region, "priority": view.priority, "queued_bytes": view.bytes });
-    core.queues.iter().map(queue).collect()
-}
-
-fn certificate_value(report: &Report) -> Value {
-    let certificate = &report.daemon.certificate;
-    json!({
-        "not_after": certificate.not_after_date,
-        "left_ms": millis(certificate.not_after.saturating_sub(report.at)),
-        "fingerprint": certificate.fingerprint,
-    })
-}
-
-/// Returns the state of certificate renewal, or null if the gateway does not renew its certificate
-/// itself.
-fn enrolment_value(report: &Report) -> Value {
-    let Some(enrolment) = &report.daemon.enrolment else { return Value::Null };
-    let trouble = enrolment.trouble.as_ref().map(|trouble| {
-        json!({
-            "kind": trouble.kind,
-            "text": trouble.text,
-            "since_ms": millis(report.at.saturating_sub(trouble.since)),
-        })
-    });
-    json!({
-        "by": enrolment.by,
-        "renewals": enrolment.renewals,
-        "next_ms": enrolment.next.map(|next| millis(next.saturating_sub(report.at))),
-        "failures": enrolment.failures,
-        "trouble": trouble,
-    })
-}
-
-fn messages_value(core: &Snapshot) -> Value {
-    let Account { created, delivered, dropped, in_doubt, pending } = Account::of(core);
-    json!({
-        "created": created,
-        "delivered": delivered,
-        "dropped": dropped,
-        "in_doubt": in_doubt,
-        "pending": pending,
-    })
-}
-
-fn drops_value(report: &Report) -> Value {
-    let recent = drops::recent(report);
-    json!({
-        "last_minute": recent.count,
-        "total": report.core.drops.iter().map(|view| view.count).total(),
-    })
 }

@@ -1,19 +1,20 @@
 //! `antiphon trace`: the route of a probe to a region and back, with the times at each gateway.
 
 mod delivery;
+mod document;
 
 use std::time::Duration;
 
 use antiphon_core::{GatewayId, ProbeEnd, ProbeHop, Trace};
-use serde_json::{Map, Value, json};
 
-use super::{drops, list_of, micros};
+use super::drops;
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
 };
 
 pub use delivery::Delivery;
+pub use document::{Document, document};
 
 /// Returns the verdict and the hops for each traced region, and the node's answer at the end.
 #[must_use]
@@ -119,50 +120,4 @@ fn skew(hop: &ProbeHop, trace: &Trace) -> Option<i64> {
 fn signed(micros: i64) -> String {
     let sign = if micros < 0 { '-' } else { '+' };
     format!("{sign}{}", human::round_trip(Duration::from_micros(micros.unsigned_abs())))
-}
-
-/// Returns the traces for programs.
-#[must_use]
-pub fn json(traces: &[Trace], delivery: Option<&Delivery>) -> Map<String, Value> {
-    let mut fields = list_of("traces", traces.iter().map(trace_value));
-    fields.insert("delivery".to_owned(), json!(delivery.map(Delivery::json)));
-    fields
-}
-
-fn trace_value(trace: &Trace) -> Value {
-    let (ended, reason) = match trace.ended {
-        Some(ProbeEnd::Arrived) => (Some("arrived"), None),
-        Some(ProbeEnd::Turned) => (Some("turned"), None),
-        Some(ProbeEnd::NoWay) => (Some("no-way"), None),
-        Some(ProbeEnd::Dropped(reason)) => (Some("dropped"), Some(reason)),
-        None => (None, None),
-    };
-    let hop = |hop: &ProbeHop| {
-        json!({
-            "way": if hop.back { "back" } else { "out" },
-            "gateway": hop.gateway,
-            "region": hop.region,
-            "version": hop.version,
-            "at": human::moment(hop.at),
-            "stayed_us": micros(hop.stayed),
-            "next": hop.next,
-            "rtt_us": hop.rtt.map(micros),
-            "queue_wait_us": micros(hop.waited),
-            "queued_bytes": hop.queued,
-            "broker_us": hop.broker.map(micros),
-            "clock_ahead_us": skew(hop, trace),
-        })
-    };
-    json!({
-        "to": trace.to,
-        "good": trace.is_good(),
-        "ended": ended,
-        "reason": reason,
-        "verdict": verdict(trace).text,
-        "took_us": trace.took.map(micros),
-        "last": last(trace),
-        "silent": trace.silent,
-        "unequal_paths": is_unequal(trace),
-        "hops": trace.hops.iter().map(hop).collect::<Vec<_>>(),
-    })
 }

@@ -1,105 +1,208 @@
 //! The document `antiphon.simulation.v1`.
 
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use antiphon_sim::{ClientResults, Outcome, Percentiles, Second, ViolationReport};
-use serde_json::{Value, json};
+use antiphon_sim::{Outcome, Percentiles, ViolationReport};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::{Run, tables::trace};
+use super::tables::trace;
+use crate::resource::{micros, millis};
+
+/// The results of simulations.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.simulation.v1")]
+pub struct Document<'a> {
+    /// The release of the program that simulated them.
+    version: &'static str,
+    /// True if no run broke a rule or an expectation.
+    good: bool,
+    /// One run for each scenario and seed.
+    runs: Vec<Run<'a>>,
+}
+
+/// One run of a scenario.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Run<'a> {
+    /// The file of the scenario, as typed.
+    file: &'a str,
+    /// The description of the scenario, for people.
+    about: &'a str,
+    /// The seed.
+    seed: u64,
+    /// The additional faults (--what-if), as typed.
+    what_if: &'a [String],
+    /// True if the run broke no rule and no expectation.
+    good: bool,
+    /// The command that repeats it exactly.
+    again: String,
+    /// The simulated time.
+    simulated_ms: u64,
+    /// The real time that the simulation took.
+    wall_us: u64,
+    /// The number of events that gateways handled.
+    events: u64,
+    /// A hash of all events, hexadecimal. It is the same for the same seed on every machine.
+    trace: String,
+    /// The number of requests that clients sent.
+    requests: u64,
+    /// Requests that all addressed nodes answered.
+    complete: u64,
+    /// The number of answers that clients received.
+    answers: u64,
+    /// The number of answers that clients should receive.
+    answers_expected: u64,
+    /// Messages in doubt at the end.
+    in_doubt: u64,
+    /// The time until the last answer to a request, for requests with answers.
+    took_us: Took,
+    /// Numbers for the clients, nodes and gateways of each region.
+    regions: Vec<Region<'a>>,
+    /// Dropped messages, by reason.
+    drops: &'a BTreeMap<&'static str, u64>,
+    /// The number of alarms, by kind.
+    alarms: &'a BTreeMap<&'static str, u64>,
+    /// Broken rules and expectations, at most 100.
+    violations: Vec<Violation<'a>>,
+    /// The faults, in order.
+    faults: Vec<Fault>,
+    /// Numbers for each second, from 0.
+    seconds: Vec<Second<'a>>,
+}
+
+/// Percentiles of a time, in microseconds.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Took {
+    /// Half of the requests are faster.
+    p50: u64,
+    /// 90 % of the requests are faster.
+    p90: u64,
+    /// 99 % of the requests are faster.
+    p99: u64,
+    /// The slowest request.
+    max: u64,
+}
+
+/// The numbers of one region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Region<'a> {
+    /// The region.
+    region: &'a str,
+    /// The number of requests that its clients sent.
+    requests: u64,
+    /// Requests that all addressed nodes answered.
+    complete: u64,
+    /// The time until the last answer.
+    took_us: Took,
+    /// The number of requests that its gateways published.
+    requests_published: u64,
+    /// The number of replies that its gateways published.
+    replies_published: u64,
+}
+
+/// A broken rule or expectation.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct Violation<'a> {
+    /// The time since the start of the simulation.
+    at_ms: u64,
+    /// The rule that was broken; a stable label.
+    invariant: &'a str,
+    /// What happened, for people.
+    what: &'a str,
+}
+
+/// One fault.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Fault {
+    /// The start time.
+    at_ms: u64,
+    /// The end time; null if the scenario has none.
+    until_ms: Option<u64>,
+    /// The fault, for people.
+    what: String,
+}
+
+/// The numbers of one second.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Second<'a> {
+    /// Requests that clients sent.
+    requests: u64,
+    /// Answers to these requests, at any time.
+    answers: u64,
+    /// Answers that reached clients in this second.
+    delivered: u64,
+    /// Dropped messages, by reason.
+    drops: &'a BTreeMap<&'static str, u64>,
+}
 
 /// Returns the document for the given runs, with all their measurements.
 #[must_use]
-pub fn document(runs: &[Run]) -> Value {
-    json!({
-        "schema": "antiphon.simulation.v1",
-        "version": env!("CARGO_PKG_VERSION"),
-        "good": runs.iter().all(|run| run.outcome.is_good()),
-        "runs": runs.iter().map(run).collect::<Vec<_>>(),
-    })
+pub fn document(runs: &[super::Run]) -> Document<'_> {
+    Document {
+        version: env!("CARGO_PKG_VERSION"),
+        good: runs.iter().all(|run| run.outcome.is_good()),
+        runs: runs.iter().map(run).collect(),
+    }
 }
 
-fn run(run: &Run) -> Value {
-    let (subject, outcome) = (&run.subject, &run.outcome);
-    json!({
-        "file": subject.file,
-        "about": subject.scenario.about,
-        "seed": outcome.seed,
-        "what_if": subject.what_if,
-        "good": outcome.is_good(),
-        "again": run.again().as_str(),
-        "simulated_ms": millis(outcome.simulated),
-        "wall_us": micros(run.wall),
-        "events": outcome.events,
-        "trace": trace(outcome),
-        "requests": outcome.requests,
-        "complete": outcome.complete,
-        "answers": outcome.answers,
-        "answers_expected": outcome.expected,
-        "in_doubt": outcome.in_doubt,
-        "took_us": percentiles(outcome.took),
-        "regions": regions(outcome),
-        "drops": outcome.drops,
-        "alarms": outcome.alarms,
-        "violations": outcome.violations.iter().map(violation).collect::<Vec<_>>(),
-        "faults": faults(run),
-        "seconds": outcome.seconds.iter().map(second).collect::<Vec<_>>(),
-    })
+fn run(run: &super::Run) -> Run<'_> {
+    let super::Run { subject, outcome, .. } = run;
+    let faults = subject.scenario.faults().into_iter().map(|(at, until, what)| Fault {
+        at_ms: millis(at),
+        until_ms: until.map(millis),
+        what,
+    });
+    let seconds = outcome.seconds.iter().map(|second| Second {
+        requests: second.requests,
+        answers: second.answers,
+        delivered: second.delivered,
+        drops: &second.drops,
+    });
+    Run {
+        file: &subject.file,
+        about: &subject.scenario.about,
+        seed: outcome.seed,
+        what_if: &subject.what_if,
+        good: outcome.is_good(),
+        again: run.again().as_str().to_owned(),
+        simulated_ms: millis(outcome.simulated),
+        wall_us: micros(run.wall),
+        events: outcome.events,
+        trace: trace(outcome),
+        requests: outcome.requests,
+        complete: outcome.complete,
+        answers: outcome.answers,
+        answers_expected: outcome.expected,
+        in_doubt: outcome.in_doubt,
+        took_us: took(outcome.took),
+        regions: regions(outcome),
+        drops: &outcome.drops,
+        alarms: &outcome.alarms,
+        violations: outcome.violations.iter().map(violation).collect(),
+        faults: faults.collect(),
+        seconds: seconds.collect(),
+    }
 }
 
-fn regions(outcome: &Outcome) -> Vec<Value> {
-    let region = |(name, asking): (&String, &ClientResults)| {
-        let (requests, replies) = outcome.published.get(name).copied().unwrap_or_default();
-        json!({
-            "region": name,
-            "requests": asking.requests,
-            "complete": asking.complete,
-            "took_us": percentiles(asking.took),
-            "requests_published": requests,
-            "replies_published": replies,
-        })
-    };
-    outcome.regions.iter().map(region).collect()
+fn regions(outcome: &Outcome) -> Vec<Region<'_>> {
+    let regions = outcome.regions.iter().map(|(region, clients)| {
+        let (requests, replies) = outcome.published.get(region).copied().unwrap_or_default();
+        Region {
+            region,
+            requests: clients.requests,
+            complete: clients.complete,
+            took_us: took(clients.took),
+            requests_published: requests,
+            replies_published: replies,
+        }
+    });
+    regions.collect()
 }
 
-fn faults(run: &Run) -> Vec<Value> {
-    let faults = run.subject.scenario.faults().into_iter();
-    let fault = |(at, until, what): (Duration, Option<Duration>, String)| {
-        json!({
-            "at_ms": millis(at),
-            "until_ms": until.map(millis),
-            "what": what,
-        })
-    };
-    faults.map(fault).collect()
+pub(super) fn violation(seen: &ViolationReport) -> Violation<'_> {
+    Violation { at_ms: millis(seen.at), invariant: seen.invariant, what: &seen.what }
 }
 
-fn second(second: &Second) -> Value {
-    json!({
-        "requests": second.requests,
-        "answers": second.answers,
-        "delivered": second.delivered,
-        "drops": second.drops,
-    })
-}
-
-/// Returns one violation of an invariant.
-pub(super) fn violation(seen: &ViolationReport) -> Value {
-    json!({ "at_ms": millis(seen.at), "invariant": seen.invariant, "what": seen.what })
-}
-
-fn percentiles(took: Percentiles) -> Value {
-    json!({
-        "p50": micros(took.p50),
-        "p90": micros(took.p90),
-        "p99": micros(took.p99),
-        "max": micros(took.max),
-    })
-}
-
-pub(super) fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}
-
-pub(super) fn micros(span: Duration) -> u64 {
-    u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
+fn took(Percentiles { p50, p90, p99, max, .. }: Percentiles) -> Took {
+    Took { p50: micros(p50), p90: micros(p90), p99: micros(p99), max: micros(max) }
 }

@@ -3,12 +3,16 @@
 use std::time::Duration;
 
 use antiphon_sim::{Outcome, ViolationReport};
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use super::document::{micros, millis, violation};
-use crate::output::{
-    CommandLine, human,
-    table::{Cell, Column, Table, Tone},
+use super::document::{Violation, violation};
+use crate::{
+    output::{
+        CommandLine, human,
+        table::{Cell, Column, Table, Tone},
+    },
+    resource::{micros, millis},
 };
 
 /// The result of one seed.
@@ -39,6 +43,52 @@ pub struct Swarm {
     pub wall: Duration,
     /// The results in the order of the seeds. There is at least one.
     pub seeds: Vec<Seed>,
+}
+
+/// The results of many random simulations.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.swarm.v1")]
+pub struct Document<'a> {
+    /// The release of the program that simulated them.
+    version: &'static str,
+    /// True if no simulation broke a rule.
+    good: bool,
+    /// The number of seeds.
+    seeds: usize,
+    /// The first seed.
+    first_seed: Option<u64>,
+    /// The last seed.
+    last_seed: Option<u64>,
+    /// The number of gateways in each simulation, or a range from..to; null for the default, 3..8.
+    gateways: Option<&'a str>,
+    /// The simulations that broke a rule.
+    failed: Vec<Failed<'a>>,
+    /// The simulated time of all together.
+    simulated_ms: u64,
+    /// The real time that they took.
+    wall_ms: u64,
+    /// The seed of the slowest simulation.
+    slowest_seed: Option<u64>,
+    /// The real time that it took.
+    slowest_us: Option<u64>,
+    /// The number of requests that clients sent.
+    requests: u64,
+    /// The number of events that gateways handled.
+    events: u64,
+    /// A hash of all events, hexadecimal. It is the same on every machine, with any number of
+    /// threads.
+    trace: String,
+}
+
+/// A simulation that broke a rule.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Failed<'a> {
+    /// The seed.
+    seed: u64,
+    /// The command that repeats it exactly.
+    again: String,
+    /// Broken rules and expectations, at most 100.
+    violations: Vec<Violation<'a>>,
 }
 
 impl Seed {
@@ -127,32 +177,29 @@ impl Swarm {
 
     /// Returns the document for programs. `again` returns the command line that repeats a seed.
     #[must_use]
-    pub fn document(&self, again: impl Fn(u64) -> CommandLine) -> Value {
-        let failure = |seed: &Seed| {
-            json!({
-                "seed": seed.seed,
-                "again": again(seed.seed).as_str(),
-                "violations": seed.violations.iter().map(violation).collect::<Vec<_>>(),
-            })
-        };
+    pub fn document(&self, again: impl Fn(u64) -> CommandLine) -> Document<'_> {
+        let failed = self.failed().map(|seed| Failed {
+            seed: seed.seed,
+            again: again(seed.seed).as_str().to_owned(),
+            violations: seed.violations.iter().map(violation).collect(),
+        });
         let slowest = self.slowest();
-        json!({
-            "schema": "antiphon.swarm.v1",
-            "version": env!("CARGO_PKG_VERSION"),
-            "good": self.failed().next().is_none(),
-            "seeds": self.seeds.len(),
-            "first_seed": self.seeds.first().map(|seed| seed.seed),
-            "last_seed": self.seeds.last().map(|seed| seed.seed),
-            "gateways": self.shape,
-            "failed": self.failed().map(failure).collect::<Vec<_>>(),
-            "simulated_ms": millis(self.seeds.iter().map(|seed| seed.simulated).sum()),
-            "wall_ms": millis(self.wall),
-            "slowest_seed": slowest.map(|seed| seed.seed),
-            "slowest_us": slowest.map(|seed| micros(seed.wall)),
-            "requests": self.sum(|seed| seed.requests),
-            "events": self.sum(|seed| seed.events),
-            "trace": format!("{:016x}", self.trace()),
-        })
+        Document {
+            version: env!("CARGO_PKG_VERSION"),
+            good: self.failed().next().is_none(),
+            seeds: self.seeds.len(),
+            first_seed: self.seeds.first().map(|seed| seed.seed),
+            last_seed: self.seeds.last().map(|seed| seed.seed),
+            gateways: self.shape.as_deref(),
+            failed: failed.collect(),
+            simulated_ms: millis(self.seeds.iter().map(|seed| seed.simulated).sum()),
+            wall_ms: millis(self.wall),
+            slowest_seed: slowest.map(|seed| seed.seed),
+            slowest_us: slowest.map(|seed| micros(seed.wall)),
+            requests: self.sum(|seed| seed.requests),
+            events: self.sum(|seed| seed.events),
+            trace: format!("{:016x}", self.trace()),
+        }
     }
 
     fn slowest(&self) -> Option<&Seed> {

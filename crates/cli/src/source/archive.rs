@@ -14,6 +14,7 @@ use antiphon_core::{GatewayId, RegionId, RequestsQuery, RequestsView};
 use antiphon_gateway::shell::{self, Answer, Report};
 use anyhow::{Context, anyhow};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::target::Target;
@@ -61,7 +62,7 @@ pub struct Simulated {
 }
 
 /// A gateway that did not answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Silent {
     /// Its name.
     pub gateway: GatewayId,

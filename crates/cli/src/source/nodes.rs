@@ -7,6 +7,7 @@ use antiphon_gateway::{
     nodes::{NodeView, NodesQuery, NodesView},
     shell::UNKNOWN_TOPIC,
 };
+use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
@@ -34,7 +35,7 @@ pub struct RegionNodes {
 }
 
 /// A region whose nodes are unknown.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct UnknownNodes {
     /// The region.
     pub region: RegionId,

@@ -9,7 +9,7 @@ use antiphon_cli::{
     output::{render, screen::Screen, table::Table},
     resource::{
         audit::{self, Events},
-        document_of, explain, requests, trace,
+        explain, requests, trace,
     },
     source::archive::Archive,
 };
@@ -21,7 +21,7 @@ use antiphon_gateway::{
     shell::Answer,
 };
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 mod healthy;
 
@@ -67,8 +67,7 @@ fn an_explanation_names_the_verdict_the_checks_and_every_region() {
     let said: Answer<Explanation> = said("explanation.json");
     let supposed = ["down:eu-us".to_owned()];
     check_tables("explain", &explain::tables(&said.content, &supposed));
-    let fields = explain::json(&said.content, &supposed);
-    check_document("explain", &document_of("explain", &said, fields));
+    check_document("explain", &json!(explain::document(&said, &supposed)));
 }
 
 /// The messages are a directed request with hints, a request that is refused early, one from a
@@ -78,8 +77,7 @@ fn every_kind_of_message_is_explained() {
     for kind in ["directed", "refused", "federated", "reply"] {
         let said: Answer<Explanation> = said(&format!("explanation-{kind}.json"));
         check_tables(&format!("explain-{kind}"), &explain::tables(&said.content, &[]));
-        let fields = explain::json(&said.content, &[]);
-        check_document(&format!("explain-{kind}"), &document_of("explain", &said, fields));
+        check_document(&format!("explain-{kind}"), &json!(explain::document(&said, &[])));
     }
 }
 
@@ -89,8 +87,7 @@ fn requests_are_listed_and_one_is_shown_in_full() {
     let merged = requests::merge(std::slice::from_ref(&said), 10);
     check_tables("requests", &[requests::rows(&merged, said.at)]);
     check_tables("request", &requests::detail(&merged[0], said.at));
-    let fields = requests::json(&said.content);
-    check_document("requests", &document_of("requests", &said, fields));
+    check_document("requests", &json!(requests::document(&said)));
 }
 
 /// The request was recorded by the gateway where it entered and by one that published it.
@@ -134,7 +131,7 @@ fn an_archive_keeps_what_was_remembered() {
         let output = command.output().expect("the command starts");
         serde_json::from_slice::<Value>(&output.stdout).expect("JSON")
     };
-    assert_eq!(read(&[]), document_of("requests", &said, requests::json(&said.content)));
+    assert_eq!(read(&[]), json!(requests::document(&said)));
     let one = &said.content.requests[1].request;
     let found = &read(&[&one[..8], "-A"])["gateways"][0]["requests"];
     assert_eq!(
@@ -156,7 +153,7 @@ fn a_trace_names_every_hop_and_the_one_that_was_silent() {
     };
     check_tables("trace", &trace::tables(&traces, Some(&delivery)));
     let said: Answer<RequestsView> = said("records.json");
-    check_document("trace", &document_of("trace", &said, trace::json(&traces, Some(&delivery))));
+    check_document("trace", &json!(trace::document((&said).into(), &traces, Some(&delivery))));
 }
 
 /// Two gateways share the messages of a request, and one of them was killed for a while.
@@ -179,8 +176,9 @@ fn the_audit_logs_of_several_gateways_are_shown_as_one() {
     let entries = events.entries();
     check_tables("audit", &[audit::rows(&entries)]);
     let said: Answer<RequestsView> = said("records.json");
-    let fields = audit::json(&entries, &[], true).expect("JSON");
-    check_document("audit", &document_of("audit", &said, fields));
+    let document =
+        audit::Document { header: (&said).into(), events: &entries, more: false, silent: &[] };
+    check_document("audit", &json!(document));
 }
 
 /// Returns the first request of a file, as one gateway recorded it.

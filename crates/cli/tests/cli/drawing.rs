@@ -39,7 +39,7 @@ fn every_drawing_is_as_recorded() {
     recorded("topology.dot", &drawing::dot(&topology));
     recorded("topology.mmd", &drawing::mermaid(&topology));
     recorded("topology.svg", &drawing::svg(&topology));
-    let document = resource::document("topology", &report, topology.json());
+    let document = serde_json::json!(resource::topology::document((&report).into(), &topology));
     recorded("topology.json", &format!("{document:#}\n"));
 }
 

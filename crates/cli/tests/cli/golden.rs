@@ -8,7 +8,7 @@ use std::{fs, path::PathBuf, time::Duration};
 use antiphon_cli::{
     command::read::{tables, whole_document},
     output::{pick::PickArgs, render, screen::Screen},
-    resource::{self, Held, Resource, document, nodes::Shown},
+    resource::{self, Held, Resource, nodes::Shown},
     source::{
         archive::{Archive, Silent},
         nodes::{FabricNodes, RegionNodes, UnknownNodes},
@@ -20,7 +20,7 @@ use antiphon_gateway::{
     nodes::{NodeState, NodeView},
     shell::Report,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden")
@@ -114,7 +114,7 @@ fn every_table_is_as_recorded_and_fits_its_width() {
 fn every_document_is_as_recorded_and_names_its_schema() {
     for (name, resource) in resources() {
         let report = report_for(&resource);
-        let actual = document(resource.name(), &report, resource.json(&report, &held()));
+        let actual = json!(resource.document(&report, &held()));
         let text = golden(&format!("{name}.json"), &format!("{actual:#}\n"));
         // Compared as JSON, because the order of keys may change.
         assert_eq!(actual, serde_json::from_str::<Value>(&text).unwrap(), "{name}");
@@ -166,9 +166,7 @@ fn nodes_are_shown_as_recorded() {
         resource::nodes::summary(&nodes).as_deref(),
         Some("1 silent: web2.eu.example.net; 1 left since yesterday: web1.eu.example.net")
     );
-    let mut fields = resource::nodes::json(&nodes, Shown::All);
-    fields.extend(resource::nodes::regions_json(&nodes));
-    let actual = document("nodes", &report, fields);
+    let actual = json!(resource::nodes::document((&report).into(), &nodes, Shown::All));
     let text = golden("nodes.json", &format!("{actual:#}\n"));
     assert_eq!(actual, serde_json::from_str::<Value>(&text).expect("JSON"));
 }
@@ -205,6 +203,7 @@ fn what_several_gateways_say_is_shown_side_by_side() {
         }
     }
     let links = whole_document(&Resource::Links, &view, &PickArgs::default()).expect("a document");
+    let links = Value::Object(links);
     let text = golden("all-gateways.json", &format!("{links:#}\n"));
     assert_eq!(links, serde_json::from_str::<Value>(&text).expect("JSON"));
 }

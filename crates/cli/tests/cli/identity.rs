@@ -57,7 +57,7 @@ fn a_certificate_is_shown_as_recorded() {
             tables(&inspected).iter().map(|one| render::table(one, screen)).collect();
         golden(&format!("identity.{width}.txt"), &drawn.join("\n"));
     }
-    let text = serde_json::to_string_pretty(&document(&inspected)).unwrap();
+    let text = serde_json::to_string_pretty(&serde_json::json!(document(&inspected))).unwrap();
     golden("identity.json", &format!("{text}\n"));
 }
 

@@ -1,8 +1,11 @@
 //! Tests that every command with JSON output has a published schema, which describes exactly the
 //! fields that are printed.
+//!
+//! `UPDATE=1` generates the files in `docs/schemas` again. Review the difference: within a version
+//! of a schema, fields are only added.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -12,16 +15,21 @@ use std::{
 use antiphon_cli::{
     args::Cli,
     command::version,
-    resource::{document_of, events, policy::outcome_json},
+    resource::{events, policy},
 };
 use antiphon_core::NodeChangesView;
 use antiphon_gateway::{policies::PolicyOutcome, shell::Answer};
 use clap::CommandFactory;
 use serde_json::{Value, json};
 
-use self::conform::conform;
+use self::{
+    conform::{conform, validate},
+    published::{Published, published},
+};
 
 mod conform;
+mod generate;
+mod published;
 
 /// Recorded documents, each with the name of its schema.
 const RECORDED: [(&str, &str); 35] = [
@@ -62,63 +70,25 @@ const RECORDED: [(&str, &str); 35] = [
     ("playbook-runs", "playbook-runs"),
 ];
 
-/// Commands with JSON output, each with the name of its schema. The option `--all-gateways` has a
-/// schema of its own.
-const PRINTED: [(&str, &str); 39] = [
-    ("audit", "audit"),
-    ("check", "check"),
-    ("collectives", "collectives"),
-    ("drops", "drops"),
-    ("events", "events"),
-    ("explain", "explain"),
-    ("gateways", "gateways"),
-    ("halt list", "halts"),
-    ("identity enrol", "identity"),
-    ("identity show", "identity"),
-    ("identity verify", "identity"),
-    ("lab status", "lab"),
-    ("links", "links"),
-    ("nodes", "nodes"),
-    ("observe", "observe"),
-    ("playbook list", "playbook-runs"),
-    ("playbook plan", "playbook-plan"),
-    ("playbook resume", "playbook"),
-    ("playbook run", "playbook"),
-    ("playbook show", "playbook"),
-    ("playbook undo", "playbook"),
-    ("policy apply", "policy-apply"),
-    ("policy show", "policy"),
-    ("regions", "regions"),
-    ("replay", "replay"),
-    ("requests", "requests"),
-    ("routes", "routes"),
-    ("sim playbook", "playbook-simulation"),
-    ("sim run", "simulation"),
-    ("sim swarm", "swarm"),
-    ("status", "status"),
-    ("tasks list", "tasks"),
-    ("tasks run", "task-run"),
-    ("tasks show", "task"),
-    ("tasks status", "task-run"),
-    ("topology", "topology"),
-    ("trace", "trace"),
-    ("version", "version"),
-    ("--all-gateways", "all-gateways"),
-];
-
 /// Commands whose JSON has the same form as that of Choria's own commands.
 const CHORIAS: [&str; 4] = ["ping", "find", "req", "facts"];
-
-/// Files that gateways write, each with the name of the schema of its lines.
-const WRITTEN: [&str; 1] = ["audit-log"];
 
 fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/{name}.json"))
 }
 
+fn folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schemas")
+}
+
+/// Returns the generated schema, and not its file, which another test may be writing.
 fn schema(name: &str) -> Value {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schemas");
-    read(&folder.join(format!("antiphon.{name}.v1.json")))
+    let id = format!("antiphon.{name}.v1");
+    published().iter().find(|published| published.id == id).expect(name).schema.clone().to_value()
+}
+
+fn is_update() -> bool {
+    std::env::var_os("UPDATE").is_some_and(|value| value == "1")
 }
 
 fn read(path: &Path) -> Value {
@@ -150,23 +120,33 @@ fn whatever_prints_json_prints_yaml() {
 #[test]
 fn every_command_that_prints_json_has_a_published_schema() {
     let commands = print("json", &Cli::command(), "");
-    let known: BTreeMap<&str, &str> = PRINTED.into_iter().collect();
+    let known: BTreeSet<&str> =
+        published().iter().flat_map(|schema| schema.commands).copied().collect();
     for command in &commands {
         let chorias = CHORIAS.contains(&command.as_str());
-        assert!(chorias || known.contains_key(command.as_str()), "{command} has no schema");
+        assert!(chorias || known.contains(command.as_str()), "{command} has no schema");
     }
-    let gone = known.keys().filter(|one| !one.starts_with("--") && !commands.contains(**one));
+    let gone = known.iter().filter(|name| !name.starts_with('<') && !commands.contains(**name));
     assert_eq!(gone.collect::<Vec<_>>(), Vec::<&&str>::new(), "they print no JSON");
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/schemas");
-    let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().file_name());
-    let files: BTreeSet<String> = files
-        .filter_map(|name| {
-            let name = name.into_string().unwrap();
-            Some(name.strip_prefix("antiphon.")?.strip_suffix(".v1.json")?.to_owned())
-        })
-        .collect();
-    let printed = known.into_values().chain(WRITTEN).map(str::to_owned).collect();
-    assert_eq!(files, printed, "what is published is what is printed or written");
+}
+
+#[test]
+fn published_schemas_are_up_to_date() {
+    for Published { id, schema, .. } in published() {
+        let path = folder().join(format!("{id}.json"));
+        let generated = serde_json::to_string_pretty(schema).unwrap() + "\n";
+        if is_update() {
+            fs::write(&path, &generated).unwrap();
+        }
+        let is_current = fs::read_to_string(&path).is_ok_and(|file| file == generated);
+        assert!(is_current, "{id}.json is out of date: run this test with UPDATE=1");
+        assert!(!generated.contains("[`"), "{id}: a description links to a Rust item");
+    }
+    let files = fs::read_dir(folder()).unwrap().map(|file| file.unwrap().file_name());
+    let files: BTreeSet<String> =
+        files.filter_map(|name| Some(name.to_str()?.strip_suffix(".json")?.to_owned())).collect();
+    let ids = published().iter().map(|schema| schema.id.clone()).collect();
+    assert_eq!(files, ids, "what is published is what is printed or written");
 }
 
 #[test]
@@ -182,11 +162,9 @@ fn the_lines_of_the_audit_log_fit_their_published_schema() {
     let described = schema["properties"].as_object().unwrap();
     let mut seen = BTreeSet::new();
     for line in include_str!("../../../gateway/src/audit/released.jsonl").lines() {
-        let line: BTreeMap<String, Value> = serde_json::from_str(line).unwrap();
-        for (key, value) in line {
-            conform(&value, &described[&key], &key);
-            seen.insert(key);
-        }
+        let line: Value = serde_json::from_str(line).unwrap();
+        validate(&line, &schema, "audit-log");
+        seen.extend(line.as_object().unwrap().keys().cloned());
     }
     assert_eq!(seen, described.keys().cloned().collect(), "each key is in one of the lines");
 }
@@ -194,7 +172,7 @@ fn the_lines_of_the_audit_log_fit_their_published_schema() {
 /// Compares a document with its golden file. With `UPDATE=1`, writes the file first.
 fn recorded(name: &str, actual: &Value) {
     let path = golden(name);
-    if std::env::var_os("UPDATE").is_some_and(|value| value == "1") {
+    if is_update() {
         fs::write(&path, format!("{actual:#}\n")).unwrap();
     }
     assert_eq!(*actual, read(&path), "{name}");
@@ -224,7 +202,7 @@ fn what_a_policy_would_change_and_what_of_a_lab_runs_is_as_recorded() {
         }],
     }))
     .unwrap();
-    recorded("policy-apply", &outcome_json(&outcome));
+    recorded("policy-apply", &json!(policy::applied(&outcome)));
     let row = |kind, name: &str, pids| antiphon_lab::cli::StatusRow {
         region: "eu".to_owned(),
         kind,
@@ -257,13 +235,13 @@ fn events_of_nodes_are_as_recorded() {
         },
     }))
     .unwrap();
-    recorded("events", &document_of("events", &said, events::json(&said.content)));
+    recorded("events", &json!(events::document(&said)));
 }
 
 #[test]
 fn the_releases_of_gateways_are_as_recorded() {
-    let mut document =
-        version::document(Some(&serde_json::from_value(read(&golden("report"))).unwrap()));
+    let report = serde_json::from_value(read(&golden("report"))).unwrap();
+    let mut document = json!(version::document(Some(&report)));
     assert_eq!(document["version"], env!("CARGO_PKG_VERSION"));
     document["version"] = json!("0.1.0");
     recorded("version", &document);
@@ -310,4 +288,12 @@ fn simulations_fit_their_published_schemas() {
         let document = run(&[&["sim"], args, &["-o", "json"]].concat());
         conform(&document, &schema(name), name);
     }
+}
+
+#[test]
+#[should_panic(expected = "undescribed")]
+fn a_key_that_the_schema_lacks_is_noticed() {
+    let mut links = read(&golden("links"));
+    links["links"][0]["undescribed"] = json!(1);
+    conform(&links, &schema("links"), "links");
 }

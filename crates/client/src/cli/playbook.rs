@@ -20,10 +20,10 @@ use clap::{Args, Subcommand};
 
 pub use begin::RunPlaybookArgs;
 use error::PlaybookError;
-pub use plan::{CheckArgs, PlanArgs};
+pub use plan::{CheckArgs, PlanArgs, PlanDocument};
 pub use resume::{ResumeArgs, StopArgs, UndoArgs};
-pub use show::{ListRunsArgs, ShowRunArgs};
-pub use simulate::SimulatePlaybookArgs;
+pub use show::{ListRunsArgs, RunsDocument, ShowRunArgs};
+pub use simulate::{SimulatePlaybookArgs, SimulationDocument};
 pub use virtual_fleet::VirtualRegion;
 
 use super::{TaskSourceArgs, Verdict};

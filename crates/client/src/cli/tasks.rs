@@ -11,9 +11,9 @@ use std::process::ExitCode;
 
 use clap::Subcommand;
 
-pub use list::ListArgs;
+pub use list::{ListArgs, TasksDocument};
 pub use run::RunArgs;
-pub use show::ShowArgs;
+pub use show::{ShowArgs, TaskDocument};
 pub use source::TaskSourceArgs;
 pub use status::StatusArgs;
 

@@ -7,6 +7,7 @@ use antiphon_playbook::journal::{JournalError, Record, replay};
 use antiphon_playbook::{
     Action, AskId, Asked, Event, HERE, Left, Name, Playbook, Purpose, Verdict,
 };
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -17,7 +18,8 @@ use super::store::Begun;
 const SCHEMA: &str = "antiphon.playbook.v1";
 
 /// The report of a run.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "antiphon.playbook.v1")]
 pub struct Report {
     /// The schema, `antiphon.playbook.v1`.
     pub schema: &'static str,
@@ -30,14 +32,15 @@ pub struct Report {
     /// The caller who started the run.
     pub caller: String,
     /// The start time, in RFC 3339 format.
+    #[schemars(extend("format" = "date-time"))]
     pub begun: String,
     /// The time from the start to the last event.
     pub took_ms: u64,
-    /// The state of the run.
+    /// The state. Interrupted means that the run is not finished, and no process runs it.
     pub state: State,
-    /// The first error.
+    /// The first error, for people.
     pub error: Option<String>,
-    /// The current position in a run that has not ended.
+    /// The current position in a run that has not ended, for people.
     pub next: Option<String>,
     /// The number of nodes in each region.
     pub regions: BTreeMap<Name, usize>,
@@ -55,7 +58,7 @@ pub struct Report {
 }
 
 /// The state of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
     /// A process executes the run.
@@ -71,43 +74,43 @@ pub enum State {
 }
 
 /// One request.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Requested {
     /// The time since the start of the run.
     pub at_ms: u64,
-    /// The name of the step.
+    /// The step, with its outer steps.
     pub step: String,
     /// The purpose of the request: to execute the step or to undo it.
     pub purpose: Purpose,
     /// The number of the attempt, starting at 1.
     pub attempt: u32,
-    /// A description of the request for users.
+    /// The request, for people; without secrets.
     pub request: String,
-    /// The nodes that were asked, with their answers.
+    /// The nodes that were asked, with their answers. An empty name is this machine.
     pub nodes: BTreeMap<Name, Answered>,
 }
 
 /// The answer of one node to a request.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct Answered {
     /// The region of the node. `None` for this host.
     pub region: Option<Name>,
     /// The time of the answer, since the start of the run. `None` if the node has not answered.
     pub at_ms: Option<u64>,
-    /// The status. 0 means success.
+    /// The status of the answer, where 0 means success; `None` if there is none.
     pub status: Option<u8>,
-    /// The error message.
+    /// The error, for people.
     pub message: String,
-    /// The returned data.
+    /// The data of the answer: any JSON.
     pub data: Value,
 }
 
 /// An event of a run.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Told {
     /// The time since the start of the run.
     pub at_ms: u64,
-    /// A description of the event for users.
+    /// The event, for people.
     pub text: String,
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use antiphon_output::document::json;
 use antiphon_output::render;
 use antiphon_output::table::{Cell, Column, Table, Tone};
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -25,38 +26,64 @@ pub struct TaskRun<'a> {
 }
 
 /// The number of nodes in each state.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Tally {
+    /// All nodes that were asked.
     nodes: usize,
+    /// Nodes where the task succeeded.
     succeeded: usize,
+    /// Nodes where the task failed.
     failed: usize,
+    /// Nodes that did not run the task.
     not_run: usize,
+    /// Nodes that do not answer.
     silent: usize,
+    /// Nodes where the task is still running.
     running: usize,
 }
 
-#[derive(Serialize)]
-struct Document<'a> {
-    schema: &'static str,
+/// The results of a task on each node.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.task-run.v1")]
+pub struct TaskRunDocument<'a> {
+    /// The id of the run.
     task_id: &'a str,
+    /// The name of the task, as reported by nodes; null if no node has reported it.
     task: Option<&'a str>,
+    /// The caller who started it, as reported by nodes.
     caller: Option<&'a str>,
+    /// The nodes.
     nodes: Vec<Node<'a>>,
+    /// The number of nodes in each state, by region.
     regions: BTreeMap<&'a str, Tally>,
+    /// The number of nodes in each state.
     total: Tally,
 }
 
-#[derive(Serialize)]
+/// One node.
+#[derive(Debug, Serialize, JsonSchema)]
 struct Node<'a> {
+    /// The name.
     node: &'a str,
+    /// The region of the node.
     region: &'a str,
+    /// The state of the task.
+    #[schemars(extend("enum" = STATES.map(State::name)))]
     state: &'static str,
+    /// The reason why it did not succeed, for people; empty if it did.
     reason: &'a str,
+    /// The kind of error, as reported by the task or the node.
     kind: Option<&'a str>,
+    /// The exit code, once the task has ended.
     exitcode: Option<i64>,
+    /// The output of the task: its JSON object, or the text as _output.
     output: Map<String, Value>,
+    /// The text that the task wrote to standard error.
     stderr: &'a str,
+    /// The start time, by the node's clock, RFC 3339 in UTC.
+    #[schemars(extend("format" = "date-time"))]
     start_time: Option<String>,
+    /// The duration, up to now if the task is still running.
     runtime_ms: u128,
 }
 
@@ -94,7 +121,7 @@ impl TaskRun<'_> {
     }
 
     /// Returns the document that [`json`](Self::json) writes.
-    pub(crate) fn document(&self) -> impl Serialize {
+    pub(crate) fn document(&self) -> TaskRunDocument<'_> {
         let (total, regions) = self.tally();
         let nodes = self.outcomes.iter().map(|(region, outcome)| Node {
             node: outcome.node.as_str(),
@@ -108,8 +135,7 @@ impl TaskRun<'_> {
             start_time: outcome.start.map(|at| humantime::format_rfc3339_seconds(at).to_string()),
             runtime_ms: outcome.runtime.as_millis(),
         });
-        Document {
-            schema: "antiphon.task-run.v1",
+        TaskRunDocument {
             task_id: self.id.as_str(),
             task: self.property(|outcome| outcome.task.as_deref()),
             caller: self.property(|outcome| outcome.caller.as_deref()),

@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{drop_reason::DropReason, id::RegionId, policy::CallerProof};
@@ -19,7 +20,7 @@ pub struct AuditSettings {
 /// the numbers of all entries with the same id add up, also across the gateways of the region.
 ///
 /// This is the stored form: `docs/schemas/antiphon.audit-log.v1.json` describes it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct AuditedRequest {
     /// The id of the request, as in the audit logs of the nodes. Empty for messages that are not
@@ -29,26 +30,28 @@ pub struct AuditedRequest {
     /// The subject of the first message that is not a valid request.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub subject: String,
-    /// The number of messages: one for each node if the client addresses each of them. Zero if the
-    /// entry is only about the outcome of earlier messages.
+    /// The number of messages: one for each node if the client addresses each of them. Zero, and
+    /// left out, if the entry is only about the outcome of earlier messages.
+    #[schemars(range(min = 1))]
     #[serde(skip_serializing_if = "is_zero")]
     pub messages: u64,
     /// The content of these messages; `None` if there are none.
     #[serde(flatten)]
     pub content: Option<AuditedContent>,
-    /// The names of the addressed nodes, [`AUDITED_NODES_MAX`] at most.
+    /// The names of the addressed nodes, 100 at most.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
-    /// The number of messages sent to other regions.
+    /// The number of messages sent to other regions, by region.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sent: BTreeMap<RegionId, u64>,
     /// Regions that have the collective but did not get the messages, with the reasons.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub not_sent: BTreeMap<RegionId, BTreeMap<Cow<'static, str>, u64>>,
-    /// Messages that only our own region needs, by reason.
+    /// Messages that only their own region needs, by reason. Nothing is lost.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub local: BTreeMap<DropReason, u64>,
-    /// Messages that were refused entirely, by reason.
+    /// Messages that were refused entirely, by reason. Nodes of the own region got them
+    /// nevertheless.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<DropReason, u64>,
     /// Messages that were lost or refused on their way to a region, by reason.
@@ -60,7 +63,7 @@ pub struct AuditedRequest {
     /// Answers that were delivered to the client, by the region of the nodes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub answers: BTreeMap<RegionId, u64>,
-    /// Answers that were dropped in our region, by the region of the nodes and by reason.
+    /// Answers that were dropped in the client's region, by the region of the nodes and by reason.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub lost_answers: BTreeMap<RegionId, BTreeMap<DropReason, u64>>,
 }
@@ -69,9 +72,9 @@ pub struct AuditedRequest {
 pub const AUDITED_NODES_MAX: usize = 100;
 
 /// The content of a request, as its client states it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AuditedContent {
-    /// The caller.
+    /// The caller, as the request states it.
     pub caller: String,
     /// The result of verifying the caller's signature; `None` if no policy rule required this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,18 +94,19 @@ pub struct AuditedContent {
     /// The Puppet task that the request runs, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<String>,
-    /// The addressed nodes.
+    /// The addressed nodes: all that satisfy the conditions, nodes by name, or one that runs the
+    /// service.
     pub target: AuditedTarget,
     /// The conditions that these nodes must satisfy, such as `country=uk`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<String>,
-    /// The inputs of the action or task, if [`AuditSettings::inputs`] is set.
+    /// The inputs of the action or task, with `[audit] inputs = true`.
     #[serde(default, rename = "data", skip_serializing_if = "Option::is_none")]
     pub inputs: Option<serde_json::Value>,
 }
 
 /// The kind of nodes that a request addresses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AuditedTarget {
     /// All nodes that satisfy the conditions.

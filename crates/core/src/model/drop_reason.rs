@@ -1,5 +1,6 @@
 //! The reasons why messages are dropped: a closed list. Each reason is also a metric label.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 macro_rules! drop_reasons {
@@ -8,6 +9,9 @@ macro_rules! drop_reasons {
         #[derive(
             Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
         )]
+        // Schemas do not list the labels, because later releases add some.
+        #[derive(JsonSchema)]
+        #[schemars(with = "String")]
         pub enum DropReason {
             $($(#[$doc])* #[serde(rename = $label)] $name,)*
         }

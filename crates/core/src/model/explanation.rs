@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{DropReason, GatewayId, Holding, RegionId, Rejection, Route, model::policy::Policy};
@@ -124,7 +125,7 @@ impl Explanation {
 }
 
 /// The kind of a message.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum MessageKind {
     /// A request of a client, for nodes of other regions.
@@ -154,7 +155,7 @@ pub struct Check {
 }
 
 /// The result of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum CheckResult {
     /// The message passed the check.
@@ -196,7 +197,7 @@ impl CandidateView {
 }
 
 /// The decision of a region about a request that arrives there from another region.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Arrival {
     /// The reason why the region refuses the request; `None` if it accepts it.
     pub refused: Option<DropReason>,
@@ -261,7 +262,7 @@ impl NextStep {
 }
 
 /// One link of a path.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Leg {
     /// The gateway that sends.
     pub from: GatewayId,

@@ -1,6 +1,7 @@
 //! Ids. Each kind has its own type, so that swapping two of them is a compile error.
 
 use antiphon_wire::token_id;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Checks that `text` is a valid name for a region or a gateway: 1 to 63 characters out of `A-Z a-z
@@ -16,6 +17,7 @@ fn name(text: &str) -> Result<(), &'static str> {
 
 token_id!(
     /// The id of a region, as configured in each of its gateways.
+    #[derive(JsonSchema)]
     RegionId,
     "a region",
     name
@@ -23,6 +25,7 @@ token_id!(
 
 token_id!(
     /// The id of a gateway. It is unique in the fabric and stays the same after a restart.
+    #[derive(JsonSchema)]
     GatewayId,
     "a gateway",
     name

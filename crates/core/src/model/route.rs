@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::id::GatewayId;
@@ -13,7 +14,7 @@ pub const LINK_COST_MAX: u32 = 100_000_000;
 pub const SUSPECT_COST: u32 = 1_000_000_000;
 
 /// The route to a gateway or to a region.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Route {
     /// The total cost of the links.
     pub cost: u32,
@@ -38,7 +39,7 @@ impl Route {
 
 /// A loop-free alternate: a peer whose own shortest paths to the destination avoid this gateway
 /// (RFC 5286, inequality 1).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Backup {
     /// The peer. It is not one of the next hops.
     pub next_hop: GatewayId,

@@ -3,18 +3,23 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use antiphon_core::{AuditedRequest, GatewayId, RegionId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The version of the format.
 pub const FORMAT: u32 = 1;
 
-/// A line of the audit log, without its end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A line of the audit log. Each event has only some of the keys, and later releases may add values
+/// of `event`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "antiphon.audit-log.v1")]
 pub struct AuditLine {
-    /// [`FORMAT`].
+    /// The version of the format.
+    #[schemars(extend("const" = FORMAT))]
     pub format: u32,
     /// The time of the event, as RFC 3339 in UTC. For requests, at most a second after they
     /// arrived.
+    #[schemars(extend("format" = "date-time"))]
     pub timestamp: String,
     /// The region of the gateway.
     pub region: RegionId,
@@ -26,7 +31,7 @@ pub struct AuditLine {
 }
 
 /// An event in the audit log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum AuditEvent {
     /// A client of the region published messages of a request.
@@ -39,7 +44,7 @@ pub enum AuditEvent {
         operator: String,
         /// The command.
         command: String,
-        /// Its details.
+        /// Details of the command, for people.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         detail: String,
     },
@@ -49,7 +54,7 @@ pub enum AuditEvent {
     SignatureRefused {
         /// The region of the caller.
         from: RegionId,
-        /// The reason as a stable word.
+        /// The reason why a request was not signed, as a stable word.
         kind: String,
         /// The reason, for people.
         reason: String,
@@ -60,28 +65,30 @@ pub enum AuditEvent {
     NotListening,
     /// The process of the gateway ended.
     Ended {
-        /// True if it was killed or crashed. Requests of its last second may be missing.
+        /// True if the gateway was killed or crashed. Requests of its last second may be missing.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         unexpected: bool,
     },
     /// Lines are missing, because the disk was full or too slow.
     Missing {
-        /// The number of lines.
+        /// The number of missing lines.
+        #[schemars(range(min = 1))]
         lines: u64,
     },
     /// An event of a later release.
     #[serde(other)]
+    #[schemars(skip)]
     Unknown,
 }
 
 /// A caller of another region whose request the region signed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SignedCaller {
     /// The region of the caller.
     pub from: RegionId,
     /// The caller.
     pub caller: String,
-    /// The caller as the nodes of our region see it.
+    /// The caller as the nodes of this region see it.
     pub vouched_as: String,
     /// The certificate or token that proved the caller.
     pub credential: String,

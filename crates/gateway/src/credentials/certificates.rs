@@ -8,10 +8,13 @@ use std::{
 };
 
 use antiphon_identity::{CredentialFiles, Credentials, Date, Lifetime};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The purpose of a certificate of this gateway.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Use {
     /// Links.

@@ -4,14 +4,16 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::manifest::{Manifest, ManifestError, RegionEntry};
 use crate::nats;
 use crate::running::{self, Running};
 
-/// The state of a lab's processes. Displays as a table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+/// The state of a lab's processes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(rename = "antiphon.lab.v1")]
 pub struct Status {
     /// `antiphon.lab.v1`.
     pub schema: &'static str,
@@ -23,11 +25,12 @@ pub struct Status {
 }
 
 /// The state of a broker server, of a gateway, or of all nodes in a region.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct StatusRow {
     /// The region.
     pub region: String,
     /// `broker`, `gateway` or `nodes`.
+    #[schemars(extend("enum" = ["broker", "gateway", "nodes"]))]
     pub kind: &'static str,
     /// The broker's URL, the gateway's name, or the number of nodes.
     pub name: String,

@@ -98,7 +98,7 @@ fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
     let asked = async { args.admin.connect().await?.apply_policy(text, purpose).await };
     let outcome: PolicyOutcome = runtime()?.block_on(asked)?;
     match args.output {
-        Format::Json | Format::Yaml => args.output.show(&policy::outcome_json(&outcome))?,
+        Format::Json | Format::Yaml => args.output.show(&policy::applied(&outcome))?,
         Format::Table if outcome.problems.is_empty() => {
             Screen::detect().show_tables(&[policy::changes(&outcome.trial)])?;
         }

@@ -19,7 +19,7 @@ use crate::{
     Exit, Failure,
     command::runtime,
     output::{human, screen::message, text::clean_line},
-    resource::{audit, document},
+    resource::audit,
     source::{admin::AdminArgs, archive::Silent},
 };
 
@@ -82,8 +82,13 @@ impl Args {
         }
         let entries = events.entries();
         if let Some(format) = self.output.of_document() {
-            let fields = audit::json(&entries, &logs.silent, is_complete);
-            format.show(&document("audit", &report, fields.map_err(Failure::problem)?))?;
+            let header = (&report).into();
+            format.show(&audit::Document {
+                header,
+                events: &entries,
+                more: !is_complete,
+                silent: &logs.silent,
+            })?;
         } else {
             self.output.screen().show_tables(&[audit::rows(&entries)])?;
             if let (false, Some(last)) = (is_complete, entries.last()) {

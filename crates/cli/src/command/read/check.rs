@@ -107,8 +107,8 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     match args.output {
         Output::Table => print(&checked.table(Screen::detect()))?,
         Output::Short => print(&checked.short())?,
-        Output::Json => Format::Json.show(&checked.json())?,
-        Output::Yaml => Format::Yaml.show(&checked.json())?,
+        Output::Json => Format::Json.show(&check::document::document(&checked))?,
+        Output::Yaml => Format::Yaml.show(&check::document::document(&checked))?,
         Output::Junit => print(&junit::document(&checked, args.strict))?,
     }
     Ok(exit)

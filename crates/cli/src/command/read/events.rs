@@ -15,7 +15,7 @@ use crate::{
         human, render,
         screen::{message, print},
     },
-    resource::{document_of, events},
+    resource::events,
     source::{admin::AdminArgs, archive::Silent, node_changes::NodeChanges},
 };
 
@@ -105,7 +105,7 @@ impl Args {
     fn show(&self, answers: &[Answer<NodeChangesView>], has_header: bool) -> Result<bool, Failure> {
         if let Some(format) = self.output.of_document() {
             for answer in answers.iter().filter(|answer| !answer.content.changes.is_empty()) {
-                format.show_next(&document_of("events", answer, events::json(&answer.content)))?;
+                format.show_next(&events::document(answer))?;
             }
             return Ok(false);
         }

@@ -19,7 +19,7 @@ use crate::{
         Format,
         screen::{Screen, message},
     },
-    resource::{document_of, explain},
+    resource::explain,
     simulation::snapshot::SimulatedFabric,
     source::{
         admin::{AdminArgs, AdminConnection},
@@ -116,10 +116,7 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
         Format::Table => {
             Screen::detect().show_tables(&explain::tables(&answer.content, &supposed))?
         }
-        Format::Json | Format::Yaml => {
-            let fields = explain::json(&answer.content, &supposed);
-            args.output.show(&document_of("explain", &answer, fields))?;
-        }
+        Format::Json | Format::Yaml => args.output.show(&explain::document(&answer, &supposed))?,
     }
     Ok(if answer.content.is_deliverable() { Exit::Good } else { Exit::Problem })
 }

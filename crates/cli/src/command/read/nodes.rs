@@ -13,11 +13,8 @@ use crate::{
         pings::answering,
         runtime,
     },
-    output::{human, pick::PickArgs, screen::message},
-    resource::{
-        document,
-        nodes::{self, Shown},
-    },
+    output::{document::sorted, human, pick::PickArgs, screen::message},
+    resource::nodes::{self, Shown},
     source::{
         admin::AdminArgs,
         nodes::{FabricNodes, query},
@@ -77,10 +74,12 @@ impl Args {
             exit = Exit::Problem;
         }
         if let Some(format) = self.output.of_document() {
-            let mut fields = nodes::json(&found, shown);
-            self.pick.fields(&mut fields)?;
-            fields.extend(nodes::regions_json(&found));
-            format.show(&document("nodes", &report, fields))?;
+            let mut document = sorted(&nodes::document((&report).into(), &found, shown));
+            // Filters must not hide the regions whose nodes are unknown.
+            let mut listed = document.remove_entry("nodes").into_iter().collect();
+            self.pick.fields(&mut listed)?;
+            document.append(&mut listed);
+            format.show(&document)?;
         } else {
             let mut tables = [nodes::rows(&found, shown, report.at)];
             self.pick.tables(&mut tables)?;

@@ -15,7 +15,7 @@ use crate::command::runtime;
 use crate::{
     Exit, Failure,
     output::{Format, human, render, screen::print},
-    resource::{document_of, requests},
+    resource::requests,
     source::admin::AdminArgs,
 };
 
@@ -78,7 +78,7 @@ impl Args {
                 answer.gateway
             )));
         }
-        format.show(&document_of("requests", &answer, requests::json(&answer.content)))?;
+        format.show(&requests::document(&answer))?;
         Ok(Exit::Good)
     }
 
@@ -106,8 +106,7 @@ impl Args {
     /// A JSON document is on one line.
     fn show_changes(&self, answer: &Answer<RequestsView>, first: bool) -> Result<(), Failure> {
         if let Some(format) = self.output.of_document() {
-            let document = document_of("requests", answer, requests::json(&answer.content));
-            return Ok(format.show_next(&document)?);
+            return Ok(format.show_next(&requests::document(answer))?);
         }
         let merged = requests::merge(std::slice::from_ref(answer), self.limit);
         let mut table = requests::rows(&merged, answer.at);

@@ -7,7 +7,7 @@ use crate::{
         Format,
         screen::{Screen, print},
     },
-    resource::document,
+    resource::topology::document,
     source::{Extra, SourceArgs, view::View},
 };
 
@@ -68,7 +68,7 @@ fn show(view: &View, output: Output) -> Result<(), Failure> {
 
 fn show_document(topology: &Topology, view: &View, format: Format) -> Result<(), Failure> {
     if let Some(report) = view.asked_first().next() {
-        format.show(&document("topology", report, topology.json()))?;
+        format.show(&document(report.into(), topology))?;
     }
     Ok(())
 }

@@ -16,10 +16,7 @@ use crate::{
         Format, human,
         screen::{Screen, message},
     },
-    resource::{
-        document,
-        trace::{self, Delivery},
-    },
+    resource::trace::{self, Delivery},
     source::{
         admin::{AdminArgs, AdminConnection},
         target::Target,
@@ -67,7 +64,7 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     match args.output {
         Format::Table => Screen::detect().show_tables(&trace::tables(&traces, delivery))?,
         Format::Json | Format::Yaml => {
-            args.output.show(&document("trace", &report, trace::json(&traces, delivery)))?
+            args.output.show(&trace::document((&report).into(), &traces, delivery))?
         }
     }
     let good = traces.iter().all(Trace::is_good) && delivery.is_none_or(Delivery::is_good);

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_gateway::audit::{AuditEvent, AuditLine};
+use serde::Serialize;
 
 /// A time in which no gateway of a region listened, so that its requests are not in the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "event", rename = "gap")]
 pub struct Gap {
     /// The region.
     pub region: RegionId,
     /// When the last gateway ceased to listen, as RFC 3339 in UTC.
+    #[serde(rename = "timestamp")]
     pub from: String,
     /// When a gateway listened again.
     pub until: String,

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_gateway::shell::{DialFacts, Report};
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
+use super::super::document::Timestamp;
 use crate::output::{
     human,
     table::{Cell, Tone},
@@ -56,15 +58,35 @@ pub(super) fn note(dial: &DialFacts, at: Duration) -> String {
     format!("{seed}{}, last {ago} ago: {reason}", human::count(dial.count, "failed attempt"))
 }
 
+/// The failed attempts to reach one gateway.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct Dial<'a> {
+    /// The name; null for a seed of which only the address is known.
+    gateway: Option<&'a GatewayId>,
+    /// The region, if it is known.
+    region: Option<&'a RegionId>,
+    /// The address, host:port.
+    endpoint: &'a str,
+    /// True if something answered, but refused this gateway or does not belong to the fabric.
+    refused: bool,
+    /// The error of the last attempt, for people.
+    reason: &'a str,
+    /// The number of failures in a row.
+    #[schemars(range(min = 1))]
+    failures: u64,
+    /// The time of the last attempt, RFC 3339 in UTC.
+    last: Timestamp,
+}
+
 /// Returns the attempts for programs.
-pub(super) fn value(report: &Report, dial: &DialFacts) -> Value {
-    json!({
-        "gateway": dial.gateway,
-        "region": region(report, dial),
-        "endpoint": dial.endpoint,
-        "refused": dial.refused,
-        "reason": dial.reason,
-        "failures": dial.count,
-        "last": human::moment(dial.last),
-    })
+pub(super) fn entry<'a>(report: &'a Report, dial: &'a DialFacts) -> Dial<'a> {
+    Dial {
+        gateway: dial.gateway.as_ref(),
+        region: region(report, dial),
+        endpoint: &dial.endpoint,
+        refused: dial.refused,
+        reason: &dial.reason,
+        failures: dial.count,
+        last: dial.last.into(),
+    }
 }

@@ -1,108 +1,208 @@
-//! Requests as JSON, for programs.
+//! Requests for programs.
+
+use std::collections::BTreeMap;
 
 use antiphon_core::{
-    PublishedView, RegionUnits, RejectedMessages, RequestContent, RequestView, RequestedNodes,
-    RequestsView, VouchedView,
+    AuditedTarget, DropReason, ObservedRequest, RegionId, RegionUnits, RejectedMessages,
+    RejectedRegion, RequestContent, RequestView, RequestedNodes, RequestsView, ReturnedView,
+    VouchedView,
 };
-use serde_json::{Map, Value, json};
+use antiphon_gateway::shell::Answer;
+use schemars::JsonSchema;
+use serde::Serialize;
 
-use crate::{
-    output::human,
-    resource::{list_of, millis},
+use crate::resource::{
+    document::{Header, Timestamp, Units},
+    millis,
 };
 
-/// Returns the requests for programs.
+/// The latest requests that one gateway remembers, the newest first.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.requests.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// The requests.
+    requests: Vec<Request<'a>>,
+    /// A number that grows with each change of any record.
+    version: u64,
+    /// The number of requests that are remembered.
+    kept: u64,
+    /// How long a request is remembered at most.
+    memory_ms: u64,
+}
+
+/// One request.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Request<'a> {
+    /// The id.
+    request: &'a str,
+    /// The time when the first message of the request passed this gateway.
+    first: Timestamp,
+    /// The time when the last message of it, or the last answer, passed this gateway.
+    last: Timestamp,
+    /// What the request asks for, as its client states it; not verified, and without values of
+    /// inputs. Null if only its answers passed this gateway, or if the gateway is of an earlier
+    /// release.
+    content: Option<Content<'a>>,
+    /// Data from the first message, not verified; null if the request did not enter the fabric
+    /// here.
+    asked: Option<Asked<'a>>,
+    /// The number of messages that entered here. A request for nodes by name is one message for
+    /// each node.
+    messages: u64,
+    /// Messages that were refused before routing.
+    refused: &'a [RejectedMessages],
+    /// Messages that no other region needs. Nothing is lost.
+    local: &'a [RejectedMessages],
+    /// Regions that have the collective, but did not get the message.
+    kept_from: &'a [RejectedRegion],
+    /// Messages that were sent to other regions.
+    sent: Vec<Sent<'a>>,
+    /// Answers that came back for the client.
+    returned: &'a [ReturnedView],
+    /// Requests of other gateways that were published here or dropped.
+    published: Vec<Published<'a>>,
+    /// Answers of nodes here that were sent to other regions.
+    answered: Vec<Sent<'a>>,
+    /// What would have happened, if the gateway only observed the request; else null.
+    observed: Option<&'a ObservedRequest>,
+    /// The caller's names in regions whose gateways vouch for the caller.
+    vouched: &'a [VouchedView],
+}
+
+/// The content of a request, as its client states it.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Content<'a> {
+    /// The region of the client.
+    from: &'a RegionId,
+    /// True if the client speaks to Choria's Federation Broker.
+    federated: bool,
+    /// The caller.
+    caller: &'a str,
+    /// The collective.
+    collective: &'a str,
+    /// The agent.
+    agent: &'a str,
+    /// The action; null for agents without actions.
+    action: Option<&'a str>,
+    /// The name of the Puppet task that it runs, if any.
+    task: Option<&'a str>,
+    /// The nodes: all that satisfy the conditions, nodes by name, or one that runs the service.
+    nodes: AuditedTarget,
+    /// The name of the first node, if nodes are named.
+    first_node: Option<&'a str>,
+    /// The number of named nodes. Null if each gets a message of its own: then it is the number of
+    /// messages.
+    node_count: Option<u64>,
+    /// The conditions that the nodes must satisfy, for people, such as `country=uk`.
+    conditions: &'a [String],
+}
+
+/// Data from the first message of a request.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Asked<'a> {
+    /// The caller.
+    caller: &'a str,
+    /// The collective.
+    collective: &'a str,
+    /// The agent.
+    agent: &'a str,
+    /// The subject of the first message.
+    subject: &'a str,
+    /// Its time to live.
+    ttl_ms: u64,
+    /// The time when the client made it, by the client's clock.
+    made: Timestamp,
+}
+
+/// The messages for one region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Sent<'a> {
+    /// The destination region.
+    region: &'a RegionId,
+    #[serde(flatten)]
+    units: Units<'a>,
+}
+
+/// The requests from one region.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Published<'a> {
+    /// The region that they come from.
+    region: &'a RegionId,
+    /// The number of published requests.
+    count: u64,
+    /// Dropped messages, by reason.
+    dropped: &'a BTreeMap<DropReason, u64>,
+}
+
+/// Returns the requests that one gateway remembers, for programs.
 #[must_use]
-pub fn json(view: &RequestsView) -> Map<String, Value> {
-    let mut fields = list_of("requests", view.requests.iter().map(request));
-    fields.insert("version".to_owned(), json!(view.version));
-    fields.insert("kept".to_owned(), json!(view.kept));
-    fields.insert("memory_ms".to_owned(), json!(millis(view.memory)));
-    fields
+pub fn document(answer: &Answer<RequestsView>) -> Document<'_> {
+    let view = &answer.content;
+    Document {
+        header: answer.into(),
+        requests: view.requests.iter().map(request).collect(),
+        version: view.version,
+        kept: view.kept,
+        memory_ms: millis(view.memory),
+    }
 }
 
-fn request(request: &RequestView) -> Value {
-    let asked = request.asked.as_ref().map(|asked| {
-        json!({
-            "caller": asked.caller,
-            "collective": asked.collective,
-            "agent": asked.agent,
-            "subject": asked.target,
-            "ttl_ms": millis(asked.ttl),
-            "made": human::moment(asked.made),
-        })
+fn request(view: &RequestView) -> Request<'_> {
+    let asked = view.asked.as_ref().map(|asked| Asked {
+        caller: &asked.caller,
+        collective: &asked.collective,
+        agent: &asked.agent,
+        subject: &asked.target,
+        ttl_ms: millis(asked.ttl),
+        made: asked.made.into(),
     });
-    let kept_from = request
-        .kept_from
-        .iter()
-        .map(|rejected| json!({ "region": rejected.region, "why": rejected.why, "count": rejected.count }));
-    let returned = request.returned.iter().map(
-        |returned| json!({ "region": returned.region, "published": returned.published, "dropped": returned.dropped }),
-    );
-    json!({
-        "request": request.request,
-        "first": human::moment(request.first),
-        "last": human::moment(request.last),
-        "content": request.content.as_ref().map(content),
-        "asked": asked,
-        "messages": request.messages,
-        "refused": rejected(&request.refused),
-        "local": rejected(&request.local),
-        "kept_from": kept_from.collect::<Vec<_>>(),
-        "sent": request.sent.iter().map(way).collect::<Vec<_>>(),
-        "returned": returned.collect::<Vec<_>>(),
-        "published": request.published.iter().map(published).collect::<Vec<_>>(),
-        "answered": request.answered.iter().map(way).collect::<Vec<_>>(),
-        "observed": request.observed.as_ref().map(
-            |observed| json!({ "accepted": observed.accepted, "refused": observed.refused }),
-        ),
-        "vouched": request.vouched.iter().map(vouched).collect::<Vec<_>>(),
-    })
+    let published = view.published.iter().map(|from| Published {
+        region: &from.region,
+        count: from.count,
+        dropped: &from.dropped,
+    });
+    Request {
+        request: &view.request,
+        first: view.first.into(),
+        last: view.last.into(),
+        content: view.content.as_ref().map(content),
+        asked,
+        messages: view.messages,
+        refused: &view.refused,
+        local: &view.local,
+        kept_from: &view.kept_from,
+        sent: view.sent.iter().map(sent).collect(),
+        returned: &view.returned,
+        published: published.collect(),
+        answered: view.answered.iter().map(sent).collect(),
+        observed: view.observed.as_ref(),
+        vouched: &view.vouched,
+    }
 }
 
-fn content(content: &RequestContent) -> Value {
-    let (nodes, first, count) = match &content.nodes {
-        RequestedNodes::All => ("all", None, None),
-        RequestedNodes::Named { first, count } => ("named", Some(first), *count),
-        RequestedNodes::Service => ("service", None, None),
+fn content(content: &RequestContent) -> Content<'_> {
+    let (nodes, first_node, node_count) = match &content.nodes {
+        RequestedNodes::All => (AuditedTarget::All, None, None),
+        RequestedNodes::Named { first, count } => (AuditedTarget::Named, Some(&**first), *count),
+        RequestedNodes::Service => (AuditedTarget::Service, None, None),
     };
-    json!({
-        "from": content.from,
-        "federated": content.is_federated,
-        "caller": content.caller,
-        "collective": content.collective,
-        "agent": content.agent,
-        "action": content.action,
-        "task": content.task,
-        "nodes": nodes,
-        "first_node": first,
-        "node_count": count,
-        "conditions": content.conditions,
-    })
+    Content {
+        from: &content.from,
+        federated: content.is_federated,
+        caller: &content.caller,
+        collective: &content.collective,
+        agent: &content.agent,
+        action: content.action.as_deref(),
+        task: content.task.as_deref(),
+        nodes,
+        first_node,
+        node_count,
+        conditions: &content.conditions,
+    }
 }
 
-fn rejected(messages: &[RejectedMessages]) -> Value {
-    messages
-        .iter()
-        .map(|rejected| json!({ "reason": rejected.reason, "count": rejected.count }))
-        .collect()
-}
-
-fn published(published: &PublishedView) -> Value {
-    json!({ "region": published.region, "count": published.count, "dropped": published.dropped })
-}
-
-fn vouched(vouched: &VouchedView) -> Value {
-    json!({ "region": vouched.region, "caller": vouched.caller, "seen_as": vouched.seen_as })
-}
-
-fn way(way: &RegionUnits) -> Value {
-    json!({
-        "region": way.region,
-        "created": way.tally.created,
-        "delivered": way.tally.delivered,
-        "dropped": way.tally.dropped,
-        "in_doubt": way.tally.in_doubt,
-        "pending": way.pending,
-    })
+fn sent(to: &RegionUnits) -> Sent<'_> {
+    Sent { region: &to.region, units: Units::new(&to.tally, to.pending) }
 }

@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
-use super::super::micros;
 use crate::output::{
     human,
     table::{Cell, Table, Tone},
@@ -54,18 +51,5 @@ impl Delivery {
                 human::span(self.timeout)
             )),
         }
-    }
-
-    /// Returns the result for programs.
-    #[must_use]
-    pub fn json(&self) -> Value {
-        json!({
-            "identity": self.identity,
-            "brokers": self.brokers,
-            "answered": self.is_good(),
-            "took_us": self.took.map(micros),
-            "timeout_ms": super::super::millis(self.timeout),
-            "error": self.error,
-        })
     }
 }

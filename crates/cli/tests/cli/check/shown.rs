@@ -93,7 +93,7 @@ fn faults_come_before_everything_else_and_causes_before_consequences() {
 
 #[test]
 fn the_document_is_as_recorded() {
-    let actual = checked().json();
+    let actual = serde_json::json!(antiphon_cli::check::document::document(&checked()));
     let text = golden("check.json", &format!("{actual:#}\n"));
     assert_eq!(actual, serde_json::from_str::<Value>(&text).unwrap());
 }

@@ -1,65 +1,46 @@
-//! A small validator for JSON schemas.
+//! Validates documents against their schemas.
 
-use std::collections::BTreeSet;
-
+use schemars::{
+    Schema,
+    transform::{RecursiveTransform, Transform},
+};
 use serde_json::Value;
 
-/// Checks a value against a schema. Supports only the keywords that our schemas use, and fails on
-/// any other, so that no rule is skipped.
-pub(crate) fn conform(value: &Value, schema: &Value, place: &str) {
-    for (keyword, rule) in schema.as_object().expect("a schema is an object") {
-        match keyword.as_str() {
-            "$schema" | "$id" | "title" | "description" | "format" | "required" => {}
-            "const" => assert_eq!(value, rule, "{place}"),
-            "enum" => {
-                let values = rule.as_array().expect("a list of values");
-                assert!(values.contains(value), "{place}: {value}");
-            }
-            "minimum" => assert!(value.is_null() || value.as_u64() >= rule.as_u64(), "{place}"),
-            "type" => assert!(is_of_type(value, rule), "{place}: {value} is not {rule}"),
-            "properties" => properties(value, schema, place),
-            "additionalProperties" => {
-                for (key, value) in value.as_object().expect("checked by type") {
-                    conform(value, rule, &format!("{place}.{key}"));
-                }
-            }
-            "items" => {
-                for (index, value) in value.as_array().expect("checked by type").iter().enumerate()
-                {
-                    conform(value, rule, &format!("{place}[{index}]"));
-                }
-            }
-            other => panic!("{place}: unknown keyword {other}"),
+/// Checks that a document has exactly the keys of its schema, and that the schema requires them all.
+pub(crate) fn conform(document: &Value, schema: &Value, name: &str) {
+    visit_objects(schema, |object| {
+        let described = object.get("properties").and_then(Value::as_object).map(|keys| keys.len());
+        let required = object.get("required").and_then(Value::as_array).map(Vec::len);
+        assert_eq!(required, described, "{name}: everything is always there: {object:?}");
+    });
+    validate(document, schema, name);
+}
+
+/// Checks a document against its schema. Unlike the published schema, this refuses keys that are not
+/// described.
+pub(crate) fn validate(document: &Value, schema: &Value, name: &str) {
+    const PLACE: &str = "file:///schema.json";
+    let closed = visit_objects(schema, |object| {
+        object.insert("additionalProperties".to_owned(), false.into());
+    });
+    let mut compiler = boon::Compiler::new();
+    compiler.enable_format_assertions();
+    compiler.add_resource(PLACE, closed).unwrap();
+    let mut schemas = boon::Schemas::new();
+    let index = compiler.compile(PLACE, &mut schemas).unwrap();
+    if let Err(error) = schemas.validate(document, index) {
+        panic!("{name}: {error:#}");
+    }
+}
+
+/// Calls `visit` for each part of a schema that has properties, and returns the changed schema.
+fn visit_objects(schema: &Value, visit: impl Fn(&mut Schema)) -> Value {
+    let mut schema = Schema::try_from(schema.clone()).unwrap();
+    let mut objects = RecursiveTransform(|part: &mut Schema| {
+        if part.get("properties").is_some() {
+            visit(part);
         }
-    }
-}
-
-/// Checks that the value has exactly the properties of the schema.
-fn properties(value: &Value, schema: &Value, place: &str) {
-    let Some(value) = value.as_object() else { return };
-    let described = schema["properties"].as_object().expect("properties are an object");
-    let required: BTreeSet<&str> =
-        schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-    let keys = |map: &serde_json::Map<String, Value>| map.keys().cloned().collect::<BTreeSet<_>>();
-    assert_eq!(keys(value), keys(described), "{place}");
-    assert_eq!(required.len(), described.len(), "{place}: everything is always there");
-    for (key, schema) in described {
-        conform(&value[key], schema, &format!("{place}.{key}"));
-    }
-}
-
-fn is_of_type(value: &Value, rule: &Value) -> bool {
-    let is = |name: &str| match name {
-        "null" => value.is_null(),
-        "boolean" => value.is_boolean(),
-        "integer" => value.is_i64() || value.is_u64(),
-        "string" => value.is_string(),
-        "array" => value.is_array(),
-        "object" => value.is_object(),
-        other => panic!("unknown type {other}"),
-    };
-    match rule.as_array() {
-        Some(names) => names.iter().filter_map(Value::as_str).any(is),
-        None => rule.as_str().is_some_and(is),
-    }
+    });
+    objects.transform(&mut schema);
+    schema.to_value()
 }

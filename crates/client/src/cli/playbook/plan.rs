@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use antiphon_output::document::sorted;
 use antiphon_playbook::{Group, Name, Rollout, Step, Steps, Values, Wave, Work, place, waves};
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -57,29 +59,47 @@ pub struct PlanArgs {
     pub format: FormatArgs,
 }
 
+/// The requests that a playbook would send, and the nodes that would get them.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.playbook-plan.v1")]
+pub struct PlanDocument<'a> {
+    /// The name of the playbook.
+    playbook: &'a str,
+    /// All steps. Nested steps follow their outer step.
+    steps: &'a [Planned],
+}
+
 /// The plan for one step.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct Planned {
+    /// The name.
     step: String,
     /// The nesting depth of the step.
     #[serde(skip)]
     depth: usize,
+    /// The request, for people; empty if the step only contains other steps.
     does: String,
+    /// The request that undoes it, for people.
     undo: Option<String>,
-    /// The nodes, by region. Empty if the step runs on this host, or on the nodes of its parent
-    /// step.
+    /// The nodes of the step, by region; empty if it uses those of the outer step, or runs on this
+    /// machine.
     nodes: BTreeMap<Name, Vec<Name>>,
+    /// The waves of the rollout; empty if there is no rollout.
     waves: Vec<PlannedWave>,
 }
 
-#[derive(Clone, Debug, Serialize)]
+/// One wave.
+#[derive(Debug, Serialize, JsonSchema)]
 struct PlannedWave {
+    /// The regions.
     regions: Vec<Name>,
-    /// The group of nodes in the region, if the rollout divides regions by a fact.
+    /// The group of nodes in the region; null if the rollout does not divide regions by a fact.
     group: Option<Group>,
+    /// The number of nodes that are changed at the same time.
     batch: usize,
+    /// The number of nodes that may fail.
     may_fail: usize,
-    /// The nodes, in the order in which they are asked.
+    /// The nodes, in the order of the requests.
     nodes: Vec<Name>,
 }
 
@@ -142,11 +162,8 @@ impl PlanArgs {
         warn_of_missing_facts(&planned, console);
         match self.format.is_document() {
             true => {
-                let playbook = &prepared.playbook.name;
-                let document = serde_json::json!({
-                    "schema": "antiphon.playbook-plan.v1", "playbook": playbook, "steps": planned,
-                });
-                console.print(&self.format.write(&document, 2))?;
+                let document = PlanDocument { playbook: &prepared.playbook.name, steps: &planned };
+                console.print(&self.format.write(&sorted(&document), 2))?;
             }
             false => {
                 let named = if self.verbose { usize::MAX } else { NAMED };

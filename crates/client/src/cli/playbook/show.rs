@@ -4,10 +4,12 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use antiphon_output::document::json;
+use antiphon_output::document::{json, sorted};
 use antiphon_output::render;
 use antiphon_output::table::{Cell, Column, Table};
 use clap::Args;
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::resume::{report, stored_playbook};
 use super::screen::clock;
@@ -43,6 +45,30 @@ pub struct ShowRunArgs {
     pub format: FormatArgs,
 }
 
+/// The runs of this user on this machine, the latest first.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.playbook-runs.v1")]
+pub struct RunsDocument<'a> {
+    /// The runs.
+    runs: Vec<ListedRun<'a>>,
+}
+
+/// One run.
+#[derive(Debug, Serialize, JsonSchema)]
+struct ListedRun<'a> {
+    /// The id of the run.
+    run: &'a str,
+    /// The name of the playbook.
+    playbook: &'a str,
+    /// The start time, RFC 3339 in UTC.
+    #[schemars(extend("format" = "date-time"))]
+    begun: &'a str,
+    /// The duration, up to now if it is still running.
+    took_ms: u64,
+    /// The state. Interrupted means that the run is not finished, and no process runs it.
+    state: State,
+}
+
 impl ListRunsArgs {
     pub(super) fn list(
         self,
@@ -57,9 +83,8 @@ impl ListRunsArgs {
             }
         }
         if self.format.is_document() {
-            let runs: Vec<_> = reports.iter().map(row).collect();
-            let document = serde_json::json!({"schema": "antiphon.playbook-runs.v1", "runs": runs});
-            console.print(&self.format.write(&document, 2))?;
+            let document = RunsDocument { runs: reports.iter().map(row).collect() };
+            console.print(&self.format.write(&sorted(&document), 2))?;
             return Ok(Verdict::Good);
         }
         let mut table = Table::new(vec![
@@ -80,14 +105,8 @@ fn cells(report: &Report) -> Vec<Cell> {
     vec![run.into(), begun.into(), took.into(), state.into()]
 }
 
-fn row(report: &Report) -> serde_json::Value {
-    serde_json::json!({
-        "run": report.run,
-        "playbook": report.playbook,
-        "begun": report.begun,
-        "took_ms": report.took_ms,
-        "state": report.state,
-    })
+fn row(Report { run, playbook, begun, took_ms, state, .. }: &Report) -> ListedRun<'_> {
+    ListedRun { run, playbook, begun, took_ms: *took_ms, state: *state }
 }
 
 impl ShowRunArgs {

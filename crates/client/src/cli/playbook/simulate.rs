@@ -7,11 +7,13 @@ use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::Duration;
 
+use antiphon_output::document::sorted;
 use antiphon_output::render;
 use antiphon_output::table::{Cell, Column, Table};
 use antiphon_playbook::journal::Record;
 use antiphon_playbook::{Simulated, Trial, Trouble};
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::begin::since_1970_ms;
@@ -79,27 +81,45 @@ impl FromStr for Share {
     }
 }
 
-/// The result of one run, for JSON output.
-#[derive(Serialize)]
+/// The results of a playbook on simulated nodes.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.playbook-simulation.v1")]
+pub struct SimulationDocument<'a> {
+    /// The name of the playbook.
+    playbook: &'a str,
+    /// One run for each seed.
+    runs: &'a [Row],
+}
+
+/// The result of one run.
+#[derive(Debug, Serialize, JsonSchema)]
 struct Row {
+    /// The seed. The same seed gives the same run.
     seed: u64,
     /// True if a step asked nodes.
     #[serde(skip)]
     asked_nodes: bool,
+    /// True if the run finished, and every undo succeeded.
     is_good: bool,
+    /// The time that the run would have taken.
     took_ms: u64,
+    /// The reason why it stopped, for people.
     error: Option<String>,
-    /// The regions of the last wave before the run failed. Empty if the run succeeded or had no
-    /// wave.
+    /// The regions that were being changed when it stopped; none if it was not stopped, or had not
+    /// begun to change any.
     stopped_in: Vec<Name>,
+    /// Numbers of nodes, by region.
     regions: BTreeMap<Name, Counts>,
 }
 
 /// The numbers of nodes in a region.
-#[derive(Clone, Copy, Default, Serialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, JsonSchema)]
 struct Counts {
+    /// All nodes of the region.
     nodes: usize,
+    /// Nodes that got requests of a rollout; without a rollout, all nodes that got requests.
     reached: usize,
+    /// Nodes that failed.
     failed: usize,
 }
 
@@ -140,10 +160,8 @@ impl SimulatePlaybookArgs {
                 .map_err(CommandError::Output)?;
         }
         if self.format.is_document() {
-            let document = serde_json::json!({
-                "schema": "antiphon.playbook-simulation.v1", "playbook": playbook.name, "runs": rows,
-            });
-            console.print(&self.format.write(&document, 2))?;
+            let document = SimulationDocument { playbook: &playbook.name, runs: &rows };
+            console.print(&self.format.write(&sorted(&document), 2))?;
         } else {
             let mut text = String::new();
             if let ([_], Some(first)) = (rows.as_slice(), &first) {

@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::super::{CommandError, ConnectArgs, FormatArgs, Verdict, conclude};
@@ -29,16 +30,22 @@ pub struct ListArgs {
     pub format: FormatArgs,
 }
 
-#[derive(Serialize)]
-struct Document<'a> {
-    schema: &'static str,
+/// The tasks that can be run.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.tasks.v1")]
+pub struct TasksDocument<'a> {
+    /// The environment that contains them.
     environment: &'a str,
+    /// Ordered by name.
     tasks: Vec<Entry>,
 }
 
-#[derive(Serialize)]
+/// One task.
+#[derive(Debug, Serialize, JsonSchema)]
 struct Entry {
+    /// The name, module::task; only module for its task init.
     name: String,
+    /// The description, for people; null without --detail.
     description: Option<String>,
 }
 
@@ -77,8 +84,8 @@ impl ListArgs {
 
     fn text(&self, tasks: Vec<Entry>) -> String {
         if self.format.is_document() {
-            let (schema, environment) = ("antiphon.tasks.v1", self.source.environment.as_str());
-            return self.format.write(&Document { schema, environment, tasks }, 2);
+            let environment = &self.source.environment;
+            return self.format.write(&TasksDocument { environment, tasks }, 2);
         }
         let width = column(tasks.iter().map(|entry| &entry.name));
         let line = |entry: &Entry| {

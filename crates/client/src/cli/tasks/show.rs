@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use clap::Args;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -33,38 +34,53 @@ pub struct ShowArgs {
     pub format: FormatArgs,
 }
 
-#[derive(Serialize)]
-struct Document<'a> {
-    schema: &'static str,
+/// The description, the inputs and the files of a task.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.task.v1")]
+pub struct TaskDocument<'a> {
+    /// The name, module::task; only module for its task init.
+    #[schemars(with = "String")]
     name: &'a TaskName,
+    /// The environment that contains it.
     environment: &'a str,
+    /// The description, for people.
     description: &'a str,
+    /// True if it can run without changing anything.
     supports_noop: bool,
-    /// The inputs, by name. `null` if the task declares none and accepts any input.
+    /// The inputs, by name; null if the task does not list them and accepts any.
     inputs: Option<BTreeMap<&'a str, Input<'a>>>,
+    /// The files, programs first.
     files: Vec<File<'a>>,
 }
 
-#[derive(Serialize)]
+/// One input.
+#[derive(Debug, Serialize, JsonSchema)]
 struct Input<'a> {
-    #[serde(rename = "type")]
-    kind: &'a str,
+    /// The type, in Puppet's language.
+    r#type: &'a str,
+    /// The description, for people.
     description: &'a str,
+    /// True if its value must not be shown.
     secret: bool,
+    /// The default value; null if there is none.
     default: &'a Option<Value>,
 }
 
-#[derive(Serialize)]
+/// One file.
+#[derive(Debug, Serialize, JsonSchema)]
 struct File<'a> {
+    /// The name. For a file that is not a program, with its module and folder.
     filename: &'a str,
+    /// The SHA-256 digest, hexadecimal.
     sha256: &'a str,
+    /// The size.
     size_bytes: u64,
 }
 
 impl<'a> Input<'a> {
     fn of(parameter: &'a Parameter) -> Self {
         Self {
-            kind: parameter.kind.as_deref().unwrap_or(ANY),
+            r#type: parameter.kind.as_deref().unwrap_or(ANY),
             description: &parameter.description,
             secret: parameter.is_secret(),
             default: &parameter.default,
@@ -104,8 +120,7 @@ impl ShowArgs {
             sha256: &file.sha256,
             size_bytes: file.size_bytes,
         });
-        let document = Document {
-            schema: "antiphon.task.v1",
+        let document = TaskDocument {
             name,
             environment: &self.source.environment,
             description: &metadata.description,

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Question, Record, Records, RequestContent};
@@ -77,7 +78,7 @@ pub struct RequestView {
 }
 
 /// The outcome that a request would have had if the gateway did not only observe.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ObservedRequest {
     /// The messages that would have gone to each region.
     pub accepted: BTreeMap<RegionId, u64>,
@@ -103,7 +104,7 @@ pub struct QuestionView {
 }
 
 /// A caller that the nodes of a region know by another name, because their region vouches for it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VouchedView {
     /// The region of these nodes.
     pub region: RegionId,
@@ -114,7 +115,7 @@ pub struct VouchedView {
 }
 
 /// Messages that were refused, or that stay in their region, for one reason.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedMessages {
     /// The reason.
     pub reason: DropReason,
@@ -123,11 +124,11 @@ pub struct RejectedMessages {
 }
 
 /// A region that did not get messages.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RejectedRegion {
     /// The region.
     pub region: RegionId,
-    /// The label of the [`crate::Rejection`].
+    /// The reason; a stable label.
     pub why: String,
     /// The number of messages.
     pub count: u64,
@@ -146,7 +147,7 @@ pub struct RegionUnits {
 }
 
 /// The replies from one region.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReturnedView {
     /// The region.
     pub region: RegionId,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use antiphon_wire::CallerParts;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Direction, Effect, Pattern};
@@ -72,11 +73,12 @@ pub enum Action<'a> {
 }
 
 /// The result of verifying that a request's signature proves its caller.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum CallerProof {
     /// The signature has not been verified.
     #[default]
+    #[schemars(skip)]
     Unasked,
     /// The signature proves the caller.
     Verified,

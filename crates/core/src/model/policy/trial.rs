@@ -1,5 +1,6 @@
 //! The difference that another policy would make.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Direction, Effect, Verdict};
@@ -31,9 +32,10 @@ pub struct Change {
 }
 
 /// The decision of a policy about a kind of request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Judged {
-    /// The effect; `None` if it depends on the action, which was not read.
+    /// `allow` or `deny`; `None` if it depends on the action, which was not read.
+    #[schemars(with = "Option<String>")]
     pub effect: Option<Effect>,
     /// The rule that decides; `None` if no rule matches.
     pub rule: Option<String>,

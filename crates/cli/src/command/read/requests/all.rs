@@ -5,13 +5,12 @@ use std::time::Duration;
 use antiphon_core::{GatewayId, RequestsQuery, RequestsView};
 use antiphon_gateway::shell::Answer;
 use anyhow::anyhow;
-use serde_json::json;
 
 use super::{Args, archived};
 use crate::{
     Exit, Failure,
-    output::screen::message,
-    resource::{document_of, requests},
+    output::{document::sorted, screen::message},
+    resource::{document::AllGateways, requests},
     source::{admin::AdminConnection, archive::Silent, ask_others},
 };
 
@@ -37,15 +36,8 @@ pub(super) async fn show(args: &Args) -> Result<Exit, Failure> {
         )));
     }
     if let Some(format) = args.output.of_document() {
-        let document = |answer: &Answer<RequestsView>| {
-            document_of("requests", answer, requests::json(&answer.content))
-        };
-        format.show(&json!({
-            "schema": "antiphon.all-gateways.v1",
-            "noun": "requests",
-            "gateways": answers.iter().map(document).collect::<Vec<_>>(),
-            "silent": silent,
-        }))?;
+        let gateways = answers.iter().map(|answer| sorted(&requests::document(answer))).collect();
+        format.show(&AllGateways { noun: "requests", gateways, silent: &silent })?;
     } else {
         let tables = match (&args.request, requests.as_slice()) {
             (Some(_), [request]) => requests::detail(request, at),

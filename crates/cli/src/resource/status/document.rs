@@ -1,0 +1,274 @@
+//! The status for programs.
+
+use std::collections::BTreeMap;
+
+use antiphon_core::{GatewayState, Priority, QueueView, RegionId};
+use antiphon_gateway::{
+    OwnCertificate, Use,
+    shell::{EnrolmentFacts, Report},
+};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::Account;
+use crate::resource::{
+    Total,
+    document::Header,
+    drops,
+    finding::{Finding, findings},
+    links, millis,
+};
+
+/// The state of one gateway, and a verdict.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(tag = "schema", rename = "antiphon.status.v1")]
+pub struct Document<'a> {
+    #[serde(flatten)]
+    header: Header<'a>,
+    /// The state.
+    state: GatewayState,
+    /// True if it takes messages from its broker.
+    joined: bool,
+    /// True if it only observes requests, and forwards none.
+    observes: bool,
+    /// A number that grows with each start.
+    incarnation: u64,
+    /// The release.
+    version: &'a str,
+    /// The process id.
+    pid: u32,
+    /// The time since its start.
+    uptime_ms: u64,
+    /// The path of its configuration file.
+    config: &'a str,
+    /// The address that it advertises to other gateways, host:port.
+    endpoint: &'a str,
+    /// The connection to the broker.
+    broker: Broker<'a>,
+    /// The links.
+    links: Links,
+    /// The messages that wait, by destination and priority.
+    queues: Vec<Queue<'a>>,
+    /// The certificate for links.
+    certificate: Expiry<'a>,
+    /// The state of certificates from Vault; null if they come from elsewhere.
+    enrolment: Option<Enrolment<'a>>,
+    /// All its certificates, with their purposes.
+    certificates: Vec<Certificate<'a>>,
+    /// The messages of all collectives and regions.
+    messages: Account,
+    /// Messages that this gateway dropped.
+    drops: Drops,
+    /// Refused connections, statements and callers, by place and by a stable label for the reason.
+    refusals: &'a BTreeMap<String, BTreeMap<String, u64>>,
+    /// The findings, the worst first; empty if there are none.
+    findings: Vec<Finding>,
+}
+
+/// The connection to the broker.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Broker<'a> {
+    /// True if it is up.
+    up: bool,
+    /// The time since it is up, or down.
+    since_ms: u64,
+    /// The URL.
+    url: &'a str,
+    /// The name of the server.
+    name: &'a str,
+    /// The release of the server.
+    version: &'a str,
+    /// The largest payload that the server accepts.
+    max_payload_bytes: u64,
+    /// The number of published messages that the server has not confirmed.
+    unconfirmed: u64,
+    /// The number of messages received.
+    received: u64,
+    /// The size of their payloads.
+    received_bytes: u64,
+    /// The number of messages published.
+    published: u64,
+    /// The size of their payloads.
+    published_bytes: u64,
+    /// How often it connected.
+    connects: u64,
+    /// How often the broker disconnected it as a slow consumer.
+    lagged: u64,
+    /// The number of messages that are known to be lost by that.
+    lost: u64,
+}
+
+/// The numbers of links.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Links {
+    /// The number of links that are up.
+    up: usize,
+    /// The number of all links, including those that are down.
+    known: usize,
+}
+
+/// One destination and priority.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Queue<'a> {
+    /// The destination region.
+    region: &'a RegionId,
+    /// What waits: `message` for requests and replies, `event` for starts, stops and states of
+    /// nodes, `registration` for registration data. Each waits for those before it.
+    #[schemars(with = "String")]
+    priority: Priority,
+    /// The size of the messages that wait.
+    queued_bytes: u64,
+}
+
+/// A certificate, with the end of its validity.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Expiry<'a> {
+    /// The last second of its validity, RFC 3339.
+    #[schemars(extend("format" = "date-time"))]
+    not_after: &'a str,
+    /// The time until it expires; 0 if it has expired.
+    left_ms: u64,
+    /// The SHA-256 digest of the certificate in DER, hexadecimal.
+    fingerprint: &'a str,
+}
+
+/// One certificate of the gateway.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Certificate<'a> {
+    /// The purpose.
+    r#for: Use,
+    /// The path of the file.
+    file: &'a str,
+    #[serde(flatten)]
+    expiry: Expiry<'a>,
+    /// The number of renewed certificates from this file that came into use since the start.
+    renewals: u64,
+    /// The reason why the certificate in the file is not used, with the name of the file, for
+    /// people; null if it is used.
+    refused: Option<&'a str>,
+}
+
+/// The state of certificates from Vault.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Enrolment<'a> {
+    /// The server that signs them.
+    by: &'a str,
+    /// The number of new certificates since the start.
+    renewals: u64,
+    /// The time until the next certificate is requested; 0 while it is being requested.
+    next_ms: Option<u64>,
+    /// The number of failed attempts since the last success.
+    failures: u32,
+    /// The problem of the latest attempt; null if there is none. The old certificate stays in use.
+    trouble: Option<Trouble<'a>>,
+}
+
+/// The problem of an attempt to renew a certificate.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Trouble<'a> {
+    /// A stable label: sealed, unreachable, denied, wrong-role, refused, login-refused,
+    /// wrapping-spent and others.
+    kind: &'a str,
+    /// The problem and what to do, for people.
+    text: &'a str,
+    /// The time since it began.
+    since_ms: u64,
+}
+
+/// Messages that this gateway dropped.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Drops {
+    /// The number in the last minute.
+    last_minute: u64,
+    /// The number since the start.
+    total: u64,
+}
+
+/// Returns the status for programs.
+#[must_use]
+pub fn document<'a>(report: &'a Report) -> Document<'a> {
+    let Report { core, daemon, .. } = report;
+    let queue = |view: &'a QueueView| Queue {
+        region: &view.region,
+        priority: view.priority,
+        queued_bytes: view.bytes,
+    };
+    Document {
+        header: report.into(),
+        state: core.state,
+        joined: core.joined,
+        observes: core.observes,
+        incarnation: core.incarnation.0,
+        version: &daemon.version,
+        pid: daemon.pid,
+        uptime_ms: millis(daemon.uptime),
+        config: &daemon.config,
+        endpoint: &daemon.endpoint,
+        broker: broker(report),
+        links: Links {
+            up: core.links.iter().filter(|link| links::is_up(link)).count(),
+            known: core.links.len(),
+        },
+        queues: core.queues.iter().map(queue).collect(),
+        certificate: Expiry {
+            not_after: &daemon.certificate.not_after_date,
+            left_ms: millis(daemon.certificate.not_after.saturating_sub(report.at)),
+            fingerprint: &daemon.certificate.fingerprint,
+        },
+        enrolment: daemon.enrolment.as_ref().map(|facts| enrolment(facts, report)),
+        certificates: daemon.certificates.iter().map(|own| certificate(own, report)).collect(),
+        messages: Account::of(core),
+        drops: Drops {
+            last_minute: drops::recent(report).count,
+            total: core.drops.iter().map(|view| view.count).total(),
+        },
+        refusals: &daemon.refusals,
+        findings: findings(report),
+    }
+}
+
+fn broker(report: &Report) -> Broker<'_> {
+    let broker = &report.core.broker;
+    let counts = &report.daemon.broker;
+    Broker {
+        up: broker.up,
+        since_ms: millis(broker.since),
+        url: &broker.url,
+        name: &broker.name,
+        version: &broker.version,
+        max_payload_bytes: broker.max_payload,
+        unconfirmed: broker.unconfirmed,
+        received: counts.received,
+        received_bytes: counts.received_bytes,
+        published: counts.published,
+        published_bytes: counts.published_bytes,
+        connects: counts.connects,
+        lagged: counts.lagged,
+        lost: counts.lost,
+    }
+}
+
+fn certificate<'a>(own: &'a OwnCertificate, report: &Report) -> Certificate<'a> {
+    let left_ms = millis(own.not_after.saturating_sub(report.at));
+    Certificate {
+        r#for: own.of,
+        file: &own.file,
+        expiry: Expiry { not_after: &own.not_after_date, left_ms, fingerprint: &own.fingerprint },
+        renewals: own.renewals,
+        refused: own.refused.as_deref(),
+    }
+}
+
+fn enrolment<'a>(facts: &'a EnrolmentFacts, report: &Report) -> Enrolment<'a> {
+    Enrolment {
+        by: &facts.by,
+        renewals: facts.renewals,
+        next_ms: facts.next.map(|next| millis(next.saturating_sub(report.at))),
+        failures: facts.failures,
+        trouble: facts.trouble.as_ref().map(|trouble| Trouble {
+            kind: &trouble.kind,
+            text: &trouble.text,
+            since_ms: millis(report.at.saturating_sub(trouble.since)),
+        }),
+    }
+}
