@@ -153,8 +153,9 @@ test-puppet: ## package: Build two regions with the Puppet module, each on a sep
 	  && tests/puppet/run "$$package" || [ $$? = 77 ]
 
 .PHONY: test-network
-test-network: ## test: Test links behind firewalls, through a proxy and without IPv4, in network namespaces (root)
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) && { tests/network/run || [ $$? = 77 ]; }
+test-network: ## test: Test links behind firewalls, through a proxy, without IPv4 and on bad lines, in network namespaces (root)
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) && { tests/network/run || [ $$? = 77 ]; } \
+	  && { python3 -B tests/network/bad_lines.py target/debug/antiphon || [ $$? = 77 ]; }
 
 .PHONY: test-upgrade
 # Gets PREVIOUS from a package: dpkg-deb --fsys-tarfile antiphon_OLD.deb | tar -x ./usr/bin/antiphon
