@@ -8,6 +8,10 @@ TEST_FLAGS ?=
 TEST_THREADS ?= 4
 # More arguments for bench-fabric, for example --quick or --delay 40ms.
 FABRIC_FLAGS ?=
+# More arguments for bench-wan, for example --only outage burst.
+WAN_FLAGS ?=
+# The program that bench-wan measures. Without it, bench-wan builds one.
+ANTIPHON ?=
 # More arguments for the benchmark harness, for example --quick or a part of a name.
 BENCH_FLAGS ?=
 # The cargo profile of packages and images: release or dev.
@@ -269,6 +273,12 @@ bench: ## measure: Measure single parts: messages, events, routes, filters, batc
 bench-fabric: ## measure: Compare the fabric with a flat broker, NATS gateways and a leaf node (FABRIC_FLAGS=--quick)
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-fabric \
 	  && target/release/bench-fabric $(FABRIC_FLAGS)
+
+.PHONY: bench-wan
+bench-wan: ## measure: Compare the fabric with NATS gateways and a leaf node on bad lines (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/wan.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(WAN_FLAGS)
 
 bench-growth: ## measure: Measure how cost grows with nodes, regions, collectives and identities
 	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)
