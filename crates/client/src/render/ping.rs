@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_output::document::json;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::duration::whole_ms;
 
@@ -23,6 +23,20 @@ pub struct PingOutcome {
     pub answers: Vec<PingAnswer>,
     /// The time from the start of the program to the publication.
     pub overhead: Duration,
+}
+
+/// The answers for programs. Times are in nanoseconds.
+#[derive(Serialize)]
+struct Document<'a> {
+    count: usize,
+    overhead: u64,
+    replies: Vec<Reply<'a>>,
+}
+
+#[derive(Serialize)]
+struct Reply<'a> {
+    sender: &'a str,
+    time: u64,
 }
 
 /// Formats one answer.
@@ -58,16 +72,16 @@ pub fn ping_json(outcome: &PingOutcome) -> String {
 }
 
 /// Returns the document that [`ping_json`] writes.
-pub(crate) fn ping_document(outcome: &PingOutcome) -> Value {
+pub(crate) fn ping_document(outcome: &PingOutcome) -> impl Serialize {
     let replies = outcome
         .answers
         .iter()
-        .map(|answer| json!({"sender": answer.sender, "time": nanoseconds(answer.delay)}));
-    json!({
-        "replies": replies.collect::<Vec<_>>(),
-        "count": outcome.answers.len(),
-        "overhead": nanoseconds(outcome.overhead),
-    })
+        .map(|answer| Reply { sender: &answer.sender, time: nanoseconds(answer.delay) });
+    Document {
+        count: outcome.answers.len(),
+        overhead: nanoseconds(outcome.overhead),
+        replies: replies.collect(),
+    }
 }
 
 pub(super) fn nanoseconds(duration: Duration) -> u64 {
