@@ -42,7 +42,7 @@ struct Event<'a> {
     at: Timestamp,
     /// The name of the node.
     node: &'a str,
-    /// What has happened, for people.
+    /// The event, for people.
     event: &'a str,
 }
 

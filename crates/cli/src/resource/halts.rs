@@ -106,13 +106,13 @@ pub struct Document<'a> {
 /// One command of an operator that is still active.
 #[derive(Debug, Serialize, JsonSchema)]
 struct Halt<'a> {
-    /// What is halted, for people.
+    /// The subject of the halt, for people.
     what: String,
     /// The kind of thing that is halted.
     kind: Kind,
     /// The collective; null for other kinds.
     collective: Option<&'a str>,
-    /// The caller, where * stands for any characters; null for other kinds.
+    /// The caller, where * matches any characters; null for other kinds.
     caller: Option<&'a Pattern>,
     /// The two regions; empty for a collective or a caller.
     between: Vec<&'a RegionId>,

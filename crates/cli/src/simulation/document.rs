@@ -107,7 +107,7 @@ pub(super) struct Violation<'a> {
     at_ms: u64,
     /// The rule that was broken; a stable label.
     invariant: &'a str,
-    /// What happened, for people.
+    /// The violation, for people.
     what: &'a str,
 }
 

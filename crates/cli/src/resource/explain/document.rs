@@ -43,7 +43,7 @@ pub struct Document<'a> {
     refused: Option<DropReason>,
     /// The result in one line, for people.
     verdict: String,
-    /// How long a message waits if there is no route.
+    /// The time that a message waits if there is no route.
     hold_ms: u64,
     /// The checks that apply to all regions, in order.
     checks: Vec<Check<'a>>,
@@ -85,7 +85,7 @@ struct Candidate<'a> {
 /// A region's hint about one node.
 #[derive(Debug, Serialize, JsonSchema)]
 struct Hint {
-    /// Whether the node is in the region; yes means that it may be.
+    /// The answer: yes means that the node may be in the region.
     holding: Holding,
     /// The time since the region's brokers were read; null if they never were.
     age_ms: Option<u64>,

@@ -75,7 +75,7 @@ struct Conditions<'a> {
     from: Vec<&'a RegionId>,
     /// The regions that it is for; empty means any.
     to: Vec<&'a RegionId>,
-    /// The collectives, where * stands for any characters; empty means any.
+    /// The collectives, where * matches any characters; empty means any.
     collectives: &'a [Pattern],
     /// The agents; empty means any.
     agents: &'a [Pattern],

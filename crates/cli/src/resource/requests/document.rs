@@ -28,7 +28,7 @@ pub struct Document<'a> {
     version: u64,
     /// The number of requests that are remembered.
     kept: u64,
-    /// How long a request is remembered at most.
+    /// The longest time for which a request is remembered.
     memory_ms: u64,
 }
 

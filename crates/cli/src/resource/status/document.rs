@@ -90,9 +90,9 @@ struct Broker<'a> {
     published: u64,
     /// The size of their payloads.
     published_bytes: u64,
-    /// How often it connected.
+    /// The number of connections that it opened.
     connects: u64,
-    /// How often the broker disconnected it as a slow consumer.
+    /// The number of times that the broker disconnected it as a slow consumer.
     lagged: u64,
     /// The number of messages that are known to be lost by that.
     lost: u64,

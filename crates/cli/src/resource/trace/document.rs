@@ -71,13 +71,13 @@ struct Hop<'a> {
     version: &'a str,
     /// The time when the probe arrived, by this gateway's clock.
     at: Timestamp,
-    /// How long the probe stayed at this gateway.
+    /// The time that the probe stayed at this gateway.
     stayed_us: u64,
     /// The next gateway; null at the end.
     next: Option<&'a GatewayId>,
     /// The round trip on the link to the next gateway, as measured by this one.
     rtt_us: Option<u64>,
-    /// How long the first message in the queue for that link had waited.
+    /// The time that the first message in the queue for that link had waited.
     queue_wait_us: u64,
     /// The size of the messages that waited for that link.
     queued_bytes: u64,
@@ -107,7 +107,7 @@ struct Ping<'a> {
     answered: bool,
     /// The time until the answer, in microseconds; null if there was none.
     took_us: Option<u64>,
-    /// How long the client waited, in milliseconds.
+    /// The time that the client waited, in milliseconds.
     timeout_ms: u64,
     /// The reason why the client could not send the ping.
     error: Option<&'a str>,
