@@ -16,6 +16,7 @@ use std::time::Duration;
 use antiphon_broker::Srv;
 use antiphon_wire::{Cluster, Collective};
 
+pub use antiphon_config::TlsFiles;
 pub use error::ConfigError;
 pub use profile::Profile;
 
@@ -103,15 +104,6 @@ pub struct Config {
     pub limit_random: bool,
     /// The folders with DDLs.
     pub libraries: Vec<PathBuf>,
-}
-
-/// The files for a TLS connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TlsFiles {
-    /// The CA certificates that verify the broker.
-    pub ca: PathBuf,
-    /// The client's certificate and key, for brokers that require them.
-    pub own: Option<(PathBuf, PathBuf)>,
 }
 
 /// The credentials of a NATS user.

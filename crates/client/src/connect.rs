@@ -6,6 +6,7 @@ use std::sync::Arc;
 use antiphon_broker::{
     Auth, AuthError, BrokerConfig, ConfigError, Secret, ServerUrl, ServerUrlError, TlsOptions,
 };
+use antiphon_config::BrokerSection;
 use antiphon_identity::tls::{BrokerTls, UnknownCurves, broker_client_config};
 use antiphon_identity::{Credentials, CredentialsError, TrustBundle};
 use rustls::ClientConfig;
@@ -72,19 +73,17 @@ fn broker_config(profile: &Profile, signer: &Signer) -> Result<BrokerConfig, Con
     let config = &profile.config;
     let servers: Result<Vec<ServerUrl>, _> =
         config.brokers.iter().map(|server| server.parse()).collect();
-    let mut broker = BrokerConfig::new(servers?, signer.caller().as_str());
-    broker.srv = config.srv.clone();
-    broker.connect_timeout = config.connect_timeout;
-    broker.tls = match &config.tls {
+    let handshake_first = profile.handshake_first;
+    let section = BrokerSection { servers: servers?, handshake_first, auth: auth(profile) };
+    let tls = match &config.tls {
         Some(files) => Some(tls_config(files, &profile.tls)?),
         None if profile.anonymous_tls => Some(profile.tls.client_config(None, None)?),
         None => None,
-    }
-    .map(|config| TlsOptions::fixed(Arc::new(config)));
-    if profile.handshake_first {
-        broker.tls = broker.tls.map(TlsOptions::handshake_first);
-    }
-    broker.auth = auth(profile);
+    };
+    let tls = tls.map(|config| TlsOptions::fixed(Arc::new(config)));
+    let mut broker = section.connection(signer.caller().as_str(), tls);
+    broker.srv = config.srv.clone();
+    broker.connect_timeout = config.connect_timeout;
     Ok(broker)
 }
 

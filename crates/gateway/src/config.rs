@@ -6,17 +6,14 @@
 
 mod admin;
 mod certificates;
-mod document;
-mod field;
+mod core_keys;
+mod files;
 mod identity;
+mod link;
 mod policy;
-mod problem;
 mod proxy;
-mod raw;
-mod reader;
 mod resolve;
 mod rights;
-mod sections;
 mod selectors;
 mod vault;
 mod vouch;
@@ -24,23 +21,21 @@ mod vouch;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
+    ops::{Deref, DerefMut},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
-use antiphon_broker::{Auth, MonitorUrl, ServerUrl};
-use antiphon_core::{
-    AuditSettings, Endpoint, GatewayId, HintsConfig, Incarnation, Limits, NodeEventsConfig,
-    Periods, Reach, RegionId, policy::Policy,
-};
+use antiphon_broker::MonitorUrl;
+use antiphon_config::BrokerSection;
+pub use antiphon_config::{Problem, Problems};
+use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, policy::Policy};
 use antiphon_identity::vault::VaultConfig;
-use antiphon_wire::Collective;
 
 pub(crate) use admin::Topic;
 pub(crate) use certificates::UsedCertificate;
 pub use policy::{ReadPolicy, policy, policy_replacing, policy_text};
-pub use problem::{Problem, Problems};
 pub use rights::{Right, Rights};
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 
@@ -72,18 +67,15 @@ pub const AUDIT_BYTES_DEFAULT: u64 = 1 << 30;
 /// Default time for which lines of the audit log are kept.
 pub const AUDIT_KEEP_DEFAULT: Duration = Duration::from_secs(365 * 86_400);
 
-/// A configuration that has been checked, together with its certificates.
+/// A configuration that has been checked, together with its certificates. It dereferences to the
+/// settings of the state machine, so `config.region` is `config.core.region`.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The configuration file, for messages.
     pub file: PathBuf,
-    /// The fabric's name.
-    pub fabric: RegionId,
-    /// Our region. The certificate names the same one.
-    pub region: RegionId,
-    /// The name of this gateway: the configured one, else the one in the certificate, else the
-    /// first label of the host name.
-    pub gateway: GatewayId,
+    /// The names of this gateway, and the other settings of the state machine. [`Config::core`]
+    /// completes them.
+    pub core: antiphon_core::Config,
     /// The region's broker.
     pub broker: Broker,
     /// The links to other gateways.
@@ -93,22 +85,6 @@ pub struct Config {
     /// Settings for Vault, if it issues the files of `[link] tls`; `None`: the operator provides
     /// them.
     pub vault: Option<VaultConfig>,
-    /// True if this gateway carries traffic between other regions.
-    pub transit: bool,
-    /// `[transit] trust`: regions whose gateways cannot sign yet, and whose messages are accepted
-    /// unsigned when a third region carries them.
-    pub transit_trust: BTreeSet<RegionId>,
-    /// Exported collectives that this gateway only observes: it records what it would do with their
-    /// requests, and forwards none. `None`: it forwards all.
-    pub observe: Option<BTreeSet<Collective>>,
-    /// Collectives that this region exports and accepts; empty if it only carries traffic for
-    /// others.
-    pub export: BTreeSet<Collective>,
-    /// Further subjects on which replies may be published here.
-    pub reply_subjects: Vec<String>,
-    /// Names of Choria Federation members that this gateway serves, with the region that each
-    /// represents.
-    pub federation: BTreeMap<String, RegionId>,
     /// The policy for messages that leave, enter and cross this region.
     pub policy: PolicySource,
     /// Settings for signing requests of other regions' callers for our nodes; `None`: every request
@@ -116,23 +92,12 @@ pub struct Config {
     pub vouch: Option<Arc<Vouching>>,
     /// The address at which the gateway answers operators' commands.
     pub admin: Admin,
-    /// `[admin] answer`: the other regions that get an answer about a topic. Topics without an
-    /// entry are answered to all regions.
-    pub answer: BTreeMap<String, BTreeSet<RegionId>>,
     /// The address that serves `/metrics`, `/healthz` and `/readyz`; `None`: they are not served.
     pub http: Option<SocketAddr>,
     /// Time limit for a drain.
     pub drain_grace: Duration,
     /// Limit for messages from the broker that are held in memory, in bytes.
     pub intake_bytes: u64,
-    /// Settings for hints, by which gateways know which nodes are in which region.
-    pub hints: HintsConfig,
-    /// The events of nodes that this region exchanges with others.
-    pub events: NodeEventsConfig,
-    /// Limits of the core.
-    pub limits: Limits,
-    /// Intervals and timeouts of the core.
-    pub periods: Periods,
     /// Settings for the file of the audit log; `None`: there is no file.
     pub audit: Option<AuditFile>,
     /// Settings for recording the events and decisions of the gateway; `None`: nothing is recorded.
@@ -148,21 +113,12 @@ pub struct Config {
 /// The region's broker.
 #[derive(Clone, Debug)]
 pub struct Broker {
-    /// Servers of one cluster; at least one.
-    pub servers: Vec<ServerUrl>,
+    /// The servers, at least one, and the log-in.
+    pub common: BrokerSection,
     /// Certificate and trusted CAs for TLS; `None`: connections are not encrypted.
     pub tls: Option<TlsFiles>,
-    /// True if the servers expect TLS before they send anything (`handshake_first` of nats-server).
-    pub handshake_first: bool,
-    /// Credentials for the log-in, besides a certificate. Secrets stay in their files until a
-    /// connection needs them.
-    pub auth: Auth,
     /// Monitoring ports of all servers of the cluster, which list the subscriptions of nodes.
     pub monitors: Vec<MonitorUrl>,
-    /// The subject on which our nodes send replies. It may contain `{region}` and `{collective}`.
-    pub reply_subject: String,
-    /// Regions whose brokers may be joined with ours by leaf nodes or NATS gateways; `None`: all.
-    pub joined: Option<BTreeSet<RegionId>>,
 }
 
 /// The links to other gateways.
@@ -174,18 +130,10 @@ pub struct Link {
     pub advertise: Endpoint,
     /// The certificate that this gateway presents, and the CAs that it trusts.
     pub tls: TlsFiles,
-    /// Addresses to dial until a gateway answers there.
-    pub seeds: Vec<Endpoint>,
-    /// Regions whose gateways this one dials, besides the seeds; `None`: all.
-    pub peers: Option<BTreeSet<RegionId>>,
-    /// The gateways that can dial this one.
-    pub reach: Reach,
     /// The proxy through which this gateway dials other regions; `None`: it dials them directly.
     pub proxy: Option<LinkProxy>,
     /// Addresses at which to dial certain gateways, instead of those that they advertise.
     pub dial: BTreeMap<GatewayId, Endpoint>,
-    /// Costs of links to gateways of these regions, instead of measured ones.
-    pub costs: BTreeMap<RegionId, u32>,
 }
 
 /// Rules for certificates that name a region without an `antiphon://` URI.
@@ -263,7 +211,7 @@ pub struct Log {
 /// # Errors
 /// Returns all problems, each with file, key and, where known, line.
 pub fn check(path: &Path) -> Result<Config, Problems> {
-    check_text(path, &document::read_text(path)?)
+    check_text(path, &antiphon_config::read_text(path)?)
 }
 
 /// Checks the text of a configuration like [`check`]. The file itself need not exist yet.
@@ -280,35 +228,27 @@ impl Config {
     pub fn core(&self, incarnation: Incarnation) -> antiphon_core::Config {
         let vouch = self.vouch.as_ref().map(|vouching| vouching.settings());
         antiphon_core::Config {
-            fabric: self.fabric.clone(),
-            region: self.region.clone(),
-            gateway: self.gateway.clone(),
             incarnation,
-            export: self.export.clone(),
-            reply_template: self.broker.reply_subject.clone(),
-            reply_subjects: self.reply_subjects.clone(),
-            federation: self.federation.clone(),
-            joinable: self.broker.joined.clone(),
-            transit: self.transit,
-            observe: self.observe.clone(),
-            origin_key: None, // Set when the process starts.
             grouped_replies: true,
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
-            vouch_rate: vouch
-                .and_then(|vouch| vouch.rate)
-                .unwrap_or(antiphon_core::VOUCH_RATE_DEFAULT),
-            transit_trust: Some(self.transit_trust.clone()),
-            answer: self.answer.clone(),
+            vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),
             audit: self.audit.as_ref().map(|audit| AuditSettings { inputs: audit.inputs }),
-            seeds: self.link.seeds.clone(),
-            peers: self.link.peers.clone(),
-            reach: self.link.reach,
-            costs: self.link.costs.clone(),
-            hints: self.hints.clone(),
-            events: self.events.clone(),
-            limits: self.limits.clone(),
-            periods: self.periods.clone(),
+            ..self.core.clone()
         }
+    }
+}
+
+impl Deref for Config {
+    type Target = antiphon_core::Config;
+
+    fn deref(&self) -> &Self::Target {
+        &self.core
+    }
+}
+
+impl DerefMut for Config {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.core
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
-use antiphon_broker::{Broker, BrokerConfig, ConfigError, MonitorUrl, Monitors, TlsOptions};
+use antiphon_broker::{Broker, ConfigError, MonitorUrl, Monitors, TlsOptions};
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
     Credentials, CredentialsError, NamesError,
@@ -163,20 +163,15 @@ pub(crate) fn broker(
     echo: bool,
 ) -> Result<Broker, EnvironmentError> {
     let name = format!("antiphon {} {}", config.region, config.gateway);
-    let mut options = BrokerConfig::new(config.broker.servers.clone(), name);
+    let tls = config.broker.tls.as_ref().map(|tls| broker_tls(Use::Broker, tls, own));
+    let mut options = config.broker.common.connection(&name, tls.transpose()?);
     options.first = first_server(config.gateway.as_str());
     options.echo = echo;
     options.ping_interval = BROKER_PING;
     options.limits_interval = Some(BROKER_LIMITS);
-    options.auth = config.broker.auth.clone();
     options.memory_bytes_max = usize::try_from(config.intake_bytes).unwrap_or(usize::MAX);
     let orders = config.limits.publish_messages_max + FURTHER_COMMANDS_MAX;
     options.queue_len_max = usize::try_from(orders).unwrap_or(usize::MAX);
-    let tls = config.broker.tls.as_ref();
-    options.tls = tls.map(|tls| broker_tls(Use::Broker, tls, own)).transpose()?;
-    if config.broker.handshake_first {
-        options.tls = options.tls.map(TlsOptions::handshake_first);
-    }
     Ok(antiphon_broker::connect(options, CancellationToken::new())?)
 }
 

@@ -56,7 +56,7 @@ fn load(paths: &[PathBuf], options: &Options) -> Result<Vec<NodeConfig>, ConfigE
             file: paths.first().cloned().unwrap_or_default(),
             line: None,
             key: "--config".to_owned(),
-            message: "requires a file, and only one with --emulate".to_owned(),
+            reason: "requires a file, and only one with --emulate".to_owned(),
         });
     }
     for path in paths {

@@ -3,7 +3,6 @@
 mod choria;
 mod file;
 mod problem;
-mod table;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -12,11 +11,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use antiphon_broker::{Auth, Secret, ServerUrl, Srv};
+use antiphon_broker::{Auth, Secret, Srv};
+use antiphon_config::BrokerSection;
+pub use antiphon_config::{Problem, Problems as ConfigError};
 use antiphon_wire::{Collective, Identity};
 
 pub(crate) use problem::Problems;
-pub use problem::{ConfigError, Problem};
 pub use tasks::{Environments, PuppetServer, TaskFiles, TasksConfig};
 
 /// The default interval between updates of the status file, as in Choria.
@@ -75,18 +75,14 @@ pub struct NodeConfig {
 /// The settings of the connection to the broker.
 #[derive(Clone, Debug)]
 pub struct BrokerConfig {
-    /// The servers, at least one.
-    pub servers: Vec<ServerUrl>,
-    /// The DNS records that list the servers. `servers` is used while there are no such records.
+    /// The servers, at least one, and the log-in. A v2 node logs in with its token.
+    pub common: BrokerSection,
+    /// The DNS records that list the servers. Those of `common` are used while there are no such records.
     pub srv: Option<Srv>,
     /// The timeout for connecting to a server.
     pub connect_timeout: Duration,
-    /// The log-in in addition to the certificate. A v2 node uses its token.
-    pub auth: Auth,
     /// The files for mutual TLS. `None` means plain TCP, which the configuration must ask for.
     pub tls: Option<TlsFiles>,
-    /// True if the servers expect TLS before they send anything (`handshake_first` of nats-server).
-    pub handshake_first: bool,
 }
 
 /// The PEM files of a TLS client.
@@ -327,9 +323,11 @@ impl NodeConfig {
 
     /// Makes a v2 node log in with its token, unless another log-in is configured.
     fn with_token_login(mut self) -> Self {
-        if let (SecurityConfig::V2(v2), Auth::Anonymous) = (&self.security, &self.broker.auth) {
+        if let (SecurityConfig::V2(v2), Auth::Anonymous) =
+            (&self.security, &self.broker.common.auth)
+        {
             let file = |path: &Path| Secret::File(path.to_owned());
-            self.broker.auth = Auth::Choria { token: file(&v2.token), seed: file(&v2.seed) };
+            self.broker.common.auth = Auth::Choria { token: file(&v2.token), seed: file(&v2.seed) };
         }
         self
     }

@@ -79,7 +79,7 @@ fn cut_off(configs: &[Config]) -> Option<BTreeSet<&RegionId>> {
     }
     let (closed, open): (BTreeMap<_, _>, BTreeMap<_, _>) = regions
         .into_iter()
-        .partition(|(_, configs)| configs.iter().all(|config| !config.link.reach.is_all()));
+        .partition(|(_, configs)| configs.iter().all(|config| !config.reach.is_all()));
     let forwards = |config: &Config| {
         config.observe.as_ref().is_none_or(|observed| !config.export.is_subset(observed))
     };
@@ -91,6 +91,6 @@ fn cut_off(configs: &[Config]) -> Option<BTreeSet<&RegionId>> {
 }
 
 fn good(config: &Config) -> String {
-    let Config { fabric, region, gateway, .. } = config;
+    let antiphon_core::Config { fabric, region, gateway, .. } = &config.core;
     format!("valid: gateway {gateway} of region {region} in fabric {fabric}")
 }

@@ -153,7 +153,7 @@ impl LookArgs {
             ca = ca.or(Some(files.ca));
             crl.extend(files.crl);
             cas = files.region_cas;
-            fabric = fabric.or(Some(config.fabric.to_string()));
+            fabric = fabric.or(Some(config.core.fabric.to_string()));
             let known = config.naming.names;
             names.extend(known.into_iter().map(|(region, names)| (region.to_string(), names)));
             if config.naming.common_name {

@@ -35,11 +35,11 @@ fn a_certificate_that_names_its_gateway_leaves_little_to_say() {
     let config = read(&machine, "gateway.toml");
     let names = [config.fabric.as_str(), config.region.as_str(), config.gateway.as_str()];
     assert_eq!(names, ["acme", "eu", "eu-1"]);
-    assert_eq!(config.broker.servers, ["tls://localhost:24222".parse().unwrap()]);
+    assert_eq!(config.broker.common.servers, ["tls://localhost:24222".parse().unwrap()]);
     assert!(config.broker.tls.is_some());
     assert_eq!(config.broker.monitors.len(), 1);
     assert_eq!(config.link.listen.to_string(), "127.0.0.1:24740");
-    assert_eq!(config.link.seeds, ["localhost:25740".parse().unwrap()]);
+    assert_eq!(config.seeds, ["localhost:25740".parse().unwrap()]);
     assert_eq!(config.http.unwrap().to_string(), "127.0.0.1:24742");
     let Admin::Unix { path, .. } = config.admin else { panic!("no socket") };
     assert!(path.ends_with("eu-1.sock"));
@@ -68,7 +68,7 @@ fn host_names_come_to_stand_for_the_region_and_a_plain_broker_stays_plain() {
     assert_eq!(names["eu"], ["gw1.eu.example.net"]);
     assert_eq!(names["us"], ["gw1.us.example.net", "gw2.us.example.net"]);
     assert!(config.broker.tls.is_none());
-    assert_eq!(config.broker.servers.len(), 2);
+    assert_eq!(config.broker.common.servers.len(), 2);
     assert_eq!(config.broker.monitors, ["http://a.example.net:1".parse().unwrap()]);
     assert_eq!(config.export.len(), 2);
     assert_eq!(config.link.listen.to_string(), "0.0.0.0:7440");
@@ -184,8 +184,8 @@ fn whoever_sits_at_a_terminal_is_asked_until_it_makes_sense() {
     let asked = script.current_dir(machine.folder()).stdin(typed).output().unwrap();
     assert!(asked.status.success(), "{}", String::from_utf8_lossy(&asked.stdout));
     let config = read(&machine, "gateway.toml");
-    assert_eq!(config.broker.servers, ["tls://nats1.example.net".parse().unwrap()]);
-    assert_eq!(config.link.seeds.len(), 1);
+    assert_eq!(config.broker.common.servers, ["tls://nats1.example.net".parse().unwrap()]);
+    assert_eq!(config.seeds.len(), 1);
 }
 
 #[test]

@@ -2,12 +2,17 @@
 
 use antiphon_broker::ServerUrl;
 
+/// Returns the URL of a broker as a text, like [`server_url`].
+pub(super) fn broker_url(text: &str) -> Result<String, String> {
+    server_url(text).map(|url| url.to_string())
+}
+
 /// Returns the URL of a broker. Accepts `host:port` with or without `nats://` or `tls://`, and IPv6
 /// addresses in brackets. A port is required, as in Choria (go-choria `srvcache/util.go`).
 ///
 /// # Errors
 /// Returns the reason why the address is invalid. It never contains a password from the address.
-pub(super) fn broker_url(text: &str) -> Result<String, String> {
+pub(super) fn server_url(text: &str) -> Result<ServerUrl, String> {
     let (scheme, address) = match text.split_once("://") {
         None => ("nats".to_owned(), text),
         Some((scheme, address)) => (scheme.to_lowercase(), address),
@@ -31,7 +36,7 @@ pub(super) fn broker_url(text: &str) -> Result<String, String> {
         return Err(format!("{text:?} is not host:port{}", hint(address)));
     }
     let url: Result<ServerUrl, _> = format!("{scheme}://{address}").parse();
-    url.map(|url| url.to_string()).map_err(|error| format!("{text:?} {}", error.reason))
+    url.map_err(|error| format!("{text:?} {}", error.reason))
 }
 
 fn has_port(address: &str) -> bool {

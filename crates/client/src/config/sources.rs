@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use antiphon_broker::Srv;
+use antiphon_config::Table;
 use serde::Deserialize;
 
 use super::TlsFiles;
@@ -59,37 +59,21 @@ pub struct DatabaseRecords {
     tls: Option<TlsFiles>,
 }
 
-/// The table `[puppetdb]`, by name.
-pub(super) type DatabaseTables = BTreeMap<String, DatabaseEntry>;
-
 /// An entry of the table `[puppetdb]`. Paths are relative to the file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged, expecting = "expected a URL, or a table with url, ca, certificate and key")]
-pub(super) enum DatabaseEntry {
+enum DatabaseEntry {
     Url(String),
     Table(DatabaseTable),
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct DatabaseTable {
+struct DatabaseTable {
     url: String,
     ca: Option<PathBuf>,
     certificate: Option<PathBuf>,
     key: Option<PathBuf>,
-}
-
-/// The table `[discovery]`.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(super) struct Discovery {
-    pub(super) method: Option<String>,
-    #[serde(with = "humantime_serde")]
-    pub(super) timeout: Option<Duration>,
-    pub(super) window: bool,
-    command: Vec<String>,
-    inventory: Option<PathBuf>,
-    options: BTreeMap<String, String>,
 }
 
 impl SourceSettings {
@@ -101,46 +85,34 @@ impl SourceSettings {
         }
     }
 
-    /// Returns the settings of a TOML file in `folder`. `tls` contains the files for the broker, which
-    /// are also used for a PuppetDB without its own.
-    ///
-    /// # Errors
-    /// Returns all mistakes in the settings.
-    pub(super) fn of_toml(
-        tables: DatabaseTables,
-        discovery: Discovery,
-        folder: &Path,
-        tls: Option<&TlsFiles>,
-    ) -> Result<Self, Vec<String>> {
-        let mut problems = Vec::new();
-        let database = |(name, entry)| {
-            let table = match entry {
+    /// Reads the settings of a TOML file. `tls` contains the files for the broker, which are also
+    /// used for a PuppetDB without its own.
+    pub(super) fn of_toml(root: &Table<'_>, tls: Option<&TlsFiles>) -> Self {
+        let puppetdb = root.section("puppetdb");
+        let database = |name: &str| {
+            let table = match puppetdb.get(name).optional()? {
                 DatabaseEntry::Url(url) => {
                     DatabaseTable { url, ca: None, certificate: None, key: None }
                 }
                 DatabaseEntry::Table(table) => table,
             };
-            let file = |path: Option<PathBuf>| path.map(|path| folder.join(path));
-            let own = (file(table.certificate), file(table.key));
-            let tls = with_own(tls, file(table.ca), own).unwrap_or_else(|problem| {
-                problems.push(format!("puppetdb.{name} {problem}"));
-                None
-            });
-            Database { name, url: table.url, tls }
+            let file = |path: Option<PathBuf>| path.map(|path| root.resolve(path));
+            let tls = with_own(tls, file(table.ca), (file(table.certificate), file(table.key)));
+            let tls = tls.map_err(|problem| format!("puppetdb.{name} {problem}"));
+            Some(Database { name: name.to_owned(), url: table.url, tls: puppetdb.keep(name, tls)? })
         };
-        let databases = tables.into_iter().map(database).collect();
-        let mut command = discovery.command;
+        let discovery = root.section("discovery");
+        let mut command = discovery.texts("command").or_default();
         if let Some(program) = command.first_mut() {
-            *program = program_in(folder, program);
+            *program = program_in(&root.resolve(""), program);
         }
-        let settings = Self {
-            databases,
+        Self {
+            databases: puppetdb.names().into_iter().filter_map(database).collect(),
             records: None,
             command,
-            inventory: discovery.inventory.map(|file| folder.join(file)),
-            options: discovery.options,
-        };
-        if problems.is_empty() { Ok(settings) } else { Err(problems) }
+            inventory: discovery.path("inventory").optional(),
+            options: discovery.texts_by_name("options").or_default(),
+        }
     }
 
     /// Reads the settings of a Choria file.

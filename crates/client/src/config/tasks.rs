@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use antiphon_broker::Srv;
+use antiphon_config::Table;
 use antiphon_puppet::TlsFiles;
 use antiphon_text::read_sound_text;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::settings::read_values;
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, toml_file};
 use crate::environment::Environment;
 
 /// The default port of a Puppet Server.
@@ -32,23 +33,6 @@ pub struct TaskSettings {
     pub region: Option<String>,
 }
 
-/// The table `[tasks]`. Paths are relative to the file.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct TasksTable {
-    server: Option<String>,
-    modules: Option<String>,
-    tls: Option<TasksTls>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct TasksTls {
-    ca: PathBuf,
-    certificate: PathBuf,
-    key: PathBuf,
-}
-
 impl TaskSettings {
     /// Reads the settings from the file of a configuration.
     ///
@@ -58,7 +42,11 @@ impl TaskSettings {
         let path = config.origin.as_path();
         match path.extension().and_then(|end| end.to_str()) {
             Some("json") => Self::of_lab(path),
-            Some("toml") => Self::own(path),
+            Some("toml") => toml_file::read(path, |root| {
+                // The other keys were checked when the configuration was loaded.
+                root.names();
+                Some(Self::of_toml(root))
+            }),
             Some(_) | None => Self::of_choria(path, environment),
         }
     }
@@ -83,34 +71,30 @@ impl TaskSettings {
         struct Lab {
             regions: BTreeMap<String, IgnoredAny>,
         }
-        let malformed = |error: serde_json::Error| malformed(path, &error);
-        let lab: Lab = serde_json::from_str(&read(path)?).map_err(malformed)?;
+        let text = read_sound_text(path)
+            .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+        let lab: Lab = serde_json::from_str(&text).map_err(|error| ConfigError::Malformed {
+            path: path.to_owned(),
+            detail: error.to_string(),
+        })?;
         let region = lab.regions.into_keys().next();
         Ok(Self { modules: vec![path.with_file_name("modules")], region, ..Self::default() })
     }
 
-    fn own(path: &Path) -> Result<Self, ConfigError> {
-        #[derive(Deserialize)]
-        struct File {
-            region: Option<String>,
-            #[serde(default)]
-            tasks: TasksTable,
-        }
-        let File { region, tasks } =
-            toml::from_str(&read(path)?).map_err(|error| malformed(path, &error))?;
-        let folder = path.parent().unwrap_or(Path::new(""));
-        let modules = tasks.modules.unwrap_or_default();
-        let folders = modules.split(':').filter(|folder| !folder.is_empty());
-        Ok(Self {
-            server: tasks.server,
-            modules: folders.map(|entry| folder.join(entry)).collect(),
+    pub(super) fn of_toml(root: &Table<'_>) -> Self {
+        let tasks = root.section("tasks");
+        let tls = |table: Table<'_>| {
+            let [ca, certificate, key] =
+                ["ca", "certificate", "key"].map(|key| table.path(key).required());
+            Some(TlsFiles { ca: ca?, own: Some((certificate?, key?)) })
+        };
+        Self {
+            server: tasks.text("server").optional(),
+            modules: tasks.search_path("modules").or_default(),
             srv: None,
-            tls: tasks.tls.map(|tls| TlsFiles {
-                ca: folder.join(tls.ca),
-                own: Some((folder.join(tls.certificate), folder.join(tls.key))),
-            }),
-            region,
-        })
+            tls: tasks.table("tls").optional().and_then(tls),
+            region: root.text("region").optional(),
+        }
     }
 
     /// Reads `plugin.choria.puppetserver_host` and `.puppetserver_port`, and our own key
@@ -129,12 +113,4 @@ impl TaskSettings {
         let srv = use_srv.then(|| Srv::puppet_servers(domain.map(str::to_owned)));
         Ok(Self { server, srv, region, ..Self::default() })
     }
-}
-
-fn read(path: &Path) -> Result<String, ConfigError> {
-    read_sound_text(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })
-}
-
-fn malformed(path: &Path, error: &dyn std::error::Error) -> ConfigError {
-    ConfigError::Malformed { path: path.to_owned(), detail: error.to_string() }
 }

@@ -2,14 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_config::Table;
 use antiphon_core::{GatewayId, RegionId};
+use serde::Deserialize;
 
-use super::{
-    ADMIN_FOLDER_DEFAULT, Admin, Rights,
-    field::Field,
-    raw::{RawAdmin, RawAnswer, RawAudience, RawAudienceWord},
-    reader::Reader,
-};
+use super::{ADMIN_FOLDER_DEFAULT, Admin, Right, Rights, files::Files, link::address};
 use crate::users;
 
 /// Longest path of a Unix socket, in bytes. The limit in `unix(7)` is 108 with the terminating
@@ -69,95 +66,92 @@ impl Topic {
     }
 }
 
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "must be \"all\", \"own\" or a list of regions")]
+enum Audience {
+    Word(AudienceWord),
+    Regions(Vec<String>),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum AudienceWord {
+    All,
+    Own,
+}
+
 pub(super) fn admin(
-    raw: RawAdmin,
+    table: &Table<'_>,
     gateway: Option<&GatewayId>,
-    reader: &mut Reader<'_>,
+    files: &Files,
 ) -> Option<Admin> {
-    let listen = raw.listen.optional("admin.listen", reader.problems);
-    let tls = raw.tls.map(|tls| reader.tls(tls, "admin.tls"));
-    let allow = raw.allow.or(Vec::new(), "admin.allow", reader.problems);
-    let rights = raw.rights.or(BTreeMap::new(), "admin.rights", reader.problems);
+    let tls = files.tls(table);
+    let allow = table.texts("allow").or_default();
+    let rights: BTreeMap<String, Vec<Right>> = table.get("rights").or_default();
     let mut operators: BTreeMap<String, Rights> =
         rights.into_iter().map(|(name, rights)| (name, rights.into_iter().collect())).collect();
-    let listen = match listen {
+    let listen = match table.text("listen").optional() {
         Some(listen) => listen,
         None => format!("unix:{ADMIN_FOLDER_DEFAULT}/{}.sock", gateway?),
     };
     if let Some(path) = listen.strip_prefix("unix:") {
-        let path = reader.path(path);
+        let path = table.resolve(path);
         if path.as_os_str().len() > SOCKET_PATH_BYTES_MAX {
-            reader
-                .problems
-                .add("admin.listen", "is longer than the 107 bytes that a socket path may have");
+            table.problem("listen", "is longer than the 107 bytes that a socket path may have");
         }
-        if tls.is_some() {
-            reader.problems.warn("admin.tls", "has no effect, because admin.listen is a socket");
+        if table.has("tls") {
+            table.warn("tls", "has no effect, because admin.listen is a socket");
         }
         if !allow.is_empty() {
             let reason = "has no effect, because admin.listen is a socket: use admin.rights, with \
                           the names of users of this machine";
-            reader.problems.warn("admin.allow", reason);
+            table.warn("allow", reason);
         }
-        warn_of_unknown_users(&operators, reader);
+        warn_of_unknown_users(&operators, table);
         return Some(Admin::Unix { path, users: operators });
     }
-    if tls.is_none() {
-        reader.problems.add("admin.tls", "is missing: an admin address on TCP needs certificates");
+    if !table.has("tls") {
+        table.problem("tls", "is missing: an admin address on TCP needs certificates");
     }
     for name in allow {
         if operators.insert(name.clone(), Rights::all()).is_some() {
             let reason = "is also in admin.allow, which gives all rights: remove it there or here";
-            reader.problems.add(format!("admin.rights.{name}"), reason);
+            table.problem(&format!("rights.{name}"), reason);
         }
     }
     if operators.is_empty() {
         let reason = "is missing: list the names of the certificates that may connect over TCP";
-        reader.problems.add("admin.allow", reason);
+        table.problem("allow", reason);
     }
-    let listen = reader.address(Field::Good(listen), "admin.listen");
-    Some(Admin::Tcp { listen: listen?, tls: tls.flatten()?, operators })
+    Some(Admin::Tcp { listen: table.keep("listen", address(listen))?, tls: tls?, operators })
 }
 
 /// Warns of names that match no user. It is not an error, because the configuration may be checked on
 /// another machine.
-fn warn_of_unknown_users(operators: &BTreeMap<String, Rights>, reader: &mut Reader<'_>) {
+fn warn_of_unknown_users(operators: &BTreeMap<String, Rights>, table: &Table<'_>) {
     let is_user = |name: &str| name.parse::<u32>().is_ok() || users::is_known(name);
     for name in operators.keys().filter(|name| !is_user(name)) {
         let reason = "matches no user, because /etc/passwd does not contain this name: use the \
                       user's number, which `id -u` prints";
-        reader.problems.warn(format!("admin.rights.{name}"), reason);
+        table.warn(&format!("rights.{name}"), reason);
     }
 }
 
 /// Returns the regions besides ours that get answers, by topic. Topics without an entry are
 /// answered to all regions. Only the audit log is kept from other regions by default, because it
 /// shows everything that the callers of our region do.
-pub(super) fn answer(
-    raw: RawAnswer,
-    reader: &mut Reader<'_>,
-) -> BTreeMap<String, BTreeSet<RegionId>> {
-    let mut audience = |field: Field<RawAudience>, key: &str, default: RawAudienceWord| {
-        let key = format!("admin.answer.{key}");
-        match field.or(RawAudience::Word(default), &key, reader.problems) {
-            RawAudience::Word(RawAudienceWord::All) => None,
-            RawAudience::Word(RawAudienceWord::Own) => Some(BTreeSet::new()),
-            RawAudience::Regions(regions) => {
-                Some(reader.each(Field::Good(regions), &key).into_iter().collect())
-            }
-        }
+pub(super) fn answer(table: &Table<'_>) -> BTreeMap<String, BTreeSet<RegionId>> {
+    let audience = |key, default| match table.get(key).or(Audience::Word(default)) {
+        Audience::Word(AudienceWord::All) => None,
+        Audience::Word(AudienceWord::Own) => Some(BTreeSet::new()),
+        Audience::Regions(regions) => Some(table.parse_all(key, &regions)),
     };
-    let report = audience(raw.report, "report", RawAudienceWord::All);
-    let requests = audience(raw.requests, "requests", RawAudienceWord::All);
-    let explain = audience(raw.explain, "explain", RawAudienceWord::All);
-    let nodes = audience(raw.nodes, "nodes", RawAudienceWord::All);
-    let audit = audience(raw.audit, "audit", RawAudienceWord::Own);
     let regions = |topic: Topic| match topic {
-        Topic::Report => report.clone(),
-        Topic::Requests => requests.clone(),
-        Topic::Explain => explain.clone(),
-        Topic::Nodes | Topic::NodeChanges => nodes.clone(),
-        Topic::Audit => audit.clone(),
+        Topic::Report => audience("report", AudienceWord::All),
+        Topic::Requests => audience("requests", AudienceWord::All),
+        Topic::Explain => audience("explain", AudienceWord::All),
+        Topic::Nodes | Topic::NodeChanges => audience("nodes", AudienceWord::All),
+        Topic::Audit => audience("audit", AudienceWord::Own),
         // They show adverts and links, which all gateways know.
         Topic::Advert | Topic::Trace => None,
     };

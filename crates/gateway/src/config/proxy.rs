@@ -1,11 +1,12 @@
 //! The keys of `[link]` for a proxy.
 
-use std::{net::IpAddr, path::PathBuf, str::FromStr};
+use std::{net::IpAddr, str::FromStr};
 
+use antiphon_broker::Secret;
+use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_https::{HttpProxy, Uri};
 
-use super::{field::Field, reader::Reader};
 use crate::link::{LinkProxy, ProxyLogin};
 
 /// The address of a proxy: `http://host:port`.
@@ -15,40 +16,22 @@ struct ProxyUrl(Uri);
 struct Exception(String);
 
 /// Returns the proxy for links, or `None` without one.
-pub(super) fn proxy(
-    url: Field<String>,
-    (user, password_file): (Field<String>, Field<PathBuf>),
-    exceptions: Field<Vec<String>>,
-    reader: &mut Reader<'_>,
-) -> Option<LinkProxy> {
-    let without = url.is_absent();
-    let url: Option<ProxyUrl> = reader.optional(url, "link.proxy");
-    let with_login = !user.is_absent() || !password_file.is_absent();
-    let login = if with_login { login(user, password_file, reader) } else { None };
-    let exceptions: Vec<Exception> = reader.each(exceptions, "link.no_proxy");
-    if without && (with_login || !exceptions.is_empty()) {
-        let reason = "is missing, but other keys for a proxy are set";
-        reader.problems.add("link.proxy", reason);
+pub(super) fn proxy(link: &Table<'_>) -> Option<LinkProxy> {
+    let url: Option<ProxyUrl> = link.parsed("proxy").optional();
+    let exceptions: Vec<Exception> = link.each("no_proxy").or_default();
+    let colon = "contains a colon, which HTTP does not allow";
+    let user = link.text("proxy_user").check(|user| !user.contains(':'), colon);
+    let password = link.file("proxy_password_file").map(Secret::File).try_map(|password| {
+        password.read().map(|_| password.clone()).map_err(|error| with_sources(&error))
+    });
+    let has_login = link.has("proxy_user") || link.has("proxy_password_file");
+    let login = if has_login { user.required().zip(password.required()) } else { None };
+    if !link.has("proxy") && (has_login || !exceptions.is_empty()) {
+        link.problem("proxy", "is missing, but other keys for a proxy are set");
     }
+    let login = login.map(|(user, password)| ProxyLogin { user, password });
     let exceptions: Vec<String> = exceptions.into_iter().map(|Exception(host)| host).collect();
     Some(LinkProxy { proxy: HttpProxy::new(url?.0, &exceptions), login })
-}
-
-fn login(
-    user: Field<String>,
-    password_file: Field<PathBuf>,
-    reader: &mut Reader<'_>,
-) -> Option<ProxyLogin> {
-    let user = user.required("link.proxy_user", reader.problems);
-    let password = reader.secret(password_file, "link.proxy_password_file")?;
-    if let Err(error) = password.read() {
-        reader.problems.add("link.proxy_password_file", with_sources(&error));
-    }
-    let user = user?;
-    if user.contains(':') {
-        reader.problems.add("link.proxy_user", "contains a colon, which HTTP does not allow");
-    }
-    Some(ProxyLogin { user, password })
 }
 
 impl FromStr for ProxyUrl {

@@ -3,7 +3,8 @@ mod warnings;
 
 use std::fs;
 
-use antiphon_broker::Secret;
+use antiphon_broker::{Auth, Secret};
+use antiphon_core::{Limits, Periods};
 
 use super::*;
 use crate::testing::Authority;
@@ -98,16 +99,16 @@ fn the_documented_example_is_good() {
     );
     assert_eq!(config.link.dial.len(), 1);
     assert_eq!(config.federation["london"].as_str(), "eu");
-    assert!(config.broker.tls.is_some() && config.broker.handshake_first);
-    assert!(config.link.peers.is_none());
+    assert!(config.broker.tls.is_some() && config.broker.common.handshake_first);
+    assert!(config.peers.is_none());
 }
 
 #[test]
 fn the_defaults_are_those_documented() {
     let config = check_text(&authority(), SMALLEST).unwrap();
     assert_eq!(config.gateway.as_str(), "eu-1", "from the certificate");
-    assert_eq!(config.broker.reply_subject, REPLY_SUBJECT_DEFAULT);
-    assert_eq!(config.broker.auth, Auth::Anonymous);
+    assert_eq!(config.reply_template, REPLY_SUBJECT_DEFAULT);
+    assert_eq!(config.broker.common.auth, Auth::Anonymous);
     assert_eq!(
         config.admin,
         Admin::Unix { path: "/run/antiphon/eu-1.sock".into(), users: BTreeMap::new() }
@@ -410,7 +411,7 @@ fn a_login_is_one_of_several() {
     };
     let (secret, seed) = (file("secret", "x\n"), file("seed", &"0f".repeat(32)));
     let with = |lines: &str| SMALLEST.replace("[link]", &format!("{lines}\n[link]"));
-    let auth = |lines: &str| check_text(&authority, &with(lines)).unwrap().broker.auth;
+    let auth = |lines: &str| check_text(&authority, &with(lines)).unwrap().broker.common.auth;
     assert_eq!(
         auth("user = \"gw\"\npassword_file = \"secret\""),
         Auth::Password { user: "gw".to_owned(), password: secret.clone() }

@@ -3,21 +3,16 @@
 
 mod names;
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
+use antiphon_config::Table;
 use antiphon_core::{RegionId, policy::Pattern};
 use antiphon_identity::CredentialFiles;
 
 use super::{
     VOUCH_TTL_MAX_DEFAULT,
-    field::{Field, Period},
+    files::Files,
     policy::{self, caller_trust},
-    raw::{RawCallers, RawTls, RawVouch, RawVouchedCallers},
-    reader::Reader,
     selectors::{CallerIds, complete_caller, unmatched_caller},
 };
 use crate::credentials::vouch::{DelegatorFiles, Vouch, VouchProblems, VouchedCallers, Vouching};
@@ -28,114 +23,90 @@ const TTL_MAX_MIN: Duration = Duration::from_secs(30);
 /// Reads the section and the files that it names. `nodes_ca` is the default for the CA of our
 /// nodes: the CA of the broker's certificates, which is the same one in Choria.
 pub(super) fn vouch(
-    raw: RawVouch,
+    root: &Table<'_>,
     region: Option<&RegionId>,
     nodes_ca: Option<&Path>,
-    reader: &mut Reader<'_>,
+    files: &Files,
 ) -> Option<Arc<Vouching>> {
-    let before = reader.problems.len();
-    let (v1, v2) = (!raw.certificate.is_absent() || !raw.key.is_absent(), raw.signer.is_some());
-    let tls = match v1 {
-        true => certificate((raw.certificate, raw.key, raw.ca), nodes_ca, reader),
-        false => None,
-    };
-    let signer = raw.signer.map(|raw| {
-        let token = reader.file(raw.token, "vouch.signer.token");
-        let seed = reader.file(raw.seed, "vouch.signer.seed");
-        let issuer = raw.issuer.optional("vouch.signer.issuer", reader.problems);
-        Some(DelegatorFiles { token: token?, seed: seed?, issuer, key_access: reader.key_access })
-    });
-    if !v1 && !v2 {
-        let reason = "needs certificate and key (protocol v1) or signer (protocol v2)";
-        reader.problems.add("vouch", reason);
+    let table = root.table("vouch").optional()?;
+    let before = table.problem_count();
+    if !signs_v1(&table) && !table.has("signer") {
+        table.problem("", "needs certificate and key (protocol v1) or signer (protocol v2)");
     }
-    if raw.callers.is_empty() {
+    let entries = table.tables("callers");
+    if entries.is_empty() {
         let reason = "is missing: add a [[vouch.callers]] entry for the callers to vouch for";
-        reader.problems.add("vouch.callers", reason);
+        table.problem("callers", reason);
     }
-    let callers = raw.callers.into_iter().enumerate().map(|(index, raw)| {
-        callers(raw, region, (v1, v2), &format!("vouch.callers.{index}"), reader)
-    });
-    let callers: Vec<_> = callers.collect();
-    let ttl_max = raw.ttl_max.or(Period(VOUCH_TTL_MAX_DEFAULT), "vouch.ttl_max", reader.problems).0;
-    if ttl_max < TTL_MAX_MIN {
-        let reason = "must be at least 30s, because nodes reject requests with a shorter ttl";
-        reader.problems.add("vouch.ttl_max", reason);
-    }
+    let too_short = "must be at least 30s, because nodes reject requests with a shorter ttl";
+    let ttl_max = table.duration("ttl_max").check(|ttl| *ttl >= TTL_MAX_MIN, too_short);
     let vouch = Vouch {
-        tls,
-        node_privileged: raw.node_privileged.optional("vouch.node_privileged", reader.problems),
-        node_allow: raw.node_allow.optional("vouch.node_allow", reader.problems),
-        signer: signer.flatten(),
-        rate: policy::rate(raw.rate, "vouch.rate", reader.problems),
-        ttl_max,
-        callers: callers.into_iter().flatten().collect(),
+        tls: certificate(&table, nodes_ca, files),
+        node_privileged: table.texts("node_privileged").optional(),
+        node_allow: table.texts("node_allow").optional(),
+        signer: table.table("signer").optional().and_then(|table| signer(&table, files)),
+        rate: table.get("rate").try_map(policy::rate).optional(),
+        ttl_max: ttl_max.or(VOUCH_TTL_MAX_DEFAULT),
+        callers: entries.iter().filter_map(|entry| callers(entry, &table, region, files)).collect(),
     };
-    if reader.problems.len() > before {
+    if table.problem_count() > before {
         return None;
     }
-    names::check(&vouch.callers, reader.problems);
+    names::check(&vouch.callers, &table);
     let report = |problems: VouchProblems| {
-        problems.list().for_each(|(key, reason)| reader.problems.add(key, reason));
+        problems.list().for_each(|(key, reason)| root.problem(key, reason));
     };
     Vouching::load(vouch).map_err(report).ok().map(Arc::new)
 }
 
-fn certificate(
-    raw: (Field<PathBuf>, Field<PathBuf>, Field<PathBuf>),
-    nodes_ca: Option<&Path>,
-    reader: &mut Reader<'_>,
-) -> Option<CredentialFiles> {
-    let (certificate, key, ca) = raw;
-    let ca = match (ca, nodes_ca) {
-        (Field::Absent, Some(ca)) => Field::Good(ca.to_owned()),
-        (ca, _) => ca,
-    };
-    reader.credential_files(RawTls { certificate, key, ca, crl: Field::Absent }, "vouch")
+/// Returns true if the section has keys to sign requests of protocol v1.
+fn signs_v1(section: &Table<'_>) -> bool {
+    section.has("certificate") || section.has("key")
 }
 
-/// Reads one `[[vouch.callers]]` entry. `v1` and `v2` are true if the section has keys for that
-/// protocol.
+fn certificate(
+    table: &Table<'_>,
+    nodes_ca: Option<&Path>,
+    files: &Files,
+) -> Option<CredentialFiles> {
+    if !signs_v1(table) {
+        // These keys are known, but have no effect.
+        drop(["certificate", "key", "ca"].map(|name| table.text(name)));
+        return None;
+    }
+    let [certificate, key, ca] = ["certificate", "key", "ca"].map(|name| files.file(table, name));
+    let ca = match nodes_ca {
+        Some(default) => Some(ca.or(default)),
+        None => ca.required(),
+    };
+    let [certificate, key] = [certificate, key].map(|file| file.required());
+    let own = CredentialFiles::new(certificate?, key?, ca?);
+    Some(CredentialFiles { key_access: files.key_access, ..own })
+}
+
+fn signer(table: &Table<'_>, files: &Files) -> Option<DelegatorFiles> {
+    let [token, seed] = ["token", "seed"].map(|name| table.file(name).required());
+    let issuer = table.text("issuer").optional();
+    Some(DelegatorFiles { token: token?, seed: seed?, issuer, key_access: files.key_access })
+}
+
+/// Reads one `[[vouch.callers]]` entry of a section.
 fn callers(
-    raw: RawVouchedCallers,
+    entry: &Table<'_>,
+    section: &Table<'_>,
     region: Option<&RegionId>,
-    (v1, v2): (bool, bool),
-    key: &str,
-    reader: &mut Reader<'_>,
+    files: &Files,
 ) -> Option<VouchedCallers> {
-    let at = |name: &str| format!("{key}.{name}");
-    for (name, missing) in [("from", raw.from.is_absent()), ("callers", raw.callers.is_absent())] {
-        if missing {
-            reader.problems.add(at(name), "is missing");
-        }
-    }
-    let from: Vec<RegionId> = reader.each(raw.from, &at("from"));
+    let from: BTreeSet<RegionId> = entry.each("from").required().unwrap_or_default();
     if region.is_some_and(|region| from.contains(region)) {
-        let reason = "contains our own region, whose callers our nodes accept anyway";
-        reader.problems.add(at("from"), reason);
+        entry.problem("from", "contains our own region, whose callers our nodes accept anyway");
     }
-    let patterns: Vec<Pattern> = reader.each(raw.callers, &at("callers"));
-    let names = reader.required(raw.names, &at("as"));
-    let token = match raw.token.is_absent() {
-        true => None,
-        false => reader.file(raw.token, &at("token")),
-    };
-    let trust = RawCallers {
-        ca: raw.ca,
-        crl: raw.crl,
-        allow: raw.allow,
-        privileged: raw.privileged,
-        issuers: raw.issuers,
-        trusted_signers: raw.trusted_signers,
-    };
-    let trust = caller_trust(trust, key, reader);
-    if !trust.has_trusted_keys() {
-        reader.problems.add(key, "needs ca (protocol v1) or issuers (protocol v2)");
-    }
-    if trust.ca.is_some() && !v1 {
-        reader
-            .problems
-            .add(at("ca"), "needs [vouch] certificate and key, to sign for these callers");
+    let patterns: Vec<Pattern> = entry.each("callers").required().unwrap_or_default();
+    let names = entry.parsed("as").required();
+    let token = entry.file("token").optional();
+    let trust = caller_trust(entry, files);
+    if trust.ca.is_some() && !signs_v1(section) {
+        entry.problem("ca", "needs [vouch] certificate and key, to sign for these callers");
     }
     let ids = CallerIds::from(&trust);
     let complete = |pattern: Pattern| match ids {
@@ -144,21 +115,15 @@ fn callers(
     };
     let patterns: Vec<Pattern> = patterns.into_iter().map(complete).collect();
     for reason in patterns.iter().filter_map(|pattern| unmatched_caller(pattern, &ids)) {
-        reader.problems.warn(at("callers"), reason);
+        entry.warn("callers", reason);
     }
-    let callers = VouchedCallers {
-        from: from.into_iter().collect(),
-        trust,
-        callers: patterns,
-        names: names?,
-        token,
-    };
-    if callers.speaks_v2() && !v2 {
-        reader.problems.add(at("issuers"), "needs [vouch] signer, to sign for these callers");
+    let callers = VouchedCallers { from, trust, callers: patterns, names: names?, token };
+    if callers.speaks_v2() && !section.has("signer") {
+        entry.problem("issuers", "needs [vouch] signer, to sign for these callers");
     }
     if callers.speaks_v2() && callers.token.is_none() {
         let reason = "is missing: a token of our own issuer, whose rights these callers get";
-        reader.problems.add(at("token"), reason);
+        entry.problem("token", reason);
     }
     Some(callers)
 }

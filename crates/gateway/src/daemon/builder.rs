@@ -71,7 +71,7 @@ impl Builder {
             region: config.region.clone(),
             incarnation: clock.incarnation(),
             endpoint: config.link.advertise.clone(),
-            reach: config.link.reach,
+            reach: config.reach,
             state: GatewayState::Starting,
             version: env!("CARGO_PKG_VERSION").to_owned(),
         };

@@ -9,7 +9,8 @@ mod secured;
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use antiphon_broker::{BrokerEvent, Operation, Publication};
-use antiphon_core::{HintsConfig, Limits, NodeEventsConfig, Periods, Reach};
+use antiphon_config::BrokerSection;
+use antiphon_core::Incarnation;
 use antiphon_identity::PeerIdentity;
 use antiphon_testkit::MemoryBroker;
 use serde_json::Value;
@@ -19,9 +20,7 @@ use tokio::{net::TcpListener, time::Instant};
 use super::*;
 use crate::{
     clock::Clock,
-    config::{
-        Admin, Broker as BrokerSection, Link, Log, NamingRules, PolicySource, REPLY_SUBJECT_DEFAULT,
-    },
+    config::{Admin, Link, Log, NamingRules, PolicySource},
     credentials::{
         callers::{CallerTrust, Callers},
         certificates::OwnCertificates,
@@ -93,40 +92,31 @@ impl Fabric {
     fn config(&self, gateway: &str, seeds: Vec<&str>) -> Config {
         let region = region_of(gateway);
         let uri = format!("antiphon://acme/{region}/{gateway}");
+        let (fabric, name) = ("acme".parse().unwrap(), gateway.parse().unwrap());
+        let core =
+            antiphon_core::Config::new(fabric, region.parse().unwrap(), name, Incarnation(0));
+        let auth = antiphon_broker::Auth::Anonymous;
         Config {
             file: "gateway.toml".into(),
-            fabric: "acme".parse().unwrap(),
-            region: region.parse().unwrap(),
-            gateway: gateway.parse().unwrap(),
-            broker: BrokerSection {
-                servers: Vec::new(),
+            core: antiphon_core::Config {
+                seeds: seeds.into_iter().map(endpoint).collect(),
+                export: ["mcollective".parse().unwrap()].into(),
+                ..core
+            },
+            broker: crate::config::Broker {
+                common: BrokerSection { servers: Vec::new(), handshake_first: false, auth },
                 tls: None,
-                handshake_first: false,
-                auth: antiphon_broker::Auth::Anonymous,
                 monitors: Vec::new(),
-                reply_subject: REPLY_SUBJECT_DEFAULT.to_owned(),
-                joined: None,
             },
             link: Link {
                 listen: "127.0.0.1:0".parse().unwrap(),
                 advertise: endpoint(gateway),
                 tls: self.authority.issue(gateway, &[&uri], &[]).into(),
-                seeds: seeds.into_iter().map(endpoint).collect(),
-                peers: None,
-                reach: Reach::All,
                 proxy: None,
                 dial: BTreeMap::new(),
-                costs: BTreeMap::new(),
             },
             naming: NamingRules::default(),
             vault: None,
-            transit: false,
-            transit_trust: BTreeSet::new(),
-            observe: None,
-            answer: BTreeMap::new(),
-            export: ["mcollective".parse().unwrap()].into(),
-            reply_subjects: Vec::new(),
-            federation: BTreeMap::new(),
             policy: crate::config::PolicySource::default(),
             vouch: None,
             admin: Admin::Unix {
@@ -136,10 +126,6 @@ impl Fabric {
             http: None,
             drain_grace: Duration::from_secs(10),
             intake_bytes: 1 << 20,
-            hints: HintsConfig::default(),
-            events: NodeEventsConfig::default(),
-            limits: Limits::default(),
-            periods: Periods::default(),
             audit: None,
             record: None,
             log: Log { json: false, filter: "info".to_owned() },

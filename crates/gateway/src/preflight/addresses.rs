@@ -89,7 +89,7 @@ async fn bind(setting: &'static str, address: SocketAddr) -> ListenResult {
 /// Resolves and dials all seeds at the same time.
 pub(super) async fn seeds(config: &Config) -> Vec<SeedResult> {
     let mut greeting = tokio::task::JoinSet::new();
-    for (index, seed) in config.link.seeds.iter().cloned().enumerate() {
+    for (index, seed) in config.seeds.iter().cloned().enumerate() {
         let config = config.clone();
         greeting.spawn(async move { (index, test_seed(&config, seed).await) });
     }

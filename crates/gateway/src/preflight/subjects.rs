@@ -128,7 +128,7 @@ pub fn publications(config: &Config) -> BTreeSet<PublicationTest> {
 }
 
 fn reply_subject(config: &Config, collective: &Collective) -> String {
-    let template = config.broker.reply_subject.replace("{region}", config.region.as_str());
+    let template = config.reply_template.replace("{region}", config.region.as_str());
     template.replace("{collective}", collective.as_str())
 }
 

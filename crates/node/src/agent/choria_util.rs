@@ -44,7 +44,7 @@ fn info(node: &Node) -> Answer {
         secure_protocol: bool,
         connector_tls: bool,
     }
-    let servers = node.config.broker.servers.iter();
+    let servers = node.config.broker.common.servers.iter();
     let srv = node.config.broker.srv.as_ref();
     Answer::ok(&Output {
         security: match node.config.security {
@@ -89,7 +89,7 @@ impl<'a> ClientOptions<'a> {
     fn of(node: &'a Node) -> Self {
         let broker = &node.config.broker;
         Self {
-            servers: broker.servers.iter().map(ToString::to_string).collect(),
+            servers: broker.common.servers.iter().map(ToString::to_string).collect(),
             dont_randomize_servers: true,
             name: node.identity(),
             pedantic: false,

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use antiphon_broker::config::CONNECT_TIMEOUT_DEFAULT;
 use antiphon_broker::{Auth, Secret, ServerUrl, Srv};
+use antiphon_config::BrokerSection;
 use antiphon_errors::with_sources;
 use antiphon_settings::LIST_SYNTAX;
 use antiphon_wire::{Collective, Identity};
@@ -76,13 +77,14 @@ fn read(keys: &Keys, path: &Path, problems: &mut Problems) -> Option<NodeConfig>
     let connect_timeout =
         keys.duration("plugin.choria.network.connect_timeout", CONNECT_TIMEOUT_DEFAULT, problems);
     let handshake_first = keys.flag("plugin.antiphon.handshake_first", false, problems);
-    let (auth, tls) = (auth(keys), Some(tls?));
+    let common = BrokerSection { servers, handshake_first, auth: auth(keys) };
+    let tls = Some(tls?);
     let config = NodeConfig {
         source: path.to_owned(),
         identity: identity?,
         main_collective: main_collective?,
         collectives,
-        broker: BrokerConfig { servers, srv, connect_timeout, auth, tls, handshake_first },
+        broker: BrokerConfig { common, srv, connect_timeout, tls },
         security: security?,
         status_file: keys.path("plugin.choria.status_file_path"),
         status_interval,

@@ -1,45 +1,12 @@
-//! The problems of a configuration, which are reported together.
+//! Collects the problems of a `server.conf`, which are reported together.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use antiphon_config::Problem;
 use antiphon_identity::v1::CallerLists;
 
-/// One problem in a configuration file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
-    /// The file.
-    pub file: PathBuf,
-    /// The line in the file, starting at 1, if it is known.
-    pub line: Option<usize>,
-    /// The key with its tables (`security.v1.ca`). Empty if the problem concerns the whole file.
-    pub key: String,
-    /// A description of the problem, and of the expected value.
-    pub message: String,
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:", self.file.display())?;
-        if let Some(line) = self.line {
-            write!(f, "{line}:")?;
-        }
-        f.write_str(" ")?;
-        if !self.key.is_empty() {
-            write!(f, "{}: ", self.key)?;
-        }
-        f.write_str(&self.message)
-    }
-}
-
-/// The error for a configuration that cannot be used, with all of its problems.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{}", display(.0))]
-pub struct ConfigError(pub Vec<Problem>);
-
-fn display(problems: &[Problem]) -> String {
-    problems.iter().map(Problem::to_string).collect::<Vec<_>>().join("\n")
-}
+use super::ConfigError;
 
 /// A collector for the problems of one file.
 #[derive(Debug)]
@@ -55,8 +22,7 @@ impl Problems {
 
     /// Adds a problem with `key`. It is reported once, even if several settings depend on the key.
     pub(crate) fn add(&mut self, key: impl Into<String>, message: impl fmt::Display) {
-        let message = message.to_string();
-        let problem = Problem { file: self.file.clone(), line: None, key: key.into(), message };
+        let problem = Problem::new(&self.file, key, message);
         if !self.found.contains(&problem) {
             self.found.push(problem);
         }

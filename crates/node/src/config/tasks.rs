@@ -3,11 +3,9 @@
 use std::path::PathBuf;
 
 use antiphon_broker::Srv;
+use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_puppet::{ENVIRONMENT, Modules, Server, TlsFiles};
-
-use super::Problems;
-use super::table::Table;
 
 /// The default folder for runs of tasks.
 const SPOOL: &str = "/var/lib/antiphon-node/tasks";
@@ -120,45 +118,30 @@ impl TasksConfig {
 }
 
 /// Reads the `[tasks]` table.
-pub(super) fn read(mut table: Table, problems: &mut Problems) -> Option<TasksConfig> {
-    let server = table.text("server", problems);
-    let tls = table.table("tls", problems).map(|table| tls(table, problems));
-    let modules = table.text("modules", problems).map(|text| {
-        let folders = text.split(':').filter(|folder| !folder.is_empty());
-        folders.map(|folder| table.beside(folder)).collect::<Vec<_>>()
-    });
-    let environments = match table.has("environments") {
-        true => table.texts("environments", problems),
-        false => vec![ENVIRONMENT.to_owned()],
-    };
-    let environments = problems.keep(&table.name("environments"), Environments::new(environments));
-    let spool = table.path("spool", problems);
-    let (server_key, tls_key) = (table.name("server"), table.name("tls"));
-    table.finish(problems);
-    let files = match (server, modules) {
+pub(super) fn read(table: &Table<'_>) -> Option<TasksConfig> {
+    let tls = table.table("tls").optional().and_then(|table| tls(&table));
+    let environments = table.texts("environments").or([ENVIRONMENT.to_owned()]);
+    let environments = table.keep("environments", Environments::new(environments));
+    let spool = table.path("spool").optional();
+    let files = match (table.text("server").optional(), table.search_path("modules").optional()) {
         (Some(url), None) => {
-            let Some(tls) = tls else {
-                problems.add(tls_key, "is missing: set `certificate`, `key` and `ca`");
-                return None;
-            };
+            if !table.has("tls") {
+                table.problem("tls", "is missing: set `certificate`, `key` and `ca`");
+            }
             let tls = tls?;
-            problems
-                .keep(&server_key, Server::new(&url, &tls).map_err(|error| with_sources(&error)))?;
+            table.keep("server", Server::new(&url, &tls).map_err(|error| with_sources(&error)))?;
             TaskFiles::Server(PuppetServer { url, srv: None, tls })
         }
         (None, Some(folders)) => TaskFiles::Modules(Modules::new(folders)),
         (Some(_), Some(_)) | (None, None) => {
-            problems.add(server_key, "requires either this key or `tasks.modules`");
+            table.problem("server", "requires either this key or `tasks.modules`");
             return None;
         }
     };
     Some(TasksConfig::new(files, environments?, spool))
 }
 
-fn tls(mut table: Table, problems: &mut Problems) -> Option<TlsFiles> {
-    let certificate = table.required("certificate", problems, Table::path);
-    let key = table.required("key", problems, Table::path);
-    let ca = table.required("ca", problems, Table::path);
-    table.finish(problems);
+fn tls(table: &Table<'_>) -> Option<TlsFiles> {
+    let [certificate, key, ca] = ["certificate", "key", "ca"].map(|key| table.path(key).required());
     Some(TlsFiles { ca: ca?, own: Some((certificate?, key?)) })
 }

@@ -57,8 +57,8 @@ fn a_pattern_that_matches_no_caller_is_reported_with_its_line() {
 #[test]
 fn tls_may_start_before_the_server_sends_anything() {
     let text = SMALL.replace("[broker]", "[broker]\nhandshake_first = true");
-    assert!(load(&text).unwrap().broker.handshake_first);
-    assert!(!load(SMALL).unwrap().broker.handshake_first);
+    assert!(load(&text).unwrap().broker.common.handshake_first);
+    assert!(!load(SMALL).unwrap().broker.common.handshake_first);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Opens the broker connection of a configuration.
 
-use antiphon_broker::{Broker, BrokerConfig, connect};
+use antiphon_broker::{Broker, connect};
 use tokio_util::sync::CancellationToken;
 
 use super::StartError;
@@ -21,18 +21,13 @@ pub(super) fn open(
     name: &str,
 ) -> Result<(Broker, Option<Renewal>), StartError> {
     let wrong = |detail: String| StartError::Broker { identity: name.to_owned(), detail };
-    let mut broker = BrokerConfig::new(settings.servers.clone(), name);
+    let tls = settings.tls.as_ref().map(Renewal::new).transpose().map_err(wrong)?;
+    let (renewal, tls) = tls.unzip();
+    let mut broker = settings.common.connection(name, tls);
     broker.srv = settings.srv.clone();
     broker.connect_timeout = settings.connect_timeout;
-    broker.auth = settings.auth.clone();
     broker.queue_len_max = QUEUE_LEN;
     broker.memory_bytes_max = INTAKE_BYTES_MAX;
-    let mut renewal = None;
-    if let Some(files) = &settings.tls {
-        let (watched, options) = Renewal::new(files).map_err(wrong)?;
-        let options = if settings.handshake_first { options.handshake_first() } else { options };
-        (renewal, broker.tls) = (Some(watched), Some(options));
-    }
     broker.auth.check().map_err(|error| wrong(error.to_string()))?;
     let broker = connect(broker, CancellationToken::new());
     Ok((broker.map_err(|error| wrong(error.to_string()))?, renewal))

@@ -133,7 +133,8 @@ pub(super) fn run(mut args: Args) -> Result<Exit, Failure> {
         print(&text)?;
         return Ok(Exit::Good);
     }
-    let (name, config::Config { fabric, region, gateway, .. }) = (file.display(), &config);
+    let name = file.display();
+    let antiphon_core::Config { fabric, region, gateway, .. } = &config.core;
     let written = format!("{name}: gateway {gateway} of region {region} in fabric {fabric}");
     if install {
         service::install(answers, force)?;

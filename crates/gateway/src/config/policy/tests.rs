@@ -1,3 +1,5 @@
+use antiphon_core::policy::{Effect, Follow, Rate};
+
 use super::*;
 
 fn read(text: &str) -> Policy {

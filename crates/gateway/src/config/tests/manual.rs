@@ -3,21 +3,10 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-use serde::{
-    Deserialize, Deserializer,
-    de::{
-        DeserializeSeed, IntoDeserializer, MapAccess, SeqAccess, Visitor,
-        value::{Error, StrDeserializer},
-    },
-    forward_to_deserialize_any,
-};
+use antiphon_config::{File, Program};
 
 use crate::{
-    config::{
-        check,
-        policy::{policy_text, raw::RawPolicy},
-        raw::RawConfig,
-    },
+    config::{CallerIds, check, policy, policy_text, resolve},
     testing::Authority,
 };
 
@@ -44,94 +33,20 @@ role = "antiphon-eu"
 callers = { ca = "ca.pem" }
 "#;
 
-/// A deserializer that visits every field of a type as if it were present, and collects the keys.
-struct Keys<'a> {
-    at: String,
-    found: &'a mut BTreeSet<String>,
-}
-
-impl<'de> Deserializer<'de> for Keys<'_> {
-    type Error = Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.found.insert(self.at);
-        visitor.visit_bool(true)
-    }
-
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_some(self)
-    }
-
-    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        visitor.visit_seq(SingleElement(Some(self)))
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _: &'static str,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Error> {
-        self.found.insert(self.at.clone());
-        visitor.visit_map(Fields { of: self, left: fields.iter(), value: "" })
-    }
-
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf unit unit_struct newtype_struct tuple
-        tuple_struct map enum identifier ignored_any
-    }
-}
-
-/// A list with a single element.
-struct SingleElement<'a>(Option<Keys<'a>>);
-
-impl<'de> SeqAccess<'de> for SingleElement<'_> {
-    type Error = Error;
-
-    fn next_element_seed<T: DeserializeSeed<'de>>(
-        &mut self,
-        seed: T,
-    ) -> Result<Option<T::Value>, Error> {
-        self.0.take().map(|keys| seed.deserialize(keys)).transpose()
-    }
-}
-
-/// All fields of a table.
-struct Fields<'a> {
-    of: Keys<'a>,
-    left: std::slice::Iter<'static, &'static str>,
-    value: &'static str,
-}
-
-impl<'de> MapAccess<'de> for Fields<'_> {
-    type Error = Error;
-
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Error> {
-        let Some(field) = self.left.next() else { return Ok(None) };
-        self.value = field;
-        let name: StrDeserializer<'_, Error> = field.into_deserializer();
-        seed.deserialize(name).map(Some)
-    }
-
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
-        let at = below(&self.of.at, self.value);
-        seed.deserialize(Keys { at, found: self.of.found })
-    }
-}
+/// The tables of a configuration whose keys are only read if the table is present.
+const OPTIONAL_TABLES: &str = "[broker.tls]\n[broker.choria]\n[link.tls]\n[admin.tls]\n\
+    [identity.vault]\n[policy.callers]\n[vouch.signer]\n[[vouch.callers]]\n";
 
 fn below(table: &str, key: &str) -> String {
     if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") }
 }
 
-/// Returns the keys that a type reads, including those of tables.
-fn keys_of<T: for<'de> Deserialize<'de>>() -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    T::deserialize(Keys { at: String::new(), found: &mut found }).unwrap();
-    found.remove("");
-    found
+/// Returns the keys that a function asks for, including those of tables. The tables of the text are
+/// empty, so this also finds a function that returns at a missing key before it asks for the others.
+fn keys_of(text: &str, read: impl FnOnce(&File<'_>)) -> BTreeSet<String> {
+    let file = File::parse(Path::new("empty.toml"), text, Program::Gateway).unwrap();
+    read(&file);
+    file.known_keys().iter().map(|key| key.replace(".0.", ".")).collect()
 }
 
 /// Returns the keys that a page documents, each with its default if that is a value. A heading
@@ -187,12 +102,15 @@ fn with(text: &str, key: &str, value: &str) -> String {
 
 #[test]
 fn every_key_of_the_configuration_is_documented() {
-    assert_eq!(names(&documented("configuration.md")), keys_of::<RawConfig>());
+    let keys = keys_of(OPTIONAL_TABLES, |file| drop(resolve::read(Path::new(""), file)));
+    assert_eq!(names(&documented("configuration.md")), keys);
 }
 
 #[test]
 fn every_key_of_a_policy_is_documented() {
-    assert_eq!(names(&documented("policy.md")), keys_of::<RawPolicy>());
+    let rules = "[[export]]\n[[accept]]\n[[transit]]\n";
+    let keys = keys_of(rules, |file| drop(policy::read(&file.root(), &CallerIds::Any)));
+    assert_eq!(names(&documented("policy.md")), keys);
 }
 
 /// Setting a key to its documented default must not change the configuration.

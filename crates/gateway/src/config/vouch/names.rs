@@ -1,8 +1,9 @@
 //! Checks that no two callers get the same name.
 
+use antiphon_config::Table;
 use antiphon_core::policy::Pattern;
 
-use crate::{config::problem::ProblemList, credentials::vouch::VouchedCallers};
+use crate::credentials::vouch::VouchedCallers;
 
 /// The callers that match one pattern of a `[[vouch.callers]]` entry.
 struct Named<'a> {
@@ -17,7 +18,7 @@ struct Named<'a> {
 
 /// Reports two mistakes: templates that add nothing to the caller's own name, unless `{id}` states
 /// that this is intended, and names that two callers would share.
-pub(super) fn check(all: &[VouchedCallers], problems: &mut ProblemList) {
+pub(super) fn check(all: &[VouchedCallers], section: &Table<'_>) {
     let mut known: Vec<Named<'_>> = Vec::new();
     for (index, callers) in all.iter().enumerate() {
         let template = &callers.names;
@@ -26,7 +27,7 @@ pub(super) fn check(all: &[VouchedCallers], problems: &mut ProblemList) {
                 "is {template}, which gives them names like those of our own callers: add their region, as in \
                  choria={{name}}.us, or use {{id}} if they are the same people"
             );
-            problems.add(format!("vouch.callers.{index}.as"), reason);
+            section.problem(&format!("callers.{index}.as"), reason);
             continue;
         }
         for pattern in &callers.callers {
@@ -35,7 +36,7 @@ pub(super) fn check(all: &[VouchedCallers], problems: &mut ProblemList) {
                     "{pattern} matches callers of several kinds, such as choria=bob and okta=bob, who would get the \
                      same name from {template}: begin the pattern with the kind, as in choria=*, or use {{id}}"
                 );
-                problems.add(format!("vouch.callers.{index}.callers"), reason);
+                section.problem(&format!("callers.{index}.callers"), reason);
                 continue;
             };
             let names = template.fill(pattern.as_str());
@@ -45,7 +46,7 @@ pub(super) fn check(all: &[VouchedCallers], problems: &mut ProblemList) {
                     "two callers could get the same name: {} for {pattern}, and {} for vouch.callers.{}",
                     named.names, other.names, other.index
                 );
-                problems.add(format!("vouch.callers.{index}.as"), reason);
+                section.problem(&format!("callers.{index}.as"), reason);
             }
             known.push(named);
         }

@@ -17,7 +17,7 @@ impl Fabric {
     /// Starts a gateway with these keys in `[admin.answer]`.
     async fn start_answering(&mut self, gateway: &str, seeds: Vec<&str>, keys: &str) {
         let region = region_of(gateway);
-        let config = self.config(gateway, seeds);
+        let mut config = self.config(gateway, seeds);
         let text = format!(
             "fabric = 'acme'\nregion = '{region}'\n[broker]\nservers = ['nats://localhost:4222']\n\
              [link]\nlisten = '0.0.0.0:7440'\nadvertise = 'localhost:7440'\n\
@@ -25,8 +25,11 @@ impl Fabric {
              [export]\ncollectives = ['mcollective']\n[admin.answer]\n{keys}"
         );
         let file = self.authority.folder().join("gateway.toml");
-        let config::Config { answer, folders, .. } = config::check_text(&file, &text).unwrap();
-        self.start_with(Config { answer, folders, ..config }).await;
+        let config::Config { core: antiphon_core::Config { answer, .. }, folders, .. } =
+            config::check_text(&file, &text).unwrap();
+        config.answer = answer;
+        config.folders = folders;
+        Box::pin(self.start_with(config)).await;
     }
 
     async fn ask(&self, from: &str, to: &str, topic: &str) -> Result<Value, AskFailure> {

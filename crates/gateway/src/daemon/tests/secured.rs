@@ -66,7 +66,7 @@ impl Secured {
         let files = CredentialFiles::new(of(".pem"), of("-key.pem"), of("-ca.pem"));
         config.link.tls = CredentialFiles { crl: vec![of("-crl.pem")], ..files }.into();
         config.link.advertise = endpoint.clone();
-        config.link.seeds = self.endpoints.values().take(1).cloned().collect();
+        config.seeds = self.endpoints.values().take(1).cloned().collect();
         let environment = Environment {
             clock: self.fabric.clock,
             seed: 7,

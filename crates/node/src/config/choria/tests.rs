@@ -42,7 +42,8 @@ fn the_file_of_an_existing_node_works_as_it_is() {
     let config = load(SERVER_CONF, Some(plugin)).unwrap();
     assert_eq!(config.identity.as_str(), "n1.example.net");
     assert_eq!(config.collectives.len(), 2);
-    let servers: Vec<String> = config.broker.servers.iter().map(ToString::to_string).collect();
+    let servers: Vec<String> =
+        config.broker.common.servers.iter().map(ToString::to_string).collect();
     assert_eq!(servers, ["nats://127.0.0.1:4222", "nats://b2:4222"]);
     assert_eq!(config.facts_files.len(), 2);
     assert_eq!(config.authorization, Authorization::Off);
@@ -61,7 +62,7 @@ fn a_file_that_names_no_brokers_leaves_them_to_dns_and_then_to_the_default() {
     let hosts = "plugin.choria.middleware_hosts = nats://127.0.0.1:4222, b2:4222";
     let servers = |text: &str| {
         let broker = load(text, None).unwrap().broker;
-        let servers: Vec<String> = broker.servers.iter().map(ToString::to_string).collect();
+        let servers: Vec<String> = broker.common.servers.iter().map(ToString::to_string).collect();
         (servers, broker.srv)
     };
     let puppet = vec!["nats://puppet:4222".to_owned()];
@@ -166,7 +167,7 @@ fn settings_of_puppet_and_of_the_connection_are_those_of_choria() {
     let splay = PuppetSplay { enabled: false, limit: Duration::ZERO };
     assert_eq!(config.agents.puppet_splay, splay);
     assert_eq!(config.broker.connect_timeout, Duration::from_secs(90));
-    assert!(config.broker.handshake_first && !default.broker.handshake_first);
+    assert!(config.broker.common.handshake_first && !default.broker.common.handshake_first);
     for wrong in
         ["plugin.puppet.splaylimit = soon\n", "plugin.choria.network.connect_timeout = 0\n"]
     {

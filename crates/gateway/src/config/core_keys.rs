@@ -1,0 +1,157 @@
+//! The keys that reach the state machine. Their defaults are those of [`Core::new`].
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_config::Table;
+use antiphon_core::{Config as Core, Limits, RegionId, WantedEvents};
+use antiphon_wire::{Cluster, Collective};
+use serde::Deserialize;
+
+use super::{HINTS_POLL_MIN, admin};
+
+/// Most bytes that identities and headers add to the size of a frame.
+const FRAME_OVERHEAD_MAX: u64 = 2 << 20;
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected true, false or a list of collectives")]
+enum Observe {
+    All(bool),
+    Collectives(Vec<String>),
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected \"all\" or a list of regions")]
+enum Regions {
+    All(All),
+    Listed(Vec<String>),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum All {
+    All,
+}
+
+/// Changes the defaults in `core` to the values that the file sets.
+pub(super) fn read(root: &Table<'_>, core: &mut Core) {
+    let broker = root.section("broker");
+    broker.text("reply_subject").try_map(template).assign(&mut core.reply_template);
+    core.joinable = regions(&broker, "joined");
+
+    let export = root.section("export");
+    core.export = export.each("collectives").required().unwrap_or_default();
+    export.texts("reply_subjects").try_each(subject).assign(&mut core.reply_subjects);
+    core.observe = observe(root, &core.export);
+
+    let transit = root.section("transit");
+    transit.flag("allow").assign(&mut core.transit);
+    transit.each("trust").map(Some).assign(&mut core.transit_trust);
+
+    let names = root.section("federation").texts_by_name("names").parse_keys::<Cluster>();
+    let names = names.parse_values().or_default().into_iter();
+    core.federation = names.map(|(name, region)| (name.to_string(), region)).collect();
+    core.answer = admin::answer(&root.section("admin").section("answer"));
+
+    link(&root.section("link"), core);
+    hints(&root.section("hints"), core);
+    events(&root.section("events"), core);
+    limits(&root.section("limits"), &mut core.limits);
+}
+
+fn link(table: &Table<'_>, core: &mut Core) {
+    table.each("seeds").assign(&mut core.seeds);
+    core.peers = regions(table, "peers");
+    table.get("reach").assign(&mut core.reach);
+    table.get::<BTreeMap<String, u32>>("costs").parse_keys().assign(&mut core.costs);
+    table.duration("ping").assign(&mut core.periods.ping);
+    table.duration("timeout").assign(&mut core.periods.link_timeout);
+    table.duration("resume").assign(&mut core.periods.resume);
+    if core.periods.link_timeout < core.periods.ping.saturating_mul(2) {
+        table.problem("timeout", "must be at least twice link.ping, to tolerate a lost ping");
+    }
+    if core.seeds.is_empty() && !core.reach.is_all() {
+        let reason =
+            "is missing, but gateways of other regions cannot dial this one: name one of them";
+        table.warn("seeds", reason);
+    }
+}
+
+fn hints(table: &Table<'_>, core: &mut Core) {
+    let poll = table.duration("poll");
+    poll.check(|poll| *poll >= HINTS_POLL_MIN, "must be at least a second")
+        .assign(&mut core.hints.poll);
+    table.flag("lifecycle").assign(&mut core.hints.lifecycle);
+    table.each("identities").assign(&mut core.hints.identities);
+    table.get("services").assign(&mut core.hints.services);
+}
+
+fn events(table: &Table<'_>, core: &mut Core) {
+    table.get("send").assign(&mut core.events.send);
+    table.get("bytes_per_second").positive().assign(&mut core.events.bytes_per_second);
+    let receive = table.section("receive");
+    let kinds = receive.get("kinds").or_default();
+    core.events.receive = match regions(&receive, "from") {
+        // For other gateways, an empty list means all regions.
+        Some(from) if from.is_empty() => WantedEvents::default(),
+        from => WantedEvents { kinds, from: from.unwrap_or_default() },
+    };
+}
+
+fn limits(table: &Table<'_>, limits: &mut Limits) {
+    table.get("hops").positive().assign(&mut limits.hops);
+    table.get("frame_bytes").positive().assign(&mut limits.frame_bytes_max);
+    table.get("queue_bytes").positive().assign(&mut limits.queue_bytes_max);
+    table.get("retention_bytes").positive().assign(&mut limits.retention_bytes_max);
+    table.get("window_bytes").positive().assign(&mut limits.window_bytes);
+    table.get("gateways").positive().assign(&mut limits.gateways_max);
+    if limits.window_bytes < limits.frame_bytes_max.saturating_add(FRAME_OVERHEAD_MAX) {
+        let reason = "must exceed limits.frame_bytes by 2 MiB, so that the largest frame fits";
+        table.problem("window_bytes", reason);
+    }
+}
+
+/// Returns the exported collectives that the gateway only observes, or `None` if it forwards all.
+fn observe(root: &Table<'_>, export: &BTreeSet<Collective>) -> Option<BTreeSet<Collective>> {
+    let names = match root.get("observe").optional()? {
+        Observe::All(observes) => return observes.then(|| export.clone()),
+        Observe::Collectives(names) => names,
+    };
+    let observed: BTreeSet<Collective> = root.parse_all("observe", &names);
+    for collective in observed.difference(export) {
+        root.problem("observe", format_args!("{collective} is not in export.collectives"));
+    }
+    Some(observed).filter(|observed| !observed.is_empty())
+}
+
+/// Returns a list of regions, or `None` for all regions, which is the default.
+fn regions(table: &Table<'_>, name: &str) -> Option<BTreeSet<RegionId>> {
+    match table.get(name).optional()? {
+        Regions::All(All::All) => None,
+        Regions::Listed(regions) => Some(table.parse_all(name, &regions)),
+    }
+}
+
+/// Accepts a subject. It may contain `{region}` and `{collective}`, but no wildcards.
+fn template(text: String) -> Result<String, String> {
+    let example = text.replace("{region}", "r").replace("{collective}", "c");
+    if example.contains(['{', '}']) {
+        return Err(format!(
+            "{text:?} may contain {{region}} and {{collective}}, but no other braces"
+        ));
+    }
+    if example.contains(['*', '>']) {
+        return Err(format!("{text:?} must not contain wildcards"));
+    }
+    subject(text)
+}
+
+/// Accepts a NATS subject. Wildcards are allowed.
+fn subject(text: String) -> Result<String, String> {
+    const FORM: &str = "tokens with dots in between, * for one token, > for the rest";
+    let is_odd = |c: char| c.is_whitespace() || c.is_control() || c == '*' || c == '>';
+    let is_token = |token: &str| token == "*" || !(token.is_empty() || token.contains(is_odd));
+    if text == ">" || text.strip_suffix(".>").unwrap_or(&text).split('.').all(is_token) {
+        return Ok(text);
+    }
+    Err(format!("{text:?} is not a NATS subject: {FORM}"))
+}

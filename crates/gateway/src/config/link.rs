@@ -1,0 +1,44 @@
+//! The keys of `[link]` for sockets and certificates. Its other keys reach the state machine.
+
+use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
+
+use antiphon_config::Table;
+use antiphon_core::RegionId;
+use antiphon_errors::with_sources;
+use antiphon_identity::{CredentialFiles, TrustBundle};
+
+use super::{Link, files::Files, proxy::proxy};
+
+pub(super) fn link(root: &Table<'_>, files: &Files) -> Option<Link> {
+    let table = root.section("link");
+    let listen = table.text("listen").try_map(address).required();
+    let advertise = table.parsed("advertise").required();
+    let dial = table.texts_by_name("dial").parse_keys().parse_values().or_default();
+    let proxy = proxy(&table);
+    let region_cas = region_cas(&root.section("identity"), files);
+    if !table.has("tls") {
+        table.problem("tls", "is missing: links always use TLS");
+    }
+    let tls = table.table("tls").optional()?;
+    let tls = files.load(&tls, CredentialFiles { region_cas, ..files.credentials(&tls)? });
+    Some(Link { listen: listen?, advertise: advertise?, tls, proxy, dial })
+}
+
+/// Parses an address to listen on.
+pub(super) fn address(text: String) -> Result<SocketAddr, String> {
+    let hint = "is not address:port, such as 0.0.0.0:7440 or [::]:7440";
+    text.parse().map_err(|_| format!("{text:?} {hint}"))
+}
+
+/// Returns the CAs that may issue certificates for one region only, by region.
+fn region_cas(identity: &Table<'_>, files: &Files) -> BTreeMap<String, PathBuf> {
+    let cas = identity.section("cas");
+    let ca = |name: &str| {
+        let path = files.file(&cas, name);
+        let region: RegionId = identity.keep("cas", name.parse())?;
+        let load = |path: PathBuf| TrustBundle::from_file(&path).map(|_| path.clone());
+        let path = path.try_map(|path| load(path).map_err(|error| with_sources(&error)));
+        Some((region.to_string(), path.optional()?))
+    };
+    cas.names().into_iter().filter_map(ca).collect()
+}
