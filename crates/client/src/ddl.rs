@@ -1,172 +1,96 @@
-//! DDLs, which describe agents: their actions, the inputs and outputs of these, and the display of
-//! results.
-//!
-//! The format is `https://choria.io/schemas/mcorpc/ddl/v1/agent.json`, limited to the parts
-//! that a client needs.
+//! DDLs, which describe agents. They are found among the built-in ones and in library folders.
 
-mod find;
-mod input;
+use std::path::{Path, PathBuf};
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+pub use antiphon_ddl::{
+    Action, AgentDdl, Aggregate, DdlError, Display, Input, InputError, Metadata, Output,
+};
+use antiphon_text::read_sound_text;
 
-use serde::Deserialize;
-use serde_json::Value;
+const BUILTIN: [(&str, &str); 7] = [
+    ("bolt_tasks", include_str!("ddl/builtin/bolt_tasks.json")),
+    ("choria_util", include_str!("ddl/builtin/choria_util.json")),
+    ("package", include_str!("ddl/builtin/package.json")),
+    ("puppet", include_str!("ddl/builtin/puppet.json")),
+    ("rpcutil", include_str!("ddl/builtin/rpcutil.json")),
+    ("service", include_str!("ddl/builtin/service.json")),
+    ("shell", include_str!("ddl/builtin/shell.json")),
+];
 
-pub use find::{DdlError, find};
-pub use input::InputError;
-
-/// The timeout in seconds if a DDL specifies 0.
-const TIMEOUT_DEFAULT_SECS: u64 = 10;
-
-/// The description of an agent.
-#[derive(Clone, Debug, Deserialize)]
-pub struct AgentDdl {
-    /// General properties of the agent.
-    pub metadata: Metadata,
-    /// The actions of the agent.
-    pub actions: Vec<Action>,
-}
-
-/// The general properties of an agent.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Metadata {
-    /// The agent's name.
-    pub name: String,
-    /// The version of the agent.
-    #[serde(default)]
-    pub version: String,
-    /// The timeout of an action, in seconds. 0 means 10 seconds.
-    #[serde(default)]
-    pub timeout: u64,
-    /// True if any single node may answer for all.
-    #[serde(default)]
-    pub service: bool,
-}
-
-/// One action of an agent.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Action {
-    /// The name of the action.
-    #[serde(rename = "action")]
-    pub name: String,
-    /// The description of the action.
-    #[serde(default)]
-    pub description: String,
-    /// The replies that are shown by default.
-    #[serde(default)]
-    pub display: Display,
-    /// The inputs, by name.
-    #[serde(default)]
-    pub input: BTreeMap<String, Input>,
-    /// The outputs, by name.
-    #[serde(default)]
-    pub output: BTreeMap<String, Output>,
-    /// The summaries of outputs over all replies.
-    #[serde(default)]
-    pub aggregate: Vec<Aggregate>,
-}
-
-/// The replies that a client shows by default.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Display {
-    /// Successful replies.
-    Ok,
-    /// Failed replies.
-    #[default]
-    #[serde(alias = "")]
-    Failed,
-    /// All replies.
-    Always,
-}
-
-/// One input of an action.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub struct Input {
-    /// The type: `string`, `integer`, `float`, `number`, `boolean`, `list`, `hash` or `array`.
-    /// Empty means `string`.
-    #[serde(rename = "type", default)]
-    pub kind: String,
-    /// True if the input may be omitted.
-    #[serde(default)]
-    pub optional: bool,
-    /// The value if the input is omitted.
-    #[serde(default)]
-    pub default: Option<Value>,
-    /// The validation of a string: a regular expression, or the name of a known check.
-    #[serde(default)]
-    pub validation: Option<String>,
-    /// The maximum length of a string, in bytes. 0 means no limit, and also disables the
-    /// validation.
-    #[serde(default)]
-    pub maxlength: usize,
-    /// The allowed values of a `list`.
-    #[serde(default)]
-    pub list: Vec<String>,
-}
-
-/// One output of an action.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub struct Output {
-    /// The heading in the output for users. Empty if the name of the output is used.
-    #[serde(default)]
-    pub display_as: String,
-    /// The value if a reply omits the output.
-    #[serde(default)]
-    pub default: Option<Value>,
-}
-
-/// The summary of one output over all replies.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Aggregate {
-    /// `summary`, `boolean_summary`, `average` or `chart`.
-    pub function: String,
-    /// The name of the output, and optionally an object with options.
-    #[serde(default)]
-    pub args: Vec<Value>,
-}
-
-impl AgentDdl {
-    /// Returns the action with this name.
-    ///
-    /// # Errors
-    /// Returns [`DdlError::UnknownAction`] with the known names.
-    pub fn action(&self, name: &str) -> Result<&Action, DdlError> {
-        self.actions.iter().find(|action| action.name == name).ok_or_else(|| {
-            let known: Vec<_> = self.actions.iter().map(|action| action.name.as_str()).collect();
-            DdlError::UnknownAction {
-                agent: self.metadata.name.clone(),
-                action: name.to_owned(),
-                known: known.join(", "),
-            }
-        })
+/// Finds the DDL of an agent: a built-in one, or `<folder>/{choria,mcollective}/agent/<agent>.json`
+/// in the first library folder that contains it.
+///
+/// # Errors
+/// Returns [`DdlError::UnknownAgent`], or an error if a file cannot be used.
+pub fn find(agent: &str, folders: &[PathBuf]) -> Result<AgentDdl, DdlError> {
+    if let Some((name, text)) = BUILTIN.iter().find(|(name, _)| *name == agent) {
+        return parse(text, Path::new(name));
     }
-
-    /// Returns the time that an action may take on a node.
-    pub fn timeout(&self) -> Duration {
-        match self.metadata.timeout {
-            0 => Duration::from_secs(TIMEOUT_DEFAULT_SECS),
-            seconds => Duration::from_secs(seconds),
-        }
-    }
-}
-
-impl Action {
-    /// Returns the heading of an output.
-    pub fn heading<'a>(&'a self, output: &'a str) -> &'a str {
-        match self.output.get(output) {
-            Some(described) if !described.display_as.is_empty() => &described.display_as,
-            _ => output,
-        }
-    }
-
-    /// Adds the default values of outputs that are missing in `data`, the data of a reply.
-    pub fn fill_in_outputs(&self, data: &mut serde_json::Map<String, Value>) {
-        for (name, output) in &self.output {
-            if let Some(default) = output.default.as_ref().filter(|value| !value.is_null()) {
-                data.entry(name.clone()).or_insert_with(|| default.clone());
+    // A name with a path separator could lead out of the folder.
+    if !agent.contains(['/', '\\']) {
+        for path in candidates(agent, folders) {
+            match read_sound_text(&path) {
+                Ok(text) => return parse(&text, &path),
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                Err(source) => return Err(DdlError::Read { path, source }),
             }
         }
+    }
+    let searched = match folders {
+        [] => "any folder, because libdir is not set".to_owned(),
+        folders => folders.iter().map(|f| f.display().to_string()).collect::<Vec<_>>().join(", "),
+    };
+    Err(DdlError::UnknownAgent { agent: agent.to_owned(), searched })
+}
+
+fn candidates(agent: &str, folders: &[PathBuf]) -> impl Iterator<Item = PathBuf> {
+    let file = format!("{agent}.json");
+    folders.iter().flat_map(move |folder| {
+        ["choria", "mcollective"].map(|kind| folder.join(kind).join("agent").join(&file))
+    })
+}
+
+fn parse(text: &str, path: &Path) -> Result<AgentDdl, DdlError> {
+    serde_json::from_str(text)
+        .map_err(|source| DdlError::Malformed { path: path.to_owned(), source })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_built_in_description_is_well_formed_and_under_its_own_name() {
+        for (name, _) in BUILTIN {
+            let ddl = find(name, &[]).unwrap();
+            assert_eq!(ddl.metadata.name, name);
+            for action in &ddl.actions {
+                for aggregate in &action.aggregate {
+                    let output = aggregate.args[0].as_str().unwrap();
+                    assert!(action.output.contains_key(output), "{name} {}", action.name);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn descriptions_are_found_in_library_folders() {
+        let folder = tempfile::tempdir().unwrap();
+        let agents = folder.path().join("mcollective/agent");
+        std::fs::create_dir_all(&agents).unwrap();
+        let text = r#"{"metadata":{"name":"echo","timeout":3},"actions":[{"action":"say"}]}"#;
+        std::fs::write(agents.join("echo.json"), text).unwrap();
+        std::fs::write(agents.join("bad.json"), "{").unwrap();
+        let folders = [folder.path().to_owned()];
+
+        let echo = find("echo", &folders).unwrap();
+
+        assert_eq!(echo.timeout().as_secs(), 3);
+        assert!(echo.action("say").is_ok());
+        let unknown = echo.action("sing").unwrap_err().to_string();
+        assert_eq!(unknown, "agent echo has no action \"sing\"; it has say");
+        assert!(matches!(find("bad", &folders), Err(DdlError::Malformed { .. })));
+        assert!(matches!(find("nosuch", &folders), Err(DdlError::UnknownAgent { .. })));
+        assert!(matches!(find("../agent/echo", &folders), Err(DdlError::UnknownAgent { .. })));
     }
 }

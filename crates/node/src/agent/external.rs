@@ -72,7 +72,7 @@ pub(super) async fn load(folder: &Path, config: &Path) -> Vec<Agent> {
     for (ddl, program) in candidates(folder) {
         let parsed = read_text(&ddl).ok().map(|text| Ddl::parse(&text.content));
         let parsed = match parsed {
-            Some(Ok(parsed)) if parsed.metadata.provider.as_deref() == Some("external") => parsed,
+            Some(Ok(parsed)) if parsed.origin.provider.as_deref() == Some("external") => parsed,
             Some(Ok(_)) | None => continue,
             Some(Err(error)) => {
                 warn!(ddl = %ddl.display(), error = with_sources(&error), "external agent ignored");
@@ -174,7 +174,7 @@ impl External {
             Ok(mut reply) => {
                 let outputs = reply.data.get_or_insert_with(|| json!({})).as_object_mut();
                 if let (Some(action), Some(outputs)) = (ddl.action(&call.action), outputs) {
-                    action.complete(outputs);
+                    action.fill_in_outputs(outputs);
                 }
                 reply.into()
             }

@@ -94,16 +94,17 @@ fn agent_inventory(node: &Node) -> Answer {
     }
     let entries = node.agents.values().map(|agent| {
         let about = &agent.ddl.metadata;
+        let origin = &agent.ddl.origin;
         Entry {
             agent: &about.name,
-            license: &about.license,
-            author: &about.author,
+            license: &origin.license,
+            author: &origin.author,
             timeout: agent.ddl.timeout().as_secs(),
             name: &about.name,
             version: &about.version,
-            url: &about.url,
-            description: &about.description,
-            provider: about.provider.as_deref(),
+            url: &origin.url,
+            description: &origin.description,
+            provider: origin.provider.as_deref(),
             service: about.service,
         }
     });

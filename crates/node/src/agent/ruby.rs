@@ -119,7 +119,7 @@ fn agents(config: &AgentsConfig) -> Vec<(Ddl, PathBuf)> {
 fn agent(description: &Path) -> Option<Ddl> {
     match Ddl::parse(&read_text(description).ok()?.content) {
         Ok(ddl) => {
-            let is_ruby = matches!(ddl.metadata.provider.as_deref(), None | Some("" | "ruby"));
+            let is_ruby = matches!(ddl.origin.provider.as_deref(), None | Some("" | "ruby"));
             (is_ruby && !NEVER_RUBY.contains(&&*ddl.metadata.name)).then_some(ddl)
         }
         Err(error) => {

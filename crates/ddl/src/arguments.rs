@@ -1,11 +1,9 @@
 //! Converts and checks the inputs that a user types for an action.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
-
-use regex::Regex;
 use serde_json::{Map, Number, Value};
 
-use super::{Action, Input};
+use crate::validation::{broken_rule, is_unknown_name};
+use crate::{Action, Input};
 
 /// The reason why the inputs of an action are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -59,7 +57,8 @@ pub enum InputError {
 
 impl InputError {
     /// Returns the error without the value, if its input is a secret.
-    pub(crate) fn redacted(mut self, is_secret: impl Fn(&str) -> bool) -> Self {
+    #[must_use]
+    pub fn redacted(mut self, is_secret: impl Fn(&str) -> bool) -> Self {
         match &mut self {
             Self::WrongType { name, value, .. } | Self::Invalid { name, value, .. }
                 if is_secret(name) =>
@@ -93,20 +92,12 @@ impl Action {
             let input = self.input.get(&name).ok_or_else(|| self.unknown(&name))?;
             data.insert(name.clone(), input.convert(&name, value)?);
         }
-        for (name, input) in &self.input {
-            if data.contains_key(name) {
-                continue;
+        match self.fill_in_inputs(&mut data) {
+            Some(name) => {
+                Err(InputError::Missing { action: self.name.clone(), name: name.clone() })
             }
-            match input.default.as_ref().filter(|default| !default.is_null()) {
-                Some(default) => drop(data.insert(name.clone(), default.clone())),
-                None if input.optional => {}
-                None => {
-                    let (action, name) = (self.name.clone(), name.clone());
-                    return Err(InputError::Missing { action, name });
-                }
-            }
+            None => Ok(data),
         }
-        Ok(data)
     }
 
     fn unknown(&self, name: &str) -> InputError {
@@ -158,7 +149,7 @@ impl Input {
     }
 
     /// Returns the rule that a string breaks. As in Choria, a string without a length limit is not
-    /// validated.
+    /// validated, and a check with an unknown name is ignored.
     fn string_error(&self, text: &str) -> Option<String> {
         if self.maxlength == 0 {
             return None;
@@ -166,43 +157,8 @@ impl Input {
         if text.len() > self.maxlength {
             return Some(format!("is longer than {} bytes", self.maxlength));
         }
-        validation_error(self.validation.as_deref().unwrap_or_default(), text)
+        broken_rule(self.validation().filter(|name| !is_unknown_name(name))?, text)
     }
-}
-
-/// Returns the rule that `text` breaks. `validation` is the name of a check or a regular
-/// expression. Unknown names are ignored.
-fn validation_error(validation: &str, text: &str) -> Option<String> {
-    let (holds, rule) = match validation {
-        "" => return None,
-        "shellsafe" => (is_shell_safe(text), "is not safe in a shell".into()),
-        "ipv4address" => (is_ipv4(text), "is not an IPv4 address".into()),
-        "ipv6address" => (is_ipv6(text), "is not an IPv6 address".into()),
-        "ipaddress" => (is_ipv4(text) || is_ipv6(text), "is not an IP address".into()),
-        name if name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_') => return None,
-        pattern => match Regex::new(pattern) {
-            Ok(regex) => (regex.is_match(text), format!("does not match {pattern}")),
-            Err(_) => (
-                false,
-                format!(
-                    "cannot be checked: the regular expression {pattern} in the DDL is invalid"
-                ),
-            ),
-        },
-    };
-    (!holds).then_some(rule)
-}
-
-fn is_shell_safe(text: &str) -> bool {
-    !text.contains(['`', '$', ';', '|', '>', '<']) && !text.contains("&&")
-}
-
-fn is_ipv4(text: &str) -> bool {
-    text.parse::<Ipv4Addr>().is_ok()
-}
-
-fn is_ipv6(text: &str) -> bool {
-    text.parse::<Ipv6Addr>().is_ok()
 }
 
 fn float(text: &str) -> Option<Number> {

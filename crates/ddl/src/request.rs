@@ -1,32 +1,13 @@
-//! The check of inputs against the description of an action.
+//! Checks the inputs of a request that a node has received.
 
-use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-
-use regex::Regex;
-use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// The description of an input.
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct Input {
-    #[serde(rename = "type")]
-    kind: String,
-    #[serde(default)]
-    optional: bool,
-    #[serde(default)]
-    default: Option<Value>,
-    #[serde(default)]
-    validation: Option<String>,
-    #[serde(default)]
-    maxlength: usize,
-    #[serde(default)]
-    list: Vec<String>,
-}
+use crate::validation::broken_rule;
+use crate::{Action, Input};
 
 /// The reason why an input is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum InputError {
+pub enum RequestError {
     /// The action has no such input.
     #[error("unknown input {name:?}")]
     Unknown {
@@ -49,7 +30,7 @@ pub enum InputError {
     },
 }
 
-impl InputError {
+impl RequestError {
     /// Returns true if an input is missing, and false if one is wrong.
     pub fn is_missing(&self) -> bool {
         matches!(self, Self::Missing { .. })
@@ -59,34 +40,41 @@ impl InputError {
 /// A value that Choria's Ruby client adds to the inputs of every action.
 const NO_INPUT: &str = "process_results";
 
-/// Checks `data` against `inputs`, and adds defaults.
-pub(super) fn check(
-    inputs: &BTreeMap<String, Input>,
-    data: &mut Map<String, Value>,
-) -> Result<(), InputError> {
-    data.remove(NO_INPUT);
-    if let Some(name) = data.keys().find(|name| !inputs.contains_key(*name)) {
-        return Err(InputError::Unknown { name: name.clone() });
+impl Action {
+    /// Removes all inputs that the action does not have.
+    pub fn retain_known(&self, data: &mut Map<String, Value>) {
+        data.retain(|name, _| self.input.contains_key(name));
     }
-    for (name, input) in inputs {
-        match (data.get(name), &input.default) {
-            (Some(value), _) => input
-                .check(value)
-                .map_err(|fault| InputError::Invalid { name: name.clone(), fault })?,
-            (None, Some(default)) if !default.is_null() => {
-                data.insert(name.clone(), default.clone());
+
+    /// Checks the inputs of a request, and adds the defaults of missing ones.
+    ///
+    /// # Errors
+    /// Returns an error for the first input that is unknown, missing or invalid.
+    pub fn check(&self, data: &mut Map<String, Value>) -> Result<(), RequestError> {
+        data.remove(NO_INPUT);
+        if let Some(name) = data.keys().find(|name| !self.input.contains_key(*name)) {
+            return Err(RequestError::Unknown { name: name.clone() });
+        }
+        // Defaults are not checked, so they are added afterwards.
+        let invalid = self
+            .input
+            .iter()
+            .find_map(|(name, input)| Some((name, input.check_value(data.get(name)?).err()?)));
+        let missing = self.fill_in_inputs(data);
+        match (invalid, missing) {
+            (Some((name, fault)), _) if missing.is_none_or(|missing| name < missing) => {
+                Err(RequestError::Invalid { name: name.clone(), fault })
             }
-            (None, _) if input.optional => {}
-            (None, _) => return Err(InputError::Missing { name: name.clone() }),
+            (_, Some(name)) => Err(RequestError::Missing { name: name.clone() }),
+            (_, None) => Ok(()),
         }
     }
-    Ok(())
 }
 
 impl Input {
-    fn check(&self, value: &Value) -> Result<(), String> {
+    fn check_value(&self, value: &Value) -> Result<(), String> {
         let fits = match self.kind.to_ascii_lowercase().as_str() {
-            "string" => return self.check_text(value.as_str().ok_or("must be a string")?),
+            "string" | "" => return self.check_text(value.as_str().ok_or("must be a string")?),
             "list" => return self.check_choice(value),
             "integer" => value.is_i64() || value.is_u64(),
             // JSON does not distinguish 5 from 5.0.
@@ -103,15 +91,10 @@ impl Input {
         if self.maxlength > 0 && text.chars().count() > self.maxlength {
             return Err(format!("must be at most {} characters", self.maxlength));
         }
-        let Some(validation) = &self.validation else { return Ok(()) };
-        let fits = match validation.as_str() {
-            "shellsafe" => is_shell_safe(text),
-            "ipv4address" => text.parse::<Ipv4Addr>().is_ok(),
-            "ipv6address" => text.parse::<Ipv6Addr>().is_ok(),
-            "ipaddress" => text.parse::<IpAddr>().is_ok(),
-            pattern => Regex::new(pattern).is_ok_and(|regex| regex.is_match(text)),
-        };
-        if fits { Ok(()) } else { Err(format!("does not pass the validation {validation}")) }
+        match self.validation().filter(|validation| broken_rule(validation, text).is_some()) {
+            Some(validation) => Err(format!("does not pass the validation {validation}")),
+            None => Ok(()),
+        }
     }
 
     fn check_choice(&self, value: &Value) -> Result<(), String> {
@@ -122,19 +105,13 @@ impl Input {
     }
 }
 
-/// Returns true if the text has no characters with a special meaning in a shell (mcollective's
-/// `shellsafe`).
-fn is_shell_safe(text: &str) -> bool {
-    !text.contains(['`', '$', ';', '|', '&', '>', '<', '\n', '\0'])
-}
-
 #[cfg(test)]
 mod tests {
-    use super::super::Ddl;
     use super::*;
+    use crate::AgentDdl;
     use serde_json::json;
 
-    fn check(data: Value) -> Result<Value, InputError> {
+    fn check(data: Value) -> Result<Value, RequestError> {
         let ddl = json!({
             "metadata": {"name": "t", "timeout": 5},
             "actions": [{"action": "do", "input": {
@@ -143,7 +120,7 @@ mod tests {
                 "mode": {"type": "list", "optional": true, "list": ["a", "b"], "default": "a"},
             }}]
         });
-        let ddl = Ddl::parse(&ddl.to_string()).unwrap();
+        let ddl: AgentDdl = serde_json::from_value(ddl).unwrap();
         let Value::Object(mut data) = data else { panic!("inputs are an object") };
         ddl.action("do").unwrap().check(&mut data).map(|()| Value::Object(data))
     }

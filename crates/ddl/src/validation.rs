@@ -1,0 +1,87 @@
+//! The rules for inputs that clients and nodes both apply.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use regex::Regex;
+use serde_json::{Map, Value};
+
+use crate::{Action, Input};
+
+/// The texts that `shellsafe` forbids (go-choria `validator/shellsafe`, and the same in Ruby). A
+/// single `&` and a line break are not among them, so an agent must still quote what it gives to a
+/// shell.
+const NOT_SHELL_SAFE: [&str; 7] = ["`", "$", ";", "|", "&&", ">", "<"];
+
+impl Action {
+    /// Adds the defaults of missing inputs. Returns the name of the first required one that is
+    /// still missing.
+    pub(crate) fn fill_in_inputs(&self, data: &mut Map<String, Value>) -> Option<&String> {
+        for (name, input) in &self.input {
+            if let Some(default) = input.default.as_ref().filter(|value| !value.is_null()) {
+                data.entry(name).or_insert_with(|| default.clone());
+            }
+        }
+        let mut required = self.input.iter().filter(|(_, input)| !input.optional);
+        required.find(|(name, _)| !data.contains_key(*name)).map(|(name, _)| name)
+    }
+}
+
+impl Input {
+    /// Returns the name of a check or a regular expression, if the input has one.
+    pub(crate) fn validation(&self) -> Option<&str> {
+        self.validation.as_deref().filter(|validation| !validation.is_empty())
+    }
+}
+
+/// Returns the rule that a text breaks, as the end of a sentence. `validation` is the name of a
+/// check or a regular expression.
+pub(crate) fn broken_rule(validation: &str, text: &str) -> Option<String> {
+    let (holds, rule) = match validation {
+        "shellsafe" => {
+            let is_safe = !NOT_SHELL_SAFE.iter().any(|part| text.contains(part));
+            (is_safe, "is not safe in a shell".into())
+        }
+        "ipv4address" => (text.parse::<Ipv4Addr>().is_ok(), "is not an IPv4 address".into()),
+        "ipv6address" => (text.parse::<Ipv6Addr>().is_ok(), "is not an IPv6 address".into()),
+        "ipaddress" => (text.parse::<IpAddr>().is_ok(), "is not an IP address".into()),
+        pattern => match Regex::new(pattern) {
+            Ok(regex) => (regex.is_match(text), format!("does not match {pattern}")),
+            Err(_) => (
+                false,
+                format!(
+                    "cannot be checked: the regular expression {pattern} in the DDL is invalid"
+                ),
+            ),
+        },
+    };
+    (!holds).then_some(rule)
+}
+
+/// Returns true if a validation has the form of a name, but no check has that name.
+pub(crate) fn is_unknown_name(validation: &str) -> bool {
+    !matches!(validation, "shellsafe" | "ipv4address" | "ipv6address" | "ipaddress")
+        && validation.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shellsafe_is_the_same_for_clients_and_nodes_as_in_choria() {
+        let input = r#"{"text": {"type": "string", "maxlength": 9, "validation": "shellsafe"}}"#;
+        let action = format!(r#"{{"action": "say", "input": {input}}}"#);
+        let action: Action = serde_json::from_str(&action).unwrap();
+        let unsafe_texts =
+            ["`a`", "$a", "a;b", "a|b", "a&&b", "a>b", "a<b"].map(|text| (text, false));
+        for (text, is_safe) in [("R&D", true), ("a\nb", true)].into_iter().chain(unsafe_texts) {
+            let mut data = Map::from_iter([("text".to_owned(), text.into())]);
+            assert_eq!(action.check(&mut data).is_ok(), is_safe, "node: {text:?}");
+            assert_eq!(
+                action.inputs(&[format!("text={text}")]).is_ok(),
+                is_safe,
+                "client: {text:?}"
+            );
+        }
+    }
+}
