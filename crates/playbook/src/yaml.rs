@@ -1,8 +1,11 @@
-//! A YAML parser that keeps line numbers. It rejects anchors, aliases, tags and repeated keys,
+//! The part of YAML that playbooks use. Anchors, aliases, tags and repeated keys are rejected,
 //! because they make a playbook harder to understand.
 
-use antiphon_text::YamlError;
-use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Span};
+use std::collections::BTreeMap;
+
+pub(crate) use antiphon_text::{Yaml as Kind, YamlKey as Key, YamlNode as Node};
+use antiphon_text::{YamlError, yaml_documents};
+use saphyr_parser::{Event, Parser};
 use serde_json::{Number, Value};
 
 use crate::problem::Problem;
@@ -12,49 +15,24 @@ const BYTES_MAX: usize = 1 << 20;
 /// The maximum nesting depth of lists and maps.
 const DEPTH_MAX: usize = 32;
 
-/// A value, with the line on which it starts.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Node {
-    /// The line in the file, from 1.
-    pub(crate) line: usize,
-    pub(crate) kind: Kind,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Kind {
-    Scalar {
-        text: String,
-        /// True for a text without quotes. Only such a text can be a boolean, a number or null.
-        plain: bool,
-    },
-    List(Vec<Node>),
-    Map(Vec<(Key, Node)>),
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Key {
-    pub(crate) line: usize,
-    pub(crate) text: String,
-}
-
-/// A list or map whose end has not been reached.
-struct Open {
-    line: usize,
-    parts: Parts,
-}
-
-enum Parts {
-    List(Vec<Node>),
-    Map { entries: Vec<(Key, Node)>, key: Option<Key> },
-}
-
 /// Parses a text with exactly one YAML document.
 pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
     if text.len() > BYTES_MAX {
         return Err(problem(1, format!("the playbook is larger than {BYTES_MAX} bytes")));
     }
-    let mut open: Vec<Open> = Vec::new();
-    let mut document = None;
+    check_syntax(text)?;
+    let document = yaml_documents(text).next().ok_or_else(|| problem(1, "the file is empty"))?;
+    // This is the only mistake that the check of the syntax leaves.
+    let key = "a key must be a string, not a list or map: quote ${…}";
+    let document = document.map_err(|error| problem(error.line, key))?;
+    check_keys(&document)?;
+    Ok(document)
+}
+
+/// Rejects invalid YAML, and the features that playbooks do not use.
+fn check_syntax(text: &str) -> Result<(), Problem> {
+    let mut depth = 0;
+    let mut is_complete = false;
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| {
             // Errors at the end of the text may refer to the line after the last one.
@@ -62,129 +40,89 @@ pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
             let error = YamlError::in_text(text, line, error.info());
             problem(error.line, scan_message(&error.reason))
         })?;
-        let line = line_of(&span);
-        let done = match event {
+        let line = span.start.line().max(1);
+        match event {
             Event::Alias(_) => return Err(problem(line, "aliases (*name) are not supported")),
-            Event::Scalar(_, _, anchor, ref tag) => {
-                refuse(line, anchor, tag.is_some())?;
-                let Event::Scalar(text, style, ..) = event else { continue };
-                let plain = style == ScalarStyle::Plain;
-                Node { line, kind: Kind::Scalar { text: text.into_owned(), plain } }
+            Event::Scalar(_, _, anchor, tag) => refuse(line, anchor, tag.is_some())?,
+            Event::SequenceStart(..) | Event::MappingStart(..) if depth >= DEPTH_MAX => {
+                return Err(problem(line, "lists and maps are nested too deeply"));
             }
-            Event::SequenceStart(anchor, tag) => {
+            Event::SequenceStart(anchor, tag) | Event::MappingStart(anchor, tag) => {
                 refuse(line, anchor, tag.is_some())?;
-                push(&mut open, line, Parts::List(Vec::new()))?;
-                continue;
+                depth += 1;
             }
-            Event::MappingStart(anchor, tag) => {
-                refuse(line, anchor, tag.is_some())?;
-                push(&mut open, line, Parts::Map { entries: Vec::new(), key: None })?;
-                continue;
-            }
-            Event::SequenceEnd | Event::MappingEnd => match open.pop() {
-                Some(Open { line, parts: Parts::List(nodes) }) => {
-                    Node { line, kind: Kind::List(nodes) }
-                }
-                Some(Open { line, parts: Parts::Map { entries, .. } }) => {
-                    Node { line, kind: Kind::Map(entries) }
-                }
-                None => continue,
-            },
-            Event::DocumentStart(_) if document.is_some() => {
+            Event::SequenceEnd | Event::MappingEnd => depth -= 1,
+            Event::DocumentStart(_) if is_complete => {
                 return Err(problem(line, "a second document (---): write one playbook per file"));
             }
-            Event::Nothing
-            | Event::StreamStart
-            | Event::StreamEnd
-            | Event::DocumentStart(_)
-            | Event::DocumentEnd => continue,
-        };
-        match open.last_mut() {
-            None => document = Some(done),
-            Some(parent) => parent.add(done)?,
+            Event::DocumentEnd => is_complete = true,
+            Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentStart(_) => {}
         }
     }
-    document.ok_or_else(|| problem(1, "the file is empty"))
-}
-
-impl Open {
-    fn add(&mut self, node: Node) -> Result<(), Problem> {
-        let (entries, key) = match &mut self.parts {
-            Parts::List(nodes) => {
-                nodes.push(node);
-                return Ok(());
-            }
-            Parts::Map { entries, key } => (entries, key),
-        };
-        if let Some(key) = key.take() {
-            entries.push((key, node));
-            return Ok(());
-        }
-        let Kind::Scalar { text, .. } = node.kind else {
-            return Err(problem(
-                node.line,
-                "a key must be a string, not a list or map: quote ${…}",
-            ));
-        };
-        if let Some((earlier, _)) = entries.iter().find(|(earlier, _)| earlier.text == text) {
-            let message = format!("{text:?} is defined twice, first in line {}", earlier.line);
-            return Err(Problem { line: node.line, key: text, message });
-        }
-        *key = Some(Key { line: node.line, text });
-        Ok(())
-    }
-}
-
-impl Node {
-    /// Describes the value for messages, with an article.
-    pub(crate) fn describe(&self) -> String {
-        match &self.kind {
-            Kind::Scalar { text, .. } if text.is_empty() => "nothing".to_owned(),
-            Kind::Scalar { text, .. } => format!("{text:?}"),
-            Kind::List(_) => "a list".to_owned(),
-            Kind::Map(_) => "a map".to_owned(),
-        }
-    }
-
-    /// Converts a scalar according to the core schema of YAML 1.2.
-    ///
-    /// # Errors
-    /// Returns a message for a number that would be changed, such as `1.10` or `007`. The author
-    /// probably meant a string.
-    pub(crate) fn scalar(text: &str, plain: bool) -> Result<Value, String> {
-        if !plain {
-            return Ok(Value::from(text));
-        }
-        match text {
-            "" | "~" | "null" | "Null" | "NULL" => return Ok(Value::Null),
-            "true" | "True" | "TRUE" => return Ok(Value::Bool(true)),
-            "false" | "False" | "FALSE" => return Ok(Value::Bool(false)),
-            _ => {}
-        }
-        let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
-        if !digits.starts_with(|first: char| first.is_ascii_digit() || first == '.') {
-            return Ok(Value::from(text));
-        }
-        let number = match text.parse::<i64>() {
-            Ok(integer) => Some(Number::from(integer)),
-            Err(_) => text.parse::<f64>().ok().and_then(Number::from_f64),
-        };
-        match number {
-            None => Ok(Value::from(text)),
-            Some(number) if number.to_string() == text => Ok(Value::Number(number)),
-            Some(number) => {
-                Err(format!("{text} would be the number {number}: quote it, \"{text}\""))
-            }
-        }
-    }
-}
-
-fn push(open: &mut Vec<Open>, line: usize, parts: Parts) -> Result<(), Problem> {
-    if open.len() >= DEPTH_MAX {
-        return Err(problem(line, "lists and maps are nested too deeply"));
-    }
-    open.push(Open { line, parts });
     Ok(())
+}
+
+/// Rejects a key that occurs twice in a map.
+fn check_keys(node: &Node) -> Result<(), Problem> {
+    let mut lines = BTreeMap::new();
+    match &node.kind {
+        Kind::List(nodes) => nodes.iter().try_for_each(check_keys),
+        Kind::Map(entries) => entries.iter().try_for_each(|(Key { line, text }, node)| {
+            let Some(first) = lines.insert(text, *line) else { return check_keys(node) };
+            let message = format!("{text:?} is defined twice, first in line {first}");
+            Err(Problem { line: *line, key: text.clone(), message })
+        }),
+        Kind::Plain(_) | Kind::Quoted(_) | Kind::Tagged(..) => Ok(()),
+    }
+}
+
+/// Returns the characters of a value that is neither a list nor a map.
+pub(crate) fn characters(node: &Node) -> Option<&str> {
+    match &node.kind {
+        Kind::Plain(text) | Kind::Quoted(text) => Some(text),
+        Kind::List(_) | Kind::Map(_) | Kind::Tagged(..) => None,
+    }
+}
+
+/// Describes a value for messages, with an article.
+pub(crate) fn describe(node: &Node) -> String {
+    match characters(node) {
+        Some("") => "nothing".to_owned(),
+        Some(text) => format!("{text:?}"),
+        None if matches!(node.kind, Kind::List(_)) => "a list".to_owned(),
+        None => "a map".to_owned(),
+    }
+}
+
+/// Converts a scalar according to the core schema of YAML 1.2. Only a `plain` text, which has no
+/// quotes, can be a boolean, a number or null.
+///
+/// # Errors
+/// Returns a message for a number that would be changed, such as `1.10` or `007`. The author
+/// probably meant a string.
+pub(crate) fn scalar(text: &str, plain: bool) -> Result<Value, String> {
+    if !plain {
+        return Ok(Value::from(text));
+    }
+    match text {
+        "" | "~" | "null" | "Null" | "NULL" => return Ok(Value::Null),
+        "true" | "True" | "TRUE" => return Ok(Value::Bool(true)),
+        "false" | "False" | "FALSE" => return Ok(Value::Bool(false)),
+        _ => {}
+    }
+    let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
+    if !digits.starts_with(|first: char| first.is_ascii_digit() || first == '.') {
+        return Ok(Value::from(text));
+    }
+    let number = match text.parse::<i64>() {
+        Ok(integer) => Some(Number::from(integer)),
+        Err(_) => text.parse::<f64>().ok().and_then(Number::from_f64),
+    };
+    match number {
+        None => Ok(Value::from(text)),
+        Some(number) if number.to_string() == text => Ok(Value::Number(number)),
+        Some(number) => Err(format!("{text} would be the number {number}: quote it, \"{text}\"")),
+    }
 }
 
 fn refuse(line: usize, anchor: usize, tagged: bool) -> Result<(), Problem> {
@@ -200,11 +138,6 @@ fn scan_message(info: &str) -> String {
         true => format!("{info}: YAML is indented with spaces"),
         false => format!("invalid YAML: {info}"),
     }
-}
-
-fn line_of(span: &Span) -> usize {
-    let start: Marker = span.start;
-    start.line().max(1)
 }
 
 fn problem(line: usize, message: impl Into<String>) -> Problem {
@@ -230,12 +163,12 @@ mod tests {
         for (text, value) in
             [("1", Value::from(1)), ("1.5", Value::from(1.5)), ("1.2.3", "1.2.3".into())]
         {
-            assert_eq!(Node::scalar(text, true), Ok(value), "{text}");
+            assert_eq!(scalar(text, true), Ok(value), "{text}");
         }
         for text in ["1.10", "007", "1e3", "+5"] {
-            assert!(Node::scalar(text, true).unwrap_err().contains("quote it"), "{text}");
+            assert!(scalar(text, true).unwrap_err().contains("quote it"), "{text}");
         }
-        assert_eq!(Node::scalar("1.10", false), Ok("1.10".into()));
+        assert_eq!(scalar("1.10", false), Ok("1.10".into()));
     }
 
     #[test]

@@ -11,4 +11,4 @@ mod yaml;
 pub use file::{Text, UNDECODABLE, read_sound_text, read_text};
 pub use toml::{PATTERNS_IN_TOML, control_character, line_at, toml_problem};
 pub use value::untyped_value;
-pub use yaml::{Yaml, YamlError, merged, yaml_documents};
+pub use yaml::{Yaml, YamlError, YamlKey, YamlNode, merged, yaml_documents};

@@ -16,7 +16,7 @@ pub fn untyped_value(text: &str) -> Value {
         Ok(mut value @ (Value::Array(_) | Value::Object(_))) => {
             // JSON is also YAML, and the parser for YAML keeps the characters of a number.
             if let Some(Ok(written)) = yaml_documents(text).next() {
-                keep_characters(&mut value, written);
+                keep_characters(&mut value, written.kind);
             }
             value
         }
@@ -30,11 +30,12 @@ fn keep_characters(value: &mut Value, written: Yaml) {
     match (value, written) {
         (Value::Array(elements), Yaml::List(written)) => {
             for (element, written) in elements.iter_mut().zip(written) {
-                keep_characters(element, written);
+                keep_characters(element, written.kind);
             }
         }
         (Value::Object(members), Yaml::Map(written)) => {
             // If a key occurs twice, its last value counts.
+            let written = written.into_iter().map(|(key, value)| (key.text, value.kind));
             for (key, written) in BTreeMap::from_iter(written) {
                 if let Some(member) = members.get_mut(&key) {
                     keep_characters(member, written);

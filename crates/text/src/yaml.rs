@@ -17,6 +17,24 @@ const COPIES_MAX: usize = 1_000_000;
 /// The key that adds the entries of other maps (<https://yaml.org/type/merge.html>).
 const MERGE: &str = "<<";
 
+/// A value, with the line on which it starts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct YamlNode {
+    /// The line in the text, starting at 1.
+    pub line: usize,
+    /// The value.
+    pub kind: Yaml,
+}
+
+/// A key of a map, with its line.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct YamlKey {
+    /// The line in the text, starting at 1.
+    pub line: usize,
+    /// The characters of the key.
+    pub text: String,
+}
+
 /// A value in YAML.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Yaml {
@@ -25,9 +43,9 @@ pub enum Yaml {
     /// A text in quotes or in a block (`|`, `>`).
     Quoted(String),
     /// The elements of a list.
-    List(Vec<Self>),
+    List(Vec<YamlNode>),
     /// The entries of a map, in the order of the document. A key may occur more than once.
-    Map(Vec<(String, Self)>),
+    Map(Vec<(YamlKey, YamlNode)>),
     /// A tag without its `!`, and the value after it.
     Tagged(String, Box<Self>),
 }
@@ -50,7 +68,7 @@ impl std::fmt::Display for YamlError {
 impl std::error::Error for YamlError {}
 
 /// Reads the documents in a text. An empty text has no documents. The first error is the last item.
-pub fn yaml_documents(text: &str) -> impl Iterator<Item = Result<Yaml, YamlError>> {
+pub fn yaml_documents(text: &str) -> impl Iterator<Item = Result<YamlNode, YamlError>> {
     Documents { text, parser: Some(Parser::new_from_str(text)) }
 }
 
@@ -69,6 +87,13 @@ impl YamlError {
     }
 }
 
+impl YamlNode {
+    /// Converts the value to JSON, like [`Yaml::into_value`].
+    pub fn into_value(self) -> Value {
+        self.kind.into_value()
+    }
+}
+
 impl Yaml {
     /// Converts the value to JSON. Plain texts are converted only if no character is lost, as by
     /// [`untyped_value`]. If a key occurs more than once, its last value counts.
@@ -76,10 +101,10 @@ impl Yaml {
         match self {
             Self::Plain(text) => plain_value(&text),
             Self::Quoted(text) => Value::String(text),
-            Self::List(elements) => elements.into_iter().map(Self::into_value).collect(),
+            Self::List(elements) => elements.into_iter().map(YamlNode::into_value).collect(),
             Self::Map(entries) => {
                 let entries = merged(entries).into_iter();
-                let entries = entries.map(|(key, value)| (key, value.into_value()));
+                let entries = entries.map(|(key, value)| (key.text, value.into_value()));
                 Value::Object(entries.collect::<Map<_, _>>())
             }
             Self::Tagged(tag, value) => match (tag.as_str(), *value) {
@@ -102,15 +127,15 @@ fn plain_value(text: &str) -> Value {
 /// Returns the entries of a map, with those of its merge keys (`<<`) first. The map's own entries
 /// override them, and earlier maps in a list override later ones. A merge key whose value is not a
 /// map stays an entry.
-pub fn merged(entries: Vec<(String, Yaml)>) -> Vec<(String, Yaml)> {
+pub fn merged(entries: Vec<(YamlKey, YamlNode)>) -> Vec<(YamlKey, YamlNode)> {
     let (merge_keys, own): (Vec<_>, Vec<_>) =
-        entries.into_iter().partition(|(key, _)| key == MERGE);
+        entries.into_iter().partition(|(key, _)| key.text == MERGE);
     let mut all = Vec::new();
     for (key, value) in merge_keys {
-        let maps = if let Yaml::List(maps) = value { maps } else { vec![value] };
+        let maps = if let Yaml::List(maps) = value.kind { maps } else { vec![value] };
         // The last value of a key counts, so the map with the lowest priority comes first.
         for map in maps.into_iter().rev() {
-            if let Yaml::Map(entries) = map {
+            if let Yaml::Map(entries) = map.kind {
                 all.extend(merged(entries));
             } else {
                 all.push((key.clone(), map));
@@ -128,7 +153,7 @@ struct Documents<'t> {
 }
 
 impl Iterator for Documents<'_> {
-    type Item = Result<Yaml, YamlError>;
+    type Item = Result<YamlNode, YamlError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let parser = self.parser.as_mut()?;
@@ -142,12 +167,12 @@ impl Iterator for Documents<'_> {
                     return Some(Err(YamlError::in_text(self.text, line, error.info())));
                 }
             };
-            match builder.add(event) {
+            let line = span.start.line().max(1);
+            match builder.add(event, line) {
                 Ok(None) => {}
                 Ok(Some(document)) => return Some(Ok(document)),
                 Err(reason) => {
                     self.parser = None;
-                    let line = span.start.line().max(1);
                     return Some(Err(YamlError { line, reason: reason.to_owned() }));
                 }
             }
@@ -160,21 +185,22 @@ impl Iterator for Documents<'_> {
 struct Builder {
     /// The lists and maps whose end was not reached, starting with the outermost.
     open: Vec<Open>,
-    root: Option<Yaml>,
+    root: Option<YamlNode>,
     /// The values with an anchor (`&name`), by the number of the anchor.
     anchors: BTreeMap<usize, Anchored>,
     copies: usize,
 }
 
 struct Open {
+    line: usize,
     parts: Parts,
     anchor: usize,
     tag: Option<String>,
 }
 
 enum Parts {
-    List(Vec<Yaml>),
-    Map { entries: Vec<(String, Yaml)>, key: Option<String> },
+    List(Vec<YamlNode>),
+    Map { entries: Vec<(YamlKey, YamlNode)>, key: Option<YamlKey> },
 }
 
 struct Anchored {
@@ -191,7 +217,7 @@ struct Size {
 
 impl Builder {
     /// Adds an event. Returns the document if this is its end.
-    fn add(&mut self, event: Event<'_>) -> Result<Option<Yaml>, &'static str> {
+    fn add(&mut self, event: Event<'_>, line: usize) -> Result<Option<YamlNode>, &'static str> {
         match event {
             Event::Scalar(text, style, anchor, tag) => {
                 let text = text.into_owned();
@@ -202,27 +228,28 @@ impl Builder {
                     | ScalarStyle::Literal
                     | ScalarStyle::Folded => Yaml::Quoted(text),
                 };
-                self.finish(value, anchor, tag.as_deref().map(tag_name))?;
+                self.finish(YamlNode { line, kind: value }, anchor, tag.as_deref().map(tag_name))?;
             }
             Event::SequenceStart(anchor, tag) => {
-                self.open(Parts::List(Vec::new()), anchor, tag.as_deref())?;
+                let parts = Parts::List(Vec::new());
+                self.open(Open { line, parts, anchor, tag: tag.as_deref().map(tag_name) })?;
             }
             Event::MappingStart(anchor, tag) => {
                 let parts = Parts::Map { entries: Vec::new(), key: None };
-                self.open(parts, anchor, tag.as_deref())?;
+                self.open(Open { line, parts, anchor, tag: tag.as_deref().map(tag_name) })?;
             }
             Event::SequenceEnd | Event::MappingEnd => {
-                if let Some(Open { parts, anchor, tag }) = self.open.pop() {
+                if let Some(Open { line, parts, anchor, tag }) = self.open.pop() {
                     let value = match parts {
                         Parts::List(elements) => Yaml::List(elements),
                         Parts::Map { entries, .. } => Yaml::Map(entries),
                     };
-                    self.finish(value, anchor, tag)?;
+                    self.finish(YamlNode { line, kind: value }, anchor, tag)?;
                 }
             }
             Event::Alias(anchor) => {
-                let copy = self.copy(anchor)?;
-                self.place(copy)?;
+                let kind = self.copy(anchor)?;
+                self.place(YamlNode { line, kind })?;
             }
             Event::DocumentEnd => return Ok(self.root.take()),
             Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentStart(_) => {}
@@ -230,18 +257,18 @@ impl Builder {
         Ok(None)
     }
 
-    fn open(&mut self, parts: Parts, anchor: usize, tag: Option<&Tag>) -> Result<(), &'static str> {
+    fn open(&mut self, open: Open) -> Result<(), &'static str> {
         if self.open.len() >= DEPTH_MAX {
             return Err("lists and maps are nested too deeply");
         }
-        self.open.push(Open { parts, anchor, tag: tag.map(tag_name) });
+        self.open.push(open);
         Ok(())
     }
 
     /// Adds a complete value, and keeps a copy if aliases may refer to it.
     fn finish(
         &mut self,
-        value: Yaml,
+        YamlNode { line, kind: value }: YamlNode,
         anchor: usize,
         tag: Option<String>,
     ) -> Result<(), &'static str> {
@@ -254,7 +281,7 @@ impl Builder {
             self.count(size)?;
             self.anchors.insert(anchor, Anchored { value: value.clone(), size });
         }
-        self.place(value)
+        self.place(YamlNode { line, kind: value })
     }
 
     fn copy(&mut self, anchor: usize) -> Result<Yaml, &'static str> {
@@ -277,13 +304,13 @@ impl Builder {
     }
 
     /// Adds a value to the list or map that contains it.
-    fn place(&mut self, value: Yaml) -> Result<(), &'static str> {
+    fn place(&mut self, value: YamlNode) -> Result<(), &'static str> {
         match self.open.last_mut().map(|open| &mut open.parts) {
             None => self.root = Some(value),
             Some(Parts::List(elements)) => elements.push(value),
             Some(Parts::Map { entries, key }) => match key.take() {
                 Some(key) => entries.push((key, value)),
-                None => *key = Some(key_text(value)?),
+                None => *key = Some(YamlKey { line: value.line, text: key_text(value.kind)? }),
             },
         }
         Ok(())
@@ -306,8 +333,8 @@ fn tag_name(tag: &Tag) -> String {
 fn size(value: &Yaml) -> Size {
     let parts: Vec<_> = match value {
         Yaml::Plain(_) | Yaml::Quoted(_) => Vec::new(),
-        Yaml::List(elements) => elements.iter().map(size).collect(),
-        Yaml::Map(entries) => entries.iter().map(|(_, value)| size(value)).collect(),
+        Yaml::List(elements) => elements.iter().map(|element| size(&element.kind)).collect(),
+        Yaml::Map(entries) => entries.iter().map(|(_, value)| size(&value.kind)).collect(),
         Yaml::Tagged(_, value) => return size(value),
     };
     Size {

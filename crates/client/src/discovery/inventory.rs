@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use antiphon_filter::{Matcher, Profile, UnknownValues};
-use antiphon_text::{Yaml, read_text, yaml_documents};
+use antiphon_text::{YamlNode, read_text, yaml_documents};
 use antiphon_wire::{Collective, Filter};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -230,7 +230,7 @@ fn parse(text: &str) -> Result<File, String> {
         true => serde_json::from_str(text).map_err(|error| error.to_string())?,
         false => {
             let document = yaml_documents(text).next().ok_or("it is empty")?;
-            let value = document.map(Yaml::into_value).map_err(|error| error.to_string())?;
+            let value = document.map(YamlNode::into_value).map_err(|error| error.to_string())?;
             serde_json::from_value(value).map_err(|error| error.to_string())?
         }
     };

@@ -83,7 +83,7 @@ fn find(origin: &Origin, folder: &Path, environment: &Environment) -> Result<Str
 /// Returns the value at a dotted path in YAML or JSON, as it is written there.
 fn value_at(text: &str, path: &str) -> Result<String, String> {
     let document = yaml_documents(text).next().ok_or("it is empty")?;
-    let mut value = document.map_err(|error| error.to_string())?;
+    let mut value = document.map_err(|error| error.to_string())?.kind;
     for key in path.split('.') {
         value = member(value, key).ok_or_else(|| format!("it has no value {path:?}"))?;
     }
@@ -105,7 +105,7 @@ fn member(value: Yaml, key: &str) -> Option<Yaml> {
         Yaml::Map(entries) => merged(entries)
             .into_iter()
             .rev()
-            .find_map(|(name, value)| (name == key).then_some(value)),
+            .find_map(|(name, value)| (name.text == key).then_some(value.kind)),
         Yaml::Plain(_) | Yaml::Quoted(_) | Yaml::List(_) | Yaml::Tagged(..) => None,
     }
 }

@@ -3,7 +3,7 @@
 mod plain;
 mod save;
 
-use antiphon_text::{Yaml, YamlError, merged, yaml_documents};
+use antiphon_text::{Yaml, YamlError, YamlKey, YamlNode, merged, yaml_documents};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use serde_json::{Map, Value};
@@ -36,23 +36,24 @@ pub(super) fn read_whole(text: &str, reading: &mut Reading) -> bool {
 
 /// Parses the first document, like Puppet and Choria.
 fn parse(text: &str) -> Result<Yaml, YamlError> {
-    yaml_documents(text).next().unwrap_or_else(|| Ok(Yaml::Plain(String::new())))
+    let first = yaml_documents(text).next().transpose()?;
+    Ok(first.map_or(Yaml::Plain(String::new()), |document| document.kind))
 }
 
 /// Returns the members of a mapping. If a key occurs twice, its last value counts.
 fn members(
-    entries: Vec<(String, Yaml)>,
+    entries: Vec<(YamlKey, YamlNode)>,
     path: &mut Vec<String>,
     reading: &mut Reading,
 ) -> Map<String, Value> {
     let mut all = Map::new();
     for (key, written) in merged(entries) {
-        if key == "<<" {
+        if key.text == "<<" {
             reading.lose(path, None, "merges (`<<`) a value that is not a mapping");
             continue;
         }
-        path.push(key);
-        let value = value(written, path, reading);
+        path.push(key.text);
+        let value = value(written.kind, path, reading);
         if let (Some(key), Some(value)) = (path.pop(), value) {
             all.insert(key, value);
         }
@@ -71,9 +72,9 @@ fn value(written: Yaml, path: &mut Vec<String>, reading: &mut Reading) -> Option
         }
         Yaml::Quoted(text) => Value::String(text),
         Yaml::List(elements) => {
-            let element = |(at, written): (usize, Yaml)| {
+            let element = |(at, written): (usize, YamlNode)| {
                 path.push(at.to_string());
-                let element = value(written, path, reading);
+                let element = value(written.kind, path, reading);
                 path.pop();
                 element.unwrap_or_default()
             };

@@ -31,7 +31,7 @@ pub(super) fn read(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, I
 }
 
 fn input(reader: &mut Reader, field: &Field<'_>) -> Option<Input> {
-    if matches!(&field.node.kind, crate::yaml::Kind::Scalar { text, .. } if text.is_empty()) {
+    if crate::yaml::characters(field.node) == Some("") {
         return Some(Input::default());
     }
     let mut table = reader.table(field)?;

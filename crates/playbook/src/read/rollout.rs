@@ -7,7 +7,7 @@ use super::{
     step::{Place, steps},
     table::{Field, Reader, Table},
 };
-use crate::{Confirm, Count, Grouping, Name, Rollout, Wanted, yaml::Kind};
+use crate::{Confirm, Count, Grouping, Name, Rollout, Wanted, yaml::characters};
 
 const REST: &str = "rest";
 
@@ -82,7 +82,7 @@ fn regions(reader: &mut Reader, field: &Field<'_>) -> Vec<Wanted> {
     let mut seen = BTreeSet::new();
     let mut wanted = Vec::new();
     for item in reader.items(field) {
-        let alone = matches!(item.node.kind, Kind::Scalar { .. });
+        let alone = characters(item.node).is_some();
         let names: Vec<Name> = reader.texts(&item).into_iter().map(Name::from).collect();
         for name in &names {
             if !seen.insert(name.clone()) {

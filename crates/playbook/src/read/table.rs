@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::meant;
 use crate::{
     Condition, Count, Problem, template,
-    yaml::{Key, Kind, Node},
+    yaml::{Key, Kind, Node, characters, describe, scalar},
 };
 
 /// The state of the parser.
@@ -88,7 +88,7 @@ impl Reader {
     }
 
     fn expected(&mut self, field: &Field<'_>, kind: &str) {
-        self.problem(field, format!("expected {kind}, found {}", field.node.describe()));
+        self.problem(field, format!("expected {kind}, found {}", describe(field.node)));
     }
 
     pub(super) fn table<'n>(&mut self, field: &Field<'n>) -> Option<Table<'n>> {
@@ -136,21 +136,22 @@ impl Reader {
     /// Parses a value of any type, and checks the placeholders in its texts.
     pub(super) fn value(&mut self, field: &Field<'_>) -> Option<Value> {
         match &field.node.kind {
-            Kind::Scalar { text, plain } => {
-                let value = Node::scalar(text, *plain).and_then(|value| match &value {
-                    Value::String(text) => template::check(text, &self.names).map(|()| value),
-                    Value::Null
-                    | Value::Bool(_)
-                    | Value::Number(_)
-                    | Value::Array(_)
-                    | Value::Object(_) => Ok(value),
-                });
+            kind @ (Kind::Plain(text) | Kind::Quoted(text)) => {
+                let value =
+                    scalar(text, matches!(kind, Kind::Plain(_))).and_then(|value| match &value {
+                        Value::String(text) => template::check(text, &self.names).map(|()| value),
+                        Value::Null
+                        | Value::Bool(_)
+                        | Value::Number(_)
+                        | Value::Array(_)
+                        | Value::Object(_) => Ok(value),
+                    });
                 value.map_err(|message| self.problem(field, message)).ok()
             }
             Kind::List(_) => {
                 Some(self.items(field).iter().filter_map(|item| self.value(item)).collect())
             }
-            Kind::Map(_) => Some(Value::Object(self.map(field))),
+            Kind::Map(_) | Kind::Tagged(..) => Some(Value::Object(self.map(field))),
         }
     }
 
@@ -178,11 +179,11 @@ impl Reader {
 
     /// Parses a text without placeholders.
     pub(super) fn plain(&mut self, field: &Field<'_>) -> Option<String> {
-        let Kind::Scalar { text, plain } = &field.node.kind else {
+        let Some(text) = characters(field.node) else {
             self.expected(field, "a string");
             return None;
         };
-        match Node::scalar(text, *plain) {
+        match scalar(text, matches!(field.node.kind, Kind::Plain(_))) {
             Ok(Value::String(text)) => Some(text),
             Ok(Value::Null) => {
                 self.problem(field, "expected a string, found nothing".to_owned());
@@ -215,17 +216,15 @@ impl Reader {
 
     /// Parses a list of texts. A single text is accepted as a list with one element.
     pub(super) fn texts(&mut self, field: &Field<'_>) -> Vec<String> {
-        match field.node.kind {
-            Kind::Scalar { .. } => self.text(field).into_iter().collect(),
-            Kind::List(_) | Kind::Map(_) => {
-                self.items(field).iter().filter_map(|item| self.text(item)).collect()
-            }
+        match characters(field.node) {
+            Some(_) => self.text(field).into_iter().collect(),
+            None => self.items(field).iter().filter_map(|item| self.text(item)).collect(),
         }
     }
 
     /// Parses a program and its arguments.
     pub(super) fn program(&mut self, field: &Field<'_>) -> Vec<String> {
-        if let Kind::Scalar { text, .. } = &field.node.kind {
+        if let Some(text) = characters(field.node) {
             let words: Vec<_> = text.split_whitespace().collect();
             let list = words.join(", ");
             self.problem(
@@ -244,10 +243,12 @@ impl Reader {
 
     /// Parses a text, such as an argument of a program. An integer does not need quotes.
     pub(super) fn text_or_integer(&mut self, field: &Field<'_>) -> Option<String> {
-        match &field.node.kind {
-            Kind::Scalar { text, plain: true } if text.parse::<i64>().is_ok() => Some(text.clone()),
-            Kind::Scalar { .. } | Kind::List(_) | Kind::Map(_) => self.text(field),
+        if let Kind::Plain(text) = &field.node.kind
+            && text.parse::<i64>().is_ok()
+        {
+            return Some(text.clone());
         }
+        self.text(field)
     }
 
     pub(super) fn boolean(&mut self, field: &Field<'_>) -> Option<bool> {
@@ -270,7 +271,7 @@ impl Reader {
     }
 
     pub(super) fn duration(&mut self, field: &Field<'_>) -> Option<Duration> {
-        let Kind::Scalar { text, .. } = &field.node.kind else {
+        let Some(text) = characters(field.node) else {
             self.expected(field, "a duration such as 90s or 5m");
             return None;
         };
@@ -286,7 +287,7 @@ impl Reader {
     }
 
     pub(super) fn count(&mut self, field: &Field<'_>) -> Option<Count> {
-        let Kind::Scalar { text, .. } = &field.node.kind else {
+        let Some(text) = characters(field.node) else {
             self.expected(field, "a count such as 10 or 5%");
             return None;
         };

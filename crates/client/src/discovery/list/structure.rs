@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use antiphon_text::{Yaml, yaml_documents};
+use antiphon_text::{YamlNode, yaml_documents};
 use serde_json::{Map, Value};
 
 use super::{Names, inventory};
@@ -41,7 +41,7 @@ fn documents(text: &str) -> Result<Vec<Value>, String> {
     let json: Result<Vec<Value>, _> =
         serde_json::Deserializer::from_str(text).into_iter().collect();
     let Err(error) = json else { return json.map_err(|error| error.to_string()) };
-    let yaml = yaml_documents(text).map(|document| document.map(Yaml::into_value));
+    let yaml = yaml_documents(text).map(|document| document.map(YamlNode::into_value));
     yaml.collect::<Result<_, _>>().map_err(|yaml| match text.trim_start().starts_with(['{', '[']) {
         true => error.to_string(),
         false => yaml.to_string(),

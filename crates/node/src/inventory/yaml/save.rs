@@ -1,6 +1,6 @@
 //! The recovery of a mapping that is not valid YAML as a whole. Its entries are read one by one.
 
-use antiphon_text::Yaml;
+use antiphon_text::{Yaml, YamlKey, YamlNode};
 use serde_json::{Map, Value};
 
 use super::{members, parse};
@@ -63,7 +63,7 @@ impl Saver<'_> {
 
     /// Parses an entry. If that fails, parses it again after the entries whose anchors it may refer
     /// to.
-    fn parse(&mut self, entry: &Entry) -> Result<Vec<(String, Yaml)>, String> {
+    fn parse(&mut self, entry: &Entry) -> Result<Vec<(YamlKey, YamlNode)>, String> {
         let alone = match parse(&entry.text) {
             Ok(Yaml::Map(entries)) => {
                 if entry.text.contains('&')

@@ -52,13 +52,17 @@ fn json(task: &Task, text: &str) -> serde_json::Result<Value> {
 /// those of a command line.
 fn yaml(task: &Task, text: &str) -> Result<Value, YamlError> {
     let document = yaml_documents(text).next().transpose()?;
-    let Some(Yaml::Map(entries)) = document else { return Ok(Value::Null) };
+    let Some(Yaml::Map(entries)) = document.map(|document| document.kind) else {
+        return Ok(Value::Null);
+    };
     let entries = merged(entries).into_iter().map(|(name, value)| {
-        let value = match (value.clone().into_value(), value) {
-            (Value::String(_) | Value::Number(_), Yaml::Plain(text)) => task.value(&name, &text),
+        let value = match (value.clone().into_value(), value.kind) {
+            (Value::String(_) | Value::Number(_), Yaml::Plain(text)) => {
+                task.value(&name.text, &text)
+            }
             (value, _) => value,
         };
-        (name, value)
+        (name.text, value)
     });
     Ok(Value::Object(entries.collect()))
 }
