@@ -35,11 +35,11 @@ use futures_util::future::join_all;
 use tokio::{sync::Semaphore, time::timeout};
 
 pub use self::{
-    documents::Connection as MonitoredConnection,
+    documents::{Connection as MonitoredConnection, Routez, Varz, VarzCluster},
     pages::{MonitorError, MonitorPages},
 };
 use self::{
-    documents::{Connz, Gatewayz, Leaf, Routez, Subscription, Subsz, Varz},
+    documents::{Connz, Gatewayz, Leaf, Subscription, Subsz},
     http::Client,
     leaves::read_leaves,
 };
@@ -316,8 +316,7 @@ impl Cluster {
     async fn look(&mut self, client: &mut Client, url: &MonitorUrl) -> Result<Server, String> {
         let varz: Varz = client.get("/varz").await?;
         let routez: Routez = client.get("/routez").await?;
-        let mut named: Vec<String> =
-            routez.routes.into_iter().map(|route| route.remote_id).collect();
+        let mut named = routez.servers();
         let leaves = if varz.leafnodes > 0 { read_leaves(client).await? } else { Vec::new() };
         let (nameless_leaves, with_name): (Vec<_>, Vec<_>) =
             leaves.into_iter().partition(|leaf| leaf.name.is_empty());

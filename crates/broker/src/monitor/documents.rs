@@ -1,21 +1,59 @@
 //! The fields that we need of nats-server's monitoring documents (`server/monitor.go`).
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, UNIX_EPOCH},
 };
 
 use serde::{Deserialize, Deserializer, de::IgnoredAny};
 
-/// `/varz`.
+/// `/varz`: the settings and counters of a server. Those that it does not report are zero or empty.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Varz {
+pub struct Varz {
     pub(super) server_id: String,
-    pub(super) server_name: String,
+    /// The configured name, or else the server's id.
+    pub server_name: String,
+    /// The version of nats-server.
+    pub version: String,
+    /// The server's clock, since 1970-01-01 UTC.
+    #[serde(deserialize_with = "optional_time")]
+    pub now: Option<Duration>,
+    /// Limit for the bytes that wait to be sent to one client.
+    #[serde(deserialize_with = "count")]
+    pub max_pending: u64,
+    /// Limit for the size of a message, in bytes.
+    #[serde(deserialize_with = "count")]
+    pub max_payload: u64,
+    /// Limit for client connections; zero if there is none.
+    #[serde(deserialize_with = "count")]
+    pub max_connections: u64,
+    /// The interval between pings to clients, in nanoseconds.
+    #[serde(rename = "ping_interval", deserialize_with = "count")]
+    pub ping_interval_nanos: u64,
+    /// The number of clients that were too slow since the server started.
+    pub slow_consumers: u64,
+    /// The number of client connections.
+    pub connections: u64,
     /// The number of leaf node connections, in both directions.
     pub(super) leafnodes: u64,
+    /// The expiry of the certificate for clients, since 1970-01-01 UTC.
+    #[serde(deserialize_with = "optional_time")]
+    pub tls_cert_not_after: Option<Duration>,
+    /// The settings for routes to the other servers.
+    pub cluster: VarzCluster,
     pub(super) gateway: Gateway,
+}
+
+/// The settings of a server for its cluster.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct VarzCluster {
+    /// The cluster's name; empty if the server is alone.
+    pub name: String,
+    /// The expiry of the certificate for routes, since 1970-01-01 UTC.
+    #[serde(deserialize_with = "optional_time")]
+    pub tls_cert_not_after: Option<Duration>,
 }
 
 impl Varz {
@@ -33,23 +71,33 @@ pub(super) struct Gateway {
     pub(super) name: String,
 }
 
-/// `/routez`.
+/// `/routez`: one or more routes to each other server of the cluster.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Routez {
-    pub(super) routes: Vec<Route>,
+pub struct Routez {
+    #[serde(deserialize_with = "nullable")]
+    routes: Vec<Route>,
+}
+
+impl Routez {
+    /// Returns the ids of the other servers.
+    #[must_use]
+    pub fn servers(self) -> BTreeSet<String> {
+        self.routes.into_iter().map(|route| route.remote_id).collect()
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Route {
-    pub(super) remote_id: String,
+struct Route {
+    remote_id: String,
 }
 
 /// `/leafz`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Leafz {
+    #[serde(deserialize_with = "nullable")]
     pub(super) leafs: Vec<Leaf>,
 }
 
@@ -81,7 +129,10 @@ impl Leaf {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Gatewayz {
+    #[serde(deserialize_with = "nullable")]
     pub(super) outbound_gateways: BTreeMap<String, IgnoredAny>,
+    #[serde(deserialize_with = "nullable")]
+    pub(super) inbound_gateways: BTreeMap<String, IgnoredAny>,
 }
 
 /// `/connz`: a page of connections, in the order of their numbers.
@@ -131,8 +182,23 @@ pub(super) struct Subscription {
 }
 
 fn time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    let text = String::deserialize(deserializer)?;
-    Ok(since_1970(&text).unwrap_or_default())
+    optional_time(deserializer).map(Option::unwrap_or_default)
+}
+
+fn optional_time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
+    Ok(since_1970(&nullable::<_, String>(deserializer)?))
+}
+
+/// Reads a limit. A negative one means that there is none.
+fn count<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    Ok(i64::deserialize(deserializer)?.try_into().unwrap_or_default())
+}
+
+/// Reads a list or map. Go writes an empty one as `null`, as nats-server 2.9 does for `leafs`.
+fn nullable<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 /// Parses a time in the format of RFC 3339. Servers write it in their own time zone.
@@ -152,6 +218,17 @@ fn since_1970(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn empty_lists_may_be_null_and_limits_negative() {
+        assert!(serde_json::from_str::<Leafz>(r#"{"leafs": null}"#).unwrap().leafs.is_empty());
+        assert!(
+            serde_json::from_str::<Routez>(r#"{"routes": null}"#).unwrap().servers().is_empty()
+        );
+        let varz: Varz =
+            serde_json::from_str(r#"{"max_connections": -1, "max_payload": 7}"#).unwrap();
+        assert_eq!((varz.max_connections, varz.max_payload), (0, 7));
+    }
 
     #[test]
     fn a_time_is_read_in_every_time_zone() {

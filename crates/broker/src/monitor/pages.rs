@@ -1,10 +1,10 @@
 //! The monitoring pages of one server, for callers that need more than its subscriptions.
 
-use serde_json::Value;
+use std::collections::BTreeSet;
 
 use super::{
     Client, MonitorUrl,
-    documents::{Connection, Leaf},
+    documents::{Connection, Gatewayz, Leaf, Routez, Varz},
     leaves::read_leaves,
     read_connections,
 };
@@ -28,12 +28,22 @@ impl MonitorPages {
         Client::connect(url, tls).await.map(Self).map_err(MonitorError)
     }
 
-    /// Returns the content of a page, such as `/varz`.
+    /// Returns the server's settings and counters, and its routes.
+    ///
+    /// # Errors
+    /// Returns an error if the connection is lost.
+    pub async fn server(&mut self) -> Result<(Varz, Routez), MonitorError> {
+        let varz = self.0.get("/varz").await.map_err(MonitorError)?;
+        Ok((varz, self.0.get("/routez").await.map_err(MonitorError)?))
+    }
+
+    /// Returns the clusters that are connected by NATS gateways, in either direction.
     ///
     /// # Errors
     /// Returns an error if the server has no such page, or if the connection is lost.
-    pub async fn page(&mut self, path: &str) -> Result<Value, MonitorError> {
-        self.0.get(path).await.map_err(MonitorError)
+    pub async fn gateways(&mut self) -> Result<BTreeSet<String>, MonitorError> {
+        let page: Gatewayz = self.0.get("/gatewayz").await.map_err(MonitorError)?;
+        Ok(page.outbound_gateways.into_keys().chain(page.inbound_gateways.into_keys()).collect())
     }
 
     /// Returns the servers, by name or address, that are connected as leaf nodes and may have nodes

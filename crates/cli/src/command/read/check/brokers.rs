@@ -9,7 +9,7 @@ use anyhow::anyhow;
 use axum::http::Uri;
 use tokio::{task::JoinSet, time::timeout};
 
-use self::document::{connection, gateways, routes, server};
+use self::document::{connection, routes, server};
 use crate::{
     check::{Evidence, evidence::GatewayAnswer, facts::ServerFacts},
     output::human,
@@ -141,13 +141,12 @@ async fn overview(
 ) -> anyhow::Result<MonitorPages> {
     let mut pages = MonitorPages::connect(url, tls).await?;
     let asked = super::unix();
-    server(facts, &pages.page("/varz").await?, asked);
-    routes(facts, &pages.page("/routez").await?);
+    let (varz, routez) = pages.server().await?;
+    server(facts, varz, asked);
+    routes(facts, routez);
     facts.leaf_nodes = pages.leaf_nodes().await?;
     // Older servers and Choria's broker do not have this page.
-    if let Ok(page) = pages.page("/gatewayz").await {
-        gateways(facts, &page);
-    }
+    facts.nats_gateways = pages.gateways().await.into_iter().flatten().collect();
     Ok(pages)
 }
 
