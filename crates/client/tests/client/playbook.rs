@@ -200,7 +200,7 @@ async fn a_failing_region_is_the_last_one() {
     let page = page(&stage.report());
     for (region, reached, failed) in [("ap", 1, 0), ("eu", 1, 1), ("us", 0, 0)] {
         let row = format!(
-            "<td>{region}<td class=\"n\">1<td class=\"n\">{reached}<td class=\"n\">{failed}"
+            "<td>{region}</td><td class=\"n\">1</td><td class=\"n\">{reached}</td><td class=\"n\">{failed}<"
         );
         assert!(page.contains(&row), "{region}: {page}");
     }
