@@ -29,15 +29,26 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("output", &[]),
     ("broker", &["errors", "https", "text"]),
     ("identity", &["errors", "https", "text", "wire"]),
-    ("gateway", &["broker", "core", "errors", "https", "identity", "proto", "text", "wire"]),
+    ("config", &["broker", "text"]),
+    ("ddl", &[]),
+    (
+        "gateway",
+        &["broker", "config", "core", "errors", "https", "identity", "proto", "text", "wire"],
+    ),
     ("settings", &["text"]),
     ("puppet", &["https", "identity", "text"]),
-    ("node", &["broker", "errors", "filter", "identity", "puppet", "settings", "text", "wire"]),
+    (
+        "node",
+        &[
+            "broker", "config", "ddl", "errors", "filter", "identity", "puppet", "settings",
+            "text", "wire",
+        ],
+    ),
     (
         "client",
         &[
-            "broker", "errors", "filter", "https", "identity", "output", "playbook", "puppet",
-            "settings", "text", "wire",
+            "broker", "config", "ddl", "errors", "filter", "https", "identity", "output",
+            "playbook", "puppet", "settings", "text", "wire",
         ],
     ),
     ("lab", &["https", "identity", "output"]),
