@@ -22,6 +22,8 @@ IMAGE ?= antiphon:latest
 GROWTH_FLAGS ?=
 # Builds the command with the features of its tests, so that nothing is compiled twice.
 COMMAND = --locked --workspace --bin antiphon --features antiphon-tests/as-tested
+# Runs the tests of the simulator, with optimisation.
+SIMULATIONS = $(CARGO) test --config .cargo/simulations.toml --workspace --locked --test sim $(TEST_FLAGS)
 # Builds the command together with a benchmark (--bin NAME), so that both have the same features.
 PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
@@ -58,11 +60,11 @@ demo: ## start: Demonstrate a fabric of three regions, with failures
 test: ## start: Run all tests, including those with real brokers
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) || exit; failed=0; \
 	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked $(TEST_FLAGS) || failed=1; \
-	$(MAKE) --no-print-directory test-sim || failed=1; \
+	$(SIMULATIONS) || failed=1; \
 	exit $$failed
 
 test-sim: ## simulate: Run the simulations that are part of `make test`
-	$(CARGO) test --config .cargo/simulations.toml --workspace --locked --test sim $(TEST_FLAGS)
+	$(SIMULATIONS)
 
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
 	$(CARGO) test --workspace --locked --lib --test cli --test client --test proto --test wire \
