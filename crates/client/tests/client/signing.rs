@@ -1,7 +1,6 @@
 //! Keys that do not match, and an AAA service that signs for the caller.
 
 use std::process::ExitCode;
-use std::sync::Arc;
 
 use antiphon_client::cli::{PingArgs, ReqArgs};
 use antiphon_client::config::{Config, RemoteSigner, Security};
