@@ -29,7 +29,8 @@ pub struct Args {
     admin: AdminArgs,
 }
 
-/// Shows the version and commit of this program, and the versions of all gateways if one can be queried.
+/// Shows the version and commit of this program, and the versions of all gateways if one can be
+/// queried.
 ///
 /// # Errors
 /// Fails if the user named a gateway and it does not answer.
@@ -49,7 +50,7 @@ pub fn run(args: &Args, commit: Option<&str>) -> Result<Exit, Failure> {
                 Screen::detect().show_tables(&[rows(report)])?;
             }
         }
-        Format::Json | Format::Yaml => args.output.show(&document(report.as_ref()))?,
+        Format::Json | Format::Yaml => args.output.show(&document(report.as_ref(), commit))?,
     }
     match failure {
         Some(failure) if args.admin.is_named() => Err(failure),
@@ -89,6 +90,9 @@ fn rows(report: &Report) -> Table {
 pub struct Document<'a> {
     /// The release of this program.
     version: &'static str,
+    /// The commit that this program was built from; absent if it is not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    commit: Option<&'a str>,
     /// All gateways of the fabric; empty if none could be asked.
     gateways: Vec<Gateway<'a>>,
 }
@@ -106,11 +110,11 @@ struct Gateway<'a> {
 
 /// Returns the releases for programs.
 #[must_use]
-pub fn document(report: Option<&Report>) -> Document<'_> {
+pub fn document<'a>(report: Option<&'a Report>, commit: Option<&'a str>) -> Document<'a> {
     let gateways = report.into_iter().flat_map(gateways).map(|(member, version)| Gateway {
         gateway: &member.gateway,
         region: &member.region,
         version: Some(version).filter(|text| !text.is_empty()),
     });
-    Document { version: OWN, gateways: gateways.collect() }
+    Document { version: OWN, commit, gateways: gateways.collect() }
 }

@@ -241,10 +241,16 @@ fn events_of_nodes_are_as_recorded() {
 #[test]
 fn the_releases_of_gateways_are_as_recorded() {
     let report = serde_json::from_value(read(&golden("report"))).unwrap();
-    let mut document = json!(version::document(Some(&report)));
+    let mut document = json!(version::document(Some(&report), None));
     assert_eq!(document["version"], env!("CARGO_PKG_VERSION"));
     document["version"] = json!("0.1.0");
     recorded("version", &document);
+}
+
+#[test]
+fn version_names_the_commit_if_it_is_known() {
+    assert_eq!(json!(version::document(None, Some("0123456789ab")))["commit"], "0123456789ab");
+    assert_eq!(json!(version::document(None, None)).get("commit"), None);
 }
 
 #[test]
