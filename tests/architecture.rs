@@ -29,11 +29,15 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("output", &[]),
     ("broker", &["errors", "https", "text"]),
     ("identity", &["errors", "https", "text", "wire"]),
+    ("admin", &["core", "https", "identity", "proto"]),
     ("config", &["broker", "text"]),
     ("ddl", &[]),
     (
         "gateway",
-        &["broker", "config", "core", "errors", "https", "identity", "proto", "text", "wire"],
+        &[
+            "admin", "broker", "config", "core", "errors", "https", "identity", "proto", "text",
+            "wire",
+        ],
     ),
     ("settings", &["text"]),
     ("puppet", &["https", "identity", "text"]),
@@ -55,8 +59,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "broker", "client", "core", "errors", "gateway", "https", "identity", "lab", "node",
-            "output", "playbook", "proto", "puppet", "settings", "sim", "text", "wire",
+            "admin", "broker", "client", "core", "errors", "gateway", "https", "identity", "lab",
+            "node", "output", "playbook", "proto", "puppet", "settings", "sim", "text", "wire",
         ],
     ),
     ("testkit", &["broker", "identity", "lab", "puppet"]),
@@ -64,8 +68,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "tests",
         &[
-            "broker", "client", "core", "errors", "gateway", "identity", "lab", "node", "output",
-            "playbook", "proto", "puppet", "settings", "sim", "wire",
+            "admin", "broker", "client", "core", "errors", "gateway", "identity", "lab", "node",
+            "output", "playbook", "proto", "puppet", "settings", "sim", "wire",
         ],
     ),
 ];

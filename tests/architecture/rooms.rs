@@ -17,7 +17,6 @@ const CRATES: &[(&str, &[&str])] = &[
             "clock",
             "users",
             "record",
-            "single_connection",
             "link",
             "credentials",
             "config",

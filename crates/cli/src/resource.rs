@@ -24,8 +24,8 @@ pub mod trace;
 
 use std::{borrow::Borrow, collections::BTreeMap, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayId, RegionId, Route, Stamp};
-use antiphon_gateway::shell::Report;
 use anyhow::anyhow;
 use serde_json::{Map, Value};
 

@@ -10,8 +10,8 @@ pub mod view;
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
+use antiphon_admin::{Report, topic};
 use antiphon_core::{GatewayId, GatewayState, RegionId, Stamp};
-use antiphon_gateway::shell::{Report, topic};
 use anyhow::anyhow;
 use tokio::task::JoinSet;
 

@@ -5,8 +5,6 @@
 //! signatures are in the ordinary log too.
 
 mod files;
-mod line;
-mod merge;
 mod read;
 mod writer;
 
@@ -19,10 +17,13 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{
+    AuditFacts, AuditProblem,
+    audit::{AuditEvent, AuditLine, AuditPage, AuditQuery, FORMAT, SignedCaller, timestamp},
+};
 use antiphon_core::{AuditedRequest, GatewayId, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_wire::Transport;
-use serde::{Deserialize, Serialize};
 use tokio::{
     net::unix::UCred,
     sync::{Semaphore, mpsc},
@@ -30,13 +31,8 @@ use tokio::{
     time::timeout,
 };
 
+use self::files::Files;
 pub(crate) use self::writer::Writer;
-use self::{files::Files, line::timestamp};
-pub use self::{
-    line::{AuditEvent, AuditLine, FORMAT, SignedCaller},
-    merge::add,
-    read::{AuditPage, AuditPosition, AuditQuery},
-};
 use crate::{
     clock::Clock,
     config::AuditFile,
@@ -80,28 +76,6 @@ struct Shared {
     waiting: AtomicU64,
     lost: AtomicU64,
     problem: Mutex<Option<AuditProblem>>,
-}
-
-/// The state of the audit log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct AuditFacts {
-    /// The file.
-    pub file: String,
-    /// The number of lines that are missing since the start, because too many waited for the disk.
-    pub lost: u64,
-    /// The reason why nothing can be written at the moment.
-    pub problem: Option<AuditProblem>,
-}
-
-/// The reason why the audit log cannot be written.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct AuditProblem {
-    /// The reason, for people.
-    pub reason: String,
-    /// When it began, since 1970-01-01 UTC.
-    pub since: Duration,
 }
 
 impl AuditLog {

@@ -13,7 +13,6 @@ mod link;
 mod policy;
 mod proxy;
 mod resolve;
-mod rights;
 mod selectors;
 mod vault;
 mod vouch;
@@ -27,16 +26,15 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Rights;
 use antiphon_broker::MonitorUrl;
 use antiphon_config::BrokerSection;
 pub use antiphon_config::{Problem, Problems};
 use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, policy::Policy};
 use antiphon_identity::vault::VaultConfig;
 
-pub(crate) use admin::Topic;
 pub(crate) use certificates::UsedCertificate;
 pub use policy::{ReadPolicy, policy, policy_replacing, policy_text};
-pub use rights::{Right, Rights};
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 
 use crate::{

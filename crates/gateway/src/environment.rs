@@ -3,6 +3,7 @@
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
+use antiphon_admin::Use;
 use antiphon_broker::{Broker, ConfigError, MonitorUrl, Monitors, TlsOptions};
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
@@ -18,10 +19,7 @@ use crate::{
     clock::Clock,
     config::Config,
     credentials::{
-        certificates::{OwnCertificates, Use},
-        ownership::is_ours,
-        renewal::Files,
-        tls_files::TlsFiles,
+        certificates::OwnCertificates, ownership::is_ours, renewal::Files, tls_files::TlsFiles,
     },
     link::memory::MemoryTransport,
 };

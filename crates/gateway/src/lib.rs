@@ -2,18 +2,16 @@
 //!
 //! - [`config`]: the configuration file and its checks.
 //! - [`Daemon`]: one gateway, from start to stop; [`Environment`] is its environment.
-//! - [`shell`]: the loop that owns the state machine; [`shell::Report`] describes its state.
+//! - [`shell`]: the loop that owns the state machine.
 //! - [`link`]: authenticated connections to other gateways.
 //! - [`gossip`]: discovery over those links.
 //! - [`notary`]: signs our statements, and verifies those of other gateways.
 //! - [`preflight`]: tests whether a gateway could start with a configuration.
-//! - [`nodes`]: the list of the region's nodes.
-//! - [`audit`]: the audit log.
 //! - [`record`]: recordings of events and decisions, for replays.
 //! - [`vouch`]: signs requests of callers that the region's nodes do not know.
-//! - [`admin`]: the service that answers operators' commands, and its client.
+//! - [`admin`]: the service that answers operators' commands. Its types are in `antiphon-admin`.
 
-pub mod audit;
+mod audit;
 mod clock;
 pub mod config;
 mod credentials;
@@ -21,13 +19,12 @@ mod daemon;
 mod environment;
 pub mod gossip;
 pub mod link;
-pub mod nodes;
+mod nodes;
 mod operator;
 pub mod preflight;
 pub mod record;
 mod run;
 pub mod shell;
-mod single_connection;
 #[cfg(test)]
 mod testing;
 mod users;
@@ -35,7 +32,7 @@ mod users;
 pub use clock::Clock;
 pub use credentials::{
     callers::{CallerTrust, Callers},
-    certificates::{OwnCertificate, OwnCertificates, Use},
+    certificates::OwnCertificates,
     notary, origin,
     ownership::is_ours,
     tls_files::TlsFiles,

@@ -5,12 +5,11 @@
 //! its changes, so that the list survives any gateway. A file keeps it while all gateways of the
 //! region restart.
 //!
-//! This is the only state that grows with the number of nodes. Limits: [`NODES_MAX`] nodes, and
-//! [`KEPT_FOR`] for those that have left.
+//! This is the only state that grows with the number of nodes. Limits: [`list::NODES_MAX`] nodes, and
+//! [`list::KEPT_FOR`] for those that have left.
 
 mod file;
 mod list;
-mod view;
 
 use std::{
     path::{Path, PathBuf},
@@ -18,16 +17,14 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::nodes::{NodeCounts, NodesQuery, NodesView};
 use antiphon_core::RegionId;
 use antiphon_errors::with_sources;
-use serde::{Deserialize, Serialize};
 
 use self::list::NodeList;
 use crate::clock::Clock;
 
 pub(crate) use list::FoundNode;
-pub use list::{KEPT_FOR, NODES_MAX};
-pub use view::{NodeState, NodeView, NodesQuery, NodesView};
 
 /// Longest time between two versions of the file. If nothing has changed, only the time of the last
 /// reading is out of date.
@@ -59,21 +56,6 @@ struct Written {
     at: Duration,
     /// True if it failed.
     failed: bool,
-}
-
-/// The number of nodes in the region.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct NodeCounts {
-    /// Nodes that are connected.
-    pub connected: u64,
-    /// Nodes that have left and are still remembered.
-    pub left: u64,
-    /// Nodes whose servers closed the connection because they did not answer, and that are still
-    /// remembered.
-    pub silent: u64,
-    /// Connected nodes that are not in the list, because it is full.
-    pub omitted: u64,
 }
 
 impl Nodes {

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{ProcessFacts, Settings};
 use antiphon_broker::TlsOptions;
 use antiphon_core::{GatewayId, RegionId};
 
@@ -25,7 +26,7 @@ use crate::{
     config::{self, Config},
     credentials::certificates::OwnCertificates,
     environment,
-    shell::{ProcessFacts, Settings},
+    shell::facts,
 };
 
 pub use addresses::{AdvertiseResult, ListenResult, SeedResult};
@@ -110,7 +111,7 @@ async fn try_all(config: &Config, clock: Clock) -> Preflight {
             region: config.region.clone(),
             gateway: config.gateway.clone(),
         }),
-        settings: Settings::of(config),
+        settings: facts::settings(config),
         certificates: files::certificates(config, at),
         general_cas: files::general_cas(config),
         shared_cas: files::shared_cas(config),
@@ -119,7 +120,7 @@ async fn try_all(config: &Config, clock: Clock) -> Preflight {
         broker,
         seeds,
         advertise,
-        process: ProcessFacts::read(),
+        process: facts::process(),
         frame_bytes_max: config.limits.frame_bytes_max,
         monitor_tls: environment::monitor_tls(config, &OwnCertificates::default()).ok().flatten(),
     }

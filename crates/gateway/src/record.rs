@@ -21,8 +21,8 @@ use std::{
     },
 };
 
+use antiphon_admin::RecordFacts;
 use antiphon_core::{Action, Event, LinkFact, Now, Sequenced};
-use serde::{Deserialize, Serialize};
 
 pub use self::{
     folder::RecordError,
@@ -45,21 +45,6 @@ pub struct Record {
     /// Limit for the disk space of all recordings in the folder, in bytes. One recording takes at
     /// most half of it, so that the previous one is kept. Older ones are deleted.
     pub bytes_max: u64,
-}
-
-/// The state of this process's recording.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordFacts {
-    /// The file.
-    pub file: String,
-    /// True while it continues. It ends when it is full, or when the disk is too slow.
-    pub recording: bool,
-    /// Number of recorded events.
-    pub recorded: u64,
-    /// Number of events since the recording ended.
-    pub missed: u64,
-    /// Bytes written.
-    pub bytes: u64,
 }
 
 /// The shell's handle for a recording. It never blocks.

@@ -4,6 +4,7 @@ mod supervisor;
 
 use std::{io, path::Path, pin::pin, process::ExitCode, time::Duration};
 
+use antiphon_admin::Purpose;
 use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
 use anyhow::Context;
@@ -20,7 +21,6 @@ use crate::{
     daemon::Daemon,
     environment,
     operator::log,
-    shell::Purpose,
 };
 
 /// Time after which the supervisor is notified that the gateway is ready, although it still waits

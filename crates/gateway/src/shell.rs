@@ -8,7 +8,7 @@ mod answers;
 mod broker;
 mod copies;
 mod expiry;
-mod facts;
+pub(crate) mod facts;
 mod inputs;
 mod interest;
 mod links;
@@ -25,6 +25,7 @@ mod verifiers;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use antiphon_admin::{PolicyFacts, TrustFacts};
 use antiphon_broker::BrokerEvent;
 use antiphon_core::{Action, DialTarget, Endpoint, Event, Gateway, LinkOrder, Member};
 use antiphon_identity::vault::Enrolment;
@@ -55,25 +56,15 @@ use crate::{
     record::Recorder,
 };
 
+pub use answers::unpack;
 pub(crate) use answers::{Answers, answers};
-pub use answers::{TraceAsked, UNKNOWN_TOPIC, topic, unpack};
 use broker::not_permitted;
 pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
 pub(crate) use copies::copy_nodes;
-pub use facts::{
-    AuthorityFacts, CallerFacts, ClockFacts, DialFacts, EnrolmentFacts, EnrolmentTrouble,
-    ProcessFacts, RefusalFacts, RevokedFacts, Settings, TroubleFacts, TrustFacts, VouchedFacts,
-};
 pub(crate) use inputs::Inputs;
 pub(crate) use interest::{InterestOut, interest};
-pub use policy::{PolicyFacts, PolicyOrder, Purpose, RefusedPolicy};
-pub use query::{
-    Answer, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, Query, Question, RECORDS_SCHEMA,
-    ShellGone, ShellHandle,
-};
-pub use report::{
-    BrokerCounts, CertificateFacts, Connection, Daemon, GossipFacts, LinkTraffic, Report, SCHEMA,
-};
+pub use policy::PolicyOrder;
+pub use query::{Query, Question, ShellGone, ShellHandle};
 use verifiers::Job;
 pub(crate) use verifiers::{Verdict, VerifierPool, verifier_pool};
 

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{CertificateFacts, OwnCertificate, Report, Use};
 use antiphon_core::{Config, Gateway, Hello, Incarnation, Now};
 
 use antiphon_identity::{CommonName, CredentialFiles, Names};
@@ -16,11 +17,8 @@ use tokio::sync::mpsc;
 use crate::{
     audit::{AuditLog, Author},
     clock::Clock,
-    credentials::{
-        certificates::{OwnCertificate, Use},
-        notary::Notary,
-    },
-    shell::{self, CertificateFacts, Query, Report, ShellHandle},
+    credentials::notary::Notary,
+    shell::{Query, ShellHandle},
 };
 
 /// A CA for gateways, with its files in a temporary folder.
@@ -120,7 +118,7 @@ pub(crate) fn audit_log() -> AuditLog {
 /// Returns the report of a gateway `eu-1` that has just started.
 pub(crate) fn report() -> Report {
     let config = core_config();
-    let daemon = shell::Daemon {
+    let daemon = antiphon_admin::Daemon {
         version: "0.1.0".to_owned(),
         pid: 4242,
         uptime: Duration::from_secs(60),
@@ -143,11 +141,11 @@ pub(crate) fn report() -> Report {
             renewals: 0,
             refused: None,
         }],
-        ..shell::Daemon::default()
+        ..antiphon_admin::Daemon::default()
     };
     let core = Gateway::new(config, 1, Now::default()).snapshot(Now::default());
     Report {
-        schema: shell::SCHEMA.to_owned(),
+        schema: antiphon_admin::REPORT_SCHEMA.to_owned(),
         at: Duration::from_secs(100),
         daemon,
         core,

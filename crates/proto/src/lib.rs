@@ -34,6 +34,7 @@ mod probes;
 mod questions;
 mod receipts;
 mod relayed;
+mod single_connection;
 mod statement;
 
 pub use control::{ControlIn, encode_control};
@@ -44,6 +45,7 @@ pub use origin::{Signed, origin_message, signed, with_origin};
 pub use outgoing::OutgoingFrame;
 pub use packing::{UnpackError, pack, unpack};
 pub use relayed::relayed_text;
+pub use single_connection::SingleConnection;
 pub use statement::{CHAIN_MAX, Statement, StatementBody};
 
 /// The protocol of the link between two gateways, version 1.

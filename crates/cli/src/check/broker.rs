@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use antiphon_admin::Report;
 use antiphon_core::{Alarm, DropReason};
-use antiphon_gateway::shell::Report;
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test,

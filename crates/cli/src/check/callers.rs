@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_admin::{AuthorityFacts, Report, VouchedFacts};
 use antiphon_core::RegionId;
-use antiphon_gateway::shell::{AuthorityFacts, Report, VouchedFacts};
 
 use super::{
     Advice, Evidence, Finding, Outcome,

@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{Report, nodes::NodeState};
 use antiphon_core::{Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView};
-use antiphon_gateway::{nodes::NodeState, shell::Report};
 
 use super::facts::{ClientFacts, Pair, ServerFacts};
 use crate::source::nodes::FabricNodes;

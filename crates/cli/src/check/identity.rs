@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{AuthorityFacts, CallerFacts, Report};
 use antiphon_core::Alarm;
-use antiphon_gateway::shell::{AuthorityFacts, CallerFacts, Report};
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, callers,

@@ -2,11 +2,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_admin::{DialFacts, Report};
 use antiphon_core::{Alarm, GatewayId, MemberView, RegionId};
-use antiphon_gateway::{
-    link::CERTIFICATE_REJECTED,
-    shell::{DialFacts, Report},
-};
+use antiphon_gateway::link::CERTIFICATE_REJECTED;
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test,

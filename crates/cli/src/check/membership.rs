@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::{DialFacts, Report};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
-use antiphon_gateway::shell::{DialFacts, Report};
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, evidence::accepts_frames, links};
 use crate::{output::human, resource::regions};

@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Use;
 use antiphon_core::Alarm;
-use antiphon_gateway::Use;
 use antiphon_identity::Lifetime;
 
 use super::{

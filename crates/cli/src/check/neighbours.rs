@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_gateway::shell::Settings;
+use antiphon_admin::Settings;
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, policy::by_value};
 use crate::output::human;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayId, ObservedView, Stop};
-use antiphon_gateway::shell::Report;
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test};
 use crate::output::human;

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{Report, Settings};
 use antiphon_core::{DropReason, GatewayId, Order, OrderView, RegionId, policy::Direction};
-use antiphon_gateway::shell::{Report, Settings};
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, collectives, evidence::RECENT, refused,

@@ -5,11 +5,11 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Report;
 use antiphon_core::{
     DropReason, Dropped, RegionId,
     policy::{Direction, Effect},
 };
-use antiphon_gateway::shell::Report;
 use antiphon_wire::EventSubject;
 
 use super::{Evidence, Finding, Outcome, evidence::RECENT, facts::Pair};

@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Report;
 use antiphon_core::{DropReason, GatewayId, RegionId};
-use antiphon_gateway::shell::Report;
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test,

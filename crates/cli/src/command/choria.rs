@@ -2,6 +2,7 @@
 
 use std::{process::ExitCode, time::Duration};
 
+use antiphon_admin::{Report, nodes::NodesQuery};
 use antiphon_client::{
     Console, Environment,
     cli::{
@@ -9,7 +10,6 @@ use antiphon_client::{
         ReqArgs, TasksCommand,
     },
 };
-use antiphon_gateway::{nodes::NodesQuery, shell::Report};
 use tokio::time::timeout;
 
 use super::runtime;

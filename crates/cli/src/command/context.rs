@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf, absolute};
 
-use antiphon_gateway::admin::Address;
+use antiphon_admin::Address;
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
 

@@ -12,7 +12,7 @@ pub mod topology;
 pub mod trace;
 mod watch;
 
-use antiphon_gateway::shell::Report;
+use antiphon_admin::Report;
 use anyhow::anyhow;
 use serde_json::{Map, Value};
 

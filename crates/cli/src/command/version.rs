@@ -1,7 +1,7 @@
 //! `antiphon version`.
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

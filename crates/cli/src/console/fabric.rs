@@ -4,8 +4,8 @@ mod links;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::{Alarm, GatewayId, MemberView, RegionId};
-use antiphon_gateway::shell::Report;
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::links::Frames;

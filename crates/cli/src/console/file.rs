@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_gateway::shell::Report;
+use antiphon_admin::Report;
 use anyhow::anyhow;
 
 use super::source::{view, without_details};

@@ -7,8 +7,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Answer;
 use antiphon_core::NodeChangesView;
-use antiphon_gateway::shell::Answer;
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 
 use super::{

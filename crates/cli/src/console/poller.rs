@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_gateway::shell::Report;
+use antiphon_admin::Report;
 use tokio::{
     sync::watch,
     task::JoinHandle,

@@ -2,12 +2,8 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use antiphon_admin::{Address, Answer, Report, nodes::NodesQuery, topic};
 use antiphon_core::{ExplainQuery, Explanation, NodeChangesView, RequestsQuery, RequestsView};
-use antiphon_gateway::{
-    admin::Address,
-    nodes::NodesQuery,
-    shell::{Answer, Report, topic},
-};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
 use tokio::sync::Mutex;

@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Report;
 use antiphon_core::{DropReason, RegionId};
-use antiphon_gateway::shell::Report;
 
 use crate::{
     resource::{Total, add_count},

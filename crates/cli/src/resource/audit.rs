@@ -5,12 +5,12 @@ mod gaps;
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_admin::audit::{AuditEvent, AuditLine, SignedCaller};
 use antiphon_core::{
     AuditedContent, AuditedRequest, AuditedTarget, DropReason, RegionId, RegionUnits,
     RejectedMessages, RejectedRegion, RequestContent, RequestView, RequestedNodes, ReturnedView,
     Tally, policy::CallerProof,
 };
-use antiphon_gateway::audit::{AuditEvent, AuditLine, SignedCaller};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};

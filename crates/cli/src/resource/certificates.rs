@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_gateway::{OwnCertificate, Use, shell::Report};
+use antiphon_admin::{OwnCertificate, Report, Use};
 use antiphon_identity::Lifetime;
 
 use crate::output::human;

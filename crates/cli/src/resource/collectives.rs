@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayId, HintView, RegionId, Snapshot, Tally, TallyView, UnitKind};
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -5,8 +5,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::{Answer, Report};
 use antiphon_core::{DropReason, GatewayId, RegionId, Tally};
-use antiphon_gateway::shell::{Answer, Report};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};

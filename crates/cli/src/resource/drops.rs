@@ -6,8 +6,8 @@ pub use meaning::{is_loss, meaning};
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::{DropExample, DropReason, RegionId, Snapshot};
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! `antiphon events`: starts and stops of nodes, and new states of their autonomous agents.
 
+use antiphon_admin::Answer;
 use antiphon_core::{NodeChangeView, NodeChangesView, RegionId};
-use antiphon_gateway::shell::Answer;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use antiphon_admin::Report;
 use antiphon_core::{Alarm, GatewayState, LinkView, Snapshot};
-use antiphon_gateway::shell::Report;
 use antiphon_identity::{ExpiryStage, Lifetime};
 use schemars::JsonSchema;
 use serde::Serialize;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId, Route, Stamp};
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
 //! `antiphon halt list`: the halts and held links of all regions, and whether they are in force
 //! here.
 
+use antiphon_admin::Report;
 use antiphon_core::{OrderView, RegionId, Snapshot, Stop, policy::Pattern};
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -5,8 +5,8 @@ mod dials;
 
 use std::time::Duration;
 
+use antiphon_admin::{Connection, DialFacts, LinkTraffic, Report};
 use antiphon_core::{GatewayId, LinkView, RegionId};
-use antiphon_gateway::shell::{Connection, DialFacts, LinkTraffic, Report};
 use schemars::JsonSchema;
 use serde::Serialize;
 

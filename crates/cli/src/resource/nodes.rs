@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use antiphon_admin::nodes::{NodeState, NodeView};
 use antiphon_core::{GatewayId, RegionId};
-use antiphon_gateway::nodes::{NodeState, NodeView};
 use schemars::JsonSchema;
 use serde::Serialize;
 

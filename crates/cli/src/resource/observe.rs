@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::{DropReason, ObservedView, RegionId, Snapshot};
-use antiphon_gateway::shell::Report;
 use antiphon_wire::Collective;
 use schemars::JsonSchema;
 use serde::Serialize;

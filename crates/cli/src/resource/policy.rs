@@ -3,11 +3,11 @@
 
 mod document;
 
+use antiphon_admin::Report;
 use antiphon_core::{
     PolicyTrial, PolicyView,
     policy::{Change, Direction, Effect, Judged, Rate, Rule},
 };
-use antiphon_gateway::shell::Report;
 
 pub use self::document::{Applied, Document, applied, document};
 use super::some;

@@ -1,7 +1,7 @@
 //! `antiphon regions`: all regions that the gateway knows.
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayState, MemberView, RegionId, RegionView, Route, Snapshot, Stop};
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

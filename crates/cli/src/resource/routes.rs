@@ -1,9 +1,9 @@
 //! `antiphon routes [REGION]`: the routes from the gateway to regions and their gateways.
 
+use antiphon_admin::Report;
 use antiphon_core::{
     GatewayId, MemberView, PathUse, PeerPath, RegionId, RegionPaths, RegionView, Route, Snapshot,
 };
-use antiphon_gateway::shell::Report;
 use schemars::JsonSchema;
 use serde::Serialize;
 

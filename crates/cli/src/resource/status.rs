@@ -4,8 +4,8 @@ mod document;
 
 use std::time::Duration;
 
+use antiphon_admin::{Daemon, EnrolmentFacts, Report};
 use antiphon_core::{BrokerView, Priority, QueueView, Snapshot};
-use antiphon_gateway::shell::{Daemon, EnrolmentFacts, Report};
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Report;
 use antiphon_core::{RegionId, RegionView, Snapshot};
-use antiphon_gateway::shell::Report;
 use antiphon_sim::{Between, ExpectSpec, LinkSpec, PlaceSpec, RegionSpec, Scenario, Span};
 use toml::Spanned;
 

@@ -7,11 +7,11 @@
 
 use std::time::Duration;
 
+use antiphon_admin::{
+    Answer, CertificateFacts, Daemon, EXPLANATION_SCHEMA, RECORDS_SCHEMA, REPORT_SCHEMA, Report,
+};
 use antiphon_core::{
     ExplainQuery, Explanation, Gateway, GatewayId, Now, RegionId, RequestsQuery, RequestsView,
-};
-use antiphon_gateway::shell::{
-    self, Answer, CertificateFacts, Daemon, EXPLANATION_SCHEMA, RECORDS_SCHEMA, Report,
 };
 use antiphon_sim::{BEGIN, Plan, Scenario, Schedule, Slot, World, gateway, watch, world_at};
 use anyhow::{Context, anyhow};
@@ -68,7 +68,7 @@ fn report(world: &World, slot: Slot, subject: &Subject, running: (&Gateway, Now)
 /// Returns the report without `ways`, because computing them takes as long as the rest.
 fn without_ways(world: &World, slot: Slot, file: &str, (core, now): (&Gateway, Now)) -> Report {
     Report {
-        schema: shell::SCHEMA.to_owned(),
+        schema: REPORT_SCHEMA.to_owned(),
         at: now.unix,
         daemon: daemon(format!("{}:7440", world.name(slot)), file, now.mono),
         core: core.snapshot(now),

@@ -6,19 +6,18 @@ mod tls;
 
 use std::{path::Path, path::PathBuf, time::Duration};
 
+use antiphon_admin::{
+    Address, AdminError, Answer, Client, PolicyOutcome, Purpose, Report, TraceAsked,
+    audit::{AuditPage, AuditQuery},
+    nodes::{NodesQuery, NodesView},
+    topic,
+};
 use antiphon_core::{
     ExplainQuery, Explanation, GatewayId, NodeChangesQuery, NodeChangesView, OrderGiven, OrderView,
     RegionId, RequestsQuery, RequestsView, Trace,
 };
 use antiphon_errors::with_sources;
-use antiphon_gateway::{
-    admin::{Address, AdminError, Client},
-    audit::{AuditPage, AuditQuery},
-    config::ADMIN_FOLDER_DEFAULT,
-    nodes::{NodesQuery, NodesView},
-    policies::PolicyOutcome,
-    shell::{Answer, Purpose, Report, TraceAsked, topic},
-};
+use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
 use serde::de::DeserializeOwned;

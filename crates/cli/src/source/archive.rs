@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{Answer, REPORT_SCHEMA, Report};
 use antiphon_core::{GatewayId, RegionId, RequestsQuery, RequestsView};
-use antiphon_gateway::shell::{self, Answer, Report};
 use anyhow::{Context, anyhow};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use schemars::JsonSchema;
@@ -120,7 +120,7 @@ impl Archive {
             .map_err(|_| anyhow!("{}: neither JSON nor compressed JSON", name()))?;
         match value.get("schema").and_then(|schema| schema.as_str()) {
             Some(SCHEMA) => serde_json::from_slice(&bytes).with_context(name),
-            Some(shell::SCHEMA) => {
+            Some(REPORT_SCHEMA) => {
                 let report: Report = serde_json::from_slice(&bytes).with_context(name)?;
                 Ok(Self::new(report.core.gateway.clone(), vec![report], Vec::new()))
             }

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::{Answer, Report, UNKNOWN_TOPIC};
 use antiphon_core::{GatewayId, NodeChangesQuery, NodeChangesView, RegionId};
-use antiphon_gateway::shell::{Answer, Report, UNKNOWN_TOPIC};
 use antiphon_wire::Identity;
 
 use super::{admin::AdminConnection, archive::Silent, ask_all, gateways};

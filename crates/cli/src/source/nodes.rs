@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_core::{GatewayId, RegionId, RegionView, Snapshot};
-use antiphon_gateway::{
+use antiphon_admin::{
+    UNKNOWN_TOPIC,
     nodes::{NodeView, NodesQuery, NodesView},
-    shell::UNKNOWN_TOPIC,
 };
+use antiphon_core::{GatewayId, RegionId, RegionView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -222,7 +222,7 @@ impl Pages {
 
 #[cfg(test)]
 mod tests {
-    use antiphon_gateway::nodes::NodeState;
+    use antiphon_admin::nodes::NodeState;
 
     use super::*;
 

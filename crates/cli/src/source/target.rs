@@ -1,10 +1,7 @@
 //! Gateways that are asked through the connected one, and the check that an answer is theirs.
 
+use antiphon_admin::{Answer, Report, audit::AuditPage};
 use antiphon_core::{GatewayId, MemberView, RegionId, Snapshot, Stamp, Trace};
-use antiphon_gateway::{
-    audit::AuditPage,
-    shell::{Answer, Report},
-};
 use serde::de::DeserializeOwned;
 
 /// The most gateways, and the most regions, in the report of another gateway. Commands compare all

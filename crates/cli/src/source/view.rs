@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::{GatewayId, Stamp};
-use antiphon_gateway::shell::Report;
 
 use crate::source::archive::{Archive, Silent};
 

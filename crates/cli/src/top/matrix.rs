@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Report;
 use antiphon_core::RegionId;
-use antiphon_gateway::shell::Report;
 
 use crate::{
     output::{human, table::Tone},

@@ -116,7 +116,7 @@ impl State {
 }
 
 /// Returns one table with the rows of all gateways.
-fn joined(view: &View, rows: impl Fn(&antiphon_gateway::shell::Report) -> Table) -> Table {
+fn joined(view: &View, rows: impl Fn(&antiphon_admin::Report) -> Table) -> Table {
     let mut all: Option<Table> = None;
     for report in view.reports() {
         let whose = report.core.gateway.as_str().into();

@@ -5,6 +5,10 @@
 
 use std::{fs, path::PathBuf, process::Command, time::Duration};
 
+use antiphon_admin::{
+    Answer,
+    audit::{AuditEvent, AuditLine},
+};
 use antiphon_cli::{
     output::{render, screen::Screen, table::Table},
     resource::{
@@ -15,10 +19,6 @@ use antiphon_cli::{
 };
 use antiphon_core::{
     DropReason, Explanation, PublishedView, RejectedMessages, RequestsView, Trace, VouchedView,
-};
-use antiphon_gateway::{
-    audit::{AuditEvent, AuditLine},
-    shell::Answer,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -159,7 +159,7 @@ fn a_trace_names_every_hop_and_the_one_that_was_silent() {
 /// Two gateways share the messages of a request, and one of them was killed for a while.
 #[test]
 fn the_audit_logs_of_several_gateways_are_shown_as_one() {
-    let lines = include_str!("../../../gateway/src/audit/released.jsonl").lines().rev();
+    let lines = include_str!("../../../admin/src/audit/released.jsonl").lines().rev();
     let mut events = Events::default();
     events.read("eu".parse().unwrap(), "eu-1".parse().unwrap());
     for line in lines {

@@ -13,6 +13,10 @@ mod trial;
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_admin::{
+    TrustFacts,
+    nodes::{NodeState, NodeView},
+};
 use antiphon_cli::{
     Exit, args,
     check::{self, Answer, Evidence, State, docs, evidence::GatewayAnswer, facts::Proof},
@@ -20,10 +24,6 @@ use antiphon_cli::{
     source::nodes::RegionNodes,
 };
 use antiphon_core::{Alarm, DropReason};
-use antiphon_gateway::{
-    nodes::{NodeState, NodeView},
-    shell::TrustFacts,
-};
 
 /// The check that never fails, see [`pairs_that_were_not_pinged_are_unknown_rather_than_wrong`].
 const UNPROVEN: &str = "E2E-003";
@@ -307,9 +307,9 @@ fn a_report_of_an_older_gateway_is_unknown_rather_than_wrong() {
     let mut evidence = good::evidence();
     for asked in &mut evidence.asked {
         let daemon = &mut asked.report.daemon;
-        daemon.settings = antiphon_gateway::shell::Settings::default();
-        daemon.trust = antiphon_gateway::shell::TrustFacts::default();
-        daemon.process = antiphon_gateway::shell::ProcessFacts::default();
+        daemon.settings = antiphon_admin::Settings::default();
+        daemon.trust = antiphon_admin::TrustFacts::default();
+        daemon.process = antiphon_admin::ProcessFacts::default();
     }
     assert_eq!(failed(&check::run(&evidence)), BTreeSet::new());
 }

@@ -5,12 +5,12 @@
 
 use std::{fs, path::PathBuf};
 
+use antiphon_admin::Report;
 use antiphon_cli::{
     drawing::{self, Gateway, Link, LinkState, Mark, Region, Topology},
     output::{render, screen::Screen},
     resource,
 };
-use antiphon_gateway::shell::Report;
 
 fn folder() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden")

@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
+use antiphon_admin::{EnrolmentFacts, EnrolmentTrouble, Report, RevokedFacts};
 use antiphon_cli::{
     Exit,
     resource::{
@@ -11,7 +12,6 @@ use antiphon_cli::{
     },
 };
 use antiphon_core::{DropReason, GatewayState};
-use antiphon_gateway::shell::{EnrolmentFacts, EnrolmentTrouble, Report, RevokedFacts};
 
 const DAY: Duration = Duration::from_secs(86_400);
 

@@ -5,6 +5,10 @@
 
 use std::{fs, path::PathBuf, time::Duration};
 
+use antiphon_admin::{
+    Report,
+    nodes::{NodeState, NodeView},
+};
 use antiphon_cli::{
     command::read::{tables, whole_document},
     output::{pick::PickArgs, render, screen::Screen},
@@ -16,10 +20,6 @@ use antiphon_cli::{
     },
 };
 use antiphon_core::{DropReason, Incarnation, ObservedView, Stamp};
-use antiphon_gateway::{
-    nodes::{NodeState, NodeView},
-    shell::Report,
-};
 use serde_json::{Value, json};
 
 fn folder() -> PathBuf {

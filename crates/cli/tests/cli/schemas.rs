@@ -12,13 +12,13 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::{Answer, PolicyOutcome};
 use antiphon_cli::{
     args::Cli,
     command::version,
     resource::{events, policy},
 };
 use antiphon_core::NodeChangesView;
-use antiphon_gateway::{policies::PolicyOutcome, shell::Answer};
 use clap::CommandFactory;
 use serde_json::{Value, json};
 
@@ -161,7 +161,7 @@ fn the_lines_of_the_audit_log_fit_their_published_schema() {
     let schema = schema("audit-log");
     let described = schema["properties"].as_object().unwrap();
     let mut seen = BTreeSet::new();
-    for line in include_str!("../../../gateway/src/audit/released.jsonl").lines() {
+    for line in include_str!("../../../admin/src/audit/released.jsonl").lines() {
         let line: Value = serde_json::from_str(line).unwrap();
         validate(&line, &schema, "audit-log");
         seen.extend(line.as_object().unwrap().keys().cloned());

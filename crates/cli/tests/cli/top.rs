@@ -2,11 +2,11 @@
 
 use std::{fs, path::Path, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_cli::{
     source::{archive::Archive, view::View},
     top::{Flow, State, Tab, draw},
 };
-use antiphon_gateway::shell::Report;
 use ratatui::{
     Terminal,
     backend::TestBackend,

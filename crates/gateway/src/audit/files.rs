@@ -10,7 +10,8 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use super::line::timestamp;
+use antiphon_admin::audit::timestamp;
+
 use crate::config::AuditFile;
 
 /// Mode of new files, because inputs may be secret. A new file gets the mode of the one before.

@@ -4,15 +4,10 @@ mod backwards;
 
 use std::{collections::BTreeMap, io, path::Path, time::Duration};
 
+use antiphon_admin::audit::{AuditEvent, AuditLine, AuditPage, AuditQuery, add, timestamp};
 use antiphon_core::AuditedRequest;
-use serde::{Deserialize, Serialize};
 
-pub use self::backwards::AuditPosition;
 use self::backwards::Backwards;
-use super::{
-    line::{AuditEvent, AuditLine, timestamp},
-    merge::add,
-};
 
 /// The part of the log that one page may search, in bytes. This takes a fraction of a second.
 const PAGE_BYTES_MAX: u64 = 16 << 20;
@@ -25,37 +20,6 @@ const LINES_MAX: usize = 1000;
 const ANSWER_BYTES_MAX: u64 = 8 << 20;
 /// Lines may be out of order by this time, because requests are written after up to a second.
 const DISORDER: Duration = Duration::from_secs(2);
-
-/// A query for lines of the audit log.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct AuditQuery {
-    /// Only events since this time, since 1970-01-01 UTC.
-    pub since: Duration,
-    /// Only events before this time.
-    pub until: Option<Duration>,
-    /// Only requests of this caller, and commands of this operator. A name without its kind or
-    /// domain is enough.
-    pub caller: Option<String>,
-    /// Only requests to this agent.
-    pub agent: Option<String>,
-    /// Only requests whose id begins with this text.
-    pub request: Option<String>,
-    /// Limit for the number of lines.
-    pub limit: usize,
-    /// The place where the page begins: [`AuditPage::next`] of the previous page.
-    pub at: Option<AuditPosition>,
-}
-
-/// Lines of the audit log, the newest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditPage {
-    /// The matching lines. Requests include their outcome. Lines that show when the gateway
-    /// listened always match.
-    pub lines: Vec<AuditLine>,
-    /// The place where the next page begins; `None` if there are no more lines.
-    pub next: Option<AuditPosition>,
-}
 
 /// Reads a page of the log with this current file.
 ///
@@ -82,7 +46,7 @@ pub(crate) fn page(file: &Path, query: &AuditQuery) -> io::Result<AuditPage> {
             }
             searched += text.len() as u64;
         }
-        let Some(mut line) = query.parse(&text, is_behind) else { continue };
+        let Some(mut line) = parse(query, &text, is_behind) else { continue };
         if line.timestamp < oldest {
             break;
         }
@@ -93,7 +57,7 @@ pub(crate) fn page(file: &Path, query: &AuditQuery) -> io::Result<AuditPage> {
         }
         let in_time =
             line.timestamp >= since && until.as_ref().is_none_or(|end| line.timestamp < *end);
-        if is_behind || !in_time || !query.includes(&line.event) {
+        if is_behind || !in_time || !includes(query, &line.event) {
             continue;
         }
         if let AuditEvent::Request(request) = &mut line.event
@@ -107,55 +71,52 @@ pub(crate) fn page(file: &Path, query: &AuditQuery) -> io::Result<AuditPage> {
     Ok(page)
 }
 
-impl AuditQuery {
-    /// Returns the line, or `None` if it certainly does not matter: a quick search of the text
-    /// avoids parsing most lines. Lines that were cut off by a crash are left out too.
-    fn parse(&self, text: &[u8], outcomes_only: bool) -> Option<AuditLine> {
-        let text = std::str::from_utf8(text).ok()?;
-        let is_outcome = text.contains(r#""event":"outcome""#);
-        let names = [&self.caller, &self.agent, &self.request].into_iter().flatten();
-        let lacks = |name: &String| !name.contains(['"', '\\']) && !text.contains(name.as_str());
-        let is_request = text.contains(r#""event":"request""#);
-        if (outcomes_only && !is_outcome) || (is_request && names.into_iter().any(lacks)) {
-            return None;
-        }
-        serde_json::from_str(text).ok()
+/// Returns the line, or `None` if it certainly does not matter: a quick search of the text
+/// avoids parsing most lines. Lines that were cut off by a crash are left out too.
+fn parse(query: &AuditQuery, text: &[u8], outcomes_only: bool) -> Option<AuditLine> {
+    let text = std::str::from_utf8(text).ok()?;
+    let is_outcome = text.contains(r#""event":"outcome""#);
+    let names = [&query.caller, &query.agent, &query.request].into_iter().flatten();
+    let lacks = |name: &String| !name.contains(['"', '\\']) && !text.contains(name.as_str());
+    let is_request = text.contains(r#""event":"request""#);
+    if (outcomes_only && !is_outcome) || (is_request && names.into_iter().any(lacks)) {
+        return None;
     }
+    serde_json::from_str(text).ok()
+}
 
-    /// Returns true if the query asks for this event.
-    fn includes(&self, event: &AuditEvent) -> bool {
-        let of_caller =
-            |caller: &str| self.caller.as_ref().is_none_or(|name| is_named(caller, name));
-        let to_agent = |agent: Option<&str>| self.agent.is_none() || self.agent.as_deref() == agent;
-        let has_id =
-            |id: &str| self.request.as_ref().is_none_or(|begin| id.starts_with(begin.as_str()));
-        match event {
-            AuditEvent::Request(entry) => {
-                let content = entry.content.as_ref();
-                of_caller(content.map_or("", |content| &content.caller))
-                    && to_agent(content.map(|content| content.agent.as_str()))
-                    && has_id(&entry.request)
-            }
-            AuditEvent::Signature(signed) => {
-                of_caller(&signed.caller)
-                    && to_agent(signed.agent.as_deref())
-                    && has_id(signed.request_id.as_deref().unwrap_or_default())
-            }
-            AuditEvent::Command { operator, .. } => {
-                let of_operator = |name: &String| operator.contains(name.as_str());
-                self.agent.is_none()
-                    && self.request.is_none()
-                    && self.caller.as_ref().is_none_or(of_operator)
-            }
-            AuditEvent::SignatureRefused { .. } => {
-                self.caller.is_none() && self.agent.is_none() && self.request.is_none()
-            }
-            AuditEvent::Listening
-            | AuditEvent::NotListening
-            | AuditEvent::Ended { .. }
-            | AuditEvent::Missing { .. } => true,
-            AuditEvent::Outcome(_) | AuditEvent::Unknown => false,
+/// Returns true if the query asks for this event.
+fn includes(query: &AuditQuery, event: &AuditEvent) -> bool {
+    let of_caller = |caller: &str| query.caller.as_ref().is_none_or(|name| is_named(caller, name));
+    let to_agent = |agent: Option<&str>| query.agent.is_none() || query.agent.as_deref() == agent;
+    let has_id =
+        |id: &str| query.request.as_ref().is_none_or(|begin| id.starts_with(begin.as_str()));
+    match event {
+        AuditEvent::Request(entry) => {
+            let content = entry.content.as_ref();
+            of_caller(content.map_or("", |content| &content.caller))
+                && to_agent(content.map(|content| content.agent.as_str()))
+                && has_id(&entry.request)
         }
+        AuditEvent::Signature(signed) => {
+            of_caller(&signed.caller)
+                && to_agent(signed.agent.as_deref())
+                && has_id(signed.request_id.as_deref().unwrap_or_default())
+        }
+        AuditEvent::Command { operator, .. } => {
+            let of_operator = |name: &String| operator.contains(name.as_str());
+            query.agent.is_none()
+                && query.request.is_none()
+                && query.caller.as_ref().is_none_or(of_operator)
+        }
+        AuditEvent::SignatureRefused { .. } => {
+            query.caller.is_none() && query.agent.is_none() && query.request.is_none()
+        }
+        AuditEvent::Listening
+        | AuditEvent::NotListening
+        | AuditEvent::Ended { .. }
+        | AuditEvent::Missing { .. } => true,
+        AuditEvent::Outcome(_) | AuditEvent::Unknown => false,
     }
 }
 

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::audit::{AuditEvent, AuditLine};
 use antiphon_errors::with_sources;
 use tokio::{
     sync::mpsc,
@@ -16,7 +17,6 @@ use tokio_util::sync::CancellationToken;
 use super::{
     Author, Shared,
     files::{Files, Tail},
-    line::{AuditEvent, AuditLine},
 };
 
 /// Time for which lines are gathered, to be written together.

@@ -2,69 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_admin::{Right, Rights, Topic};
 use antiphon_config::Table;
 use antiphon_core::{GatewayId, RegionId};
 use serde::Deserialize;
 
-use super::{ADMIN_FOLDER_DEFAULT, Admin, Right, Rights, files::Files, link::address};
+use super::{ADMIN_FOLDER_DEFAULT, Admin, files::Files, link::address};
 use crate::users;
 
 /// Longest path of a Unix socket, in bytes. The limit in `unix(7)` is 108 with the terminating
 /// zero.
 const SOCKET_PATH_BYTES_MAX: usize = 107;
-
-/// A topic on which gateways answer each other. No question changes anything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Topic {
-    /// The state of a gateway.
-    Report,
-    /// The advert of the asking gateway, as the other one holds it.
-    Advert,
-    /// The route to a region.
-    Trace,
-    /// The records of requests.
-    Requests,
-    /// The decision about a message.
-    Explain,
-    /// The nodes of the region.
-    Nodes,
-    /// The audit log.
-    Audit,
-    /// The latest changes of nodes.
-    NodeChanges,
-}
-
-impl Topic {
-    pub(crate) const ALL: [Self; 8] = [
-        Self::Report,
-        Self::Advert,
-        Self::Trace,
-        Self::Requests,
-        Self::Explain,
-        Self::Nodes,
-        Self::Audit,
-        Self::NodeChanges,
-    ];
-
-    /// Returns its name between gateways.
-    pub(crate) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Report => "report",
-            Self::Advert => "advert",
-            Self::Trace => "trace",
-            Self::Requests => "requests",
-            Self::Explain => "explain",
-            Self::Nodes => "nodes",
-            Self::Audit => "audit",
-            Self::NodeChanges => "node-changes",
-        }
-    }
-
-    /// Returns the topic with this name, or `None` if this release does not know it.
-    pub(crate) fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|topic| topic.as_str() == name)
-    }
-}
 
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "must be \"all\", \"own\" or a list of regions")]

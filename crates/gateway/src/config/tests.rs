@@ -6,6 +6,8 @@ use std::fs;
 use antiphon_broker::{Auth, Secret};
 use antiphon_core::{Limits, Periods};
 
+use antiphon_admin::Right;
+
 use super::*;
 use crate::testing::Authority;
 

@@ -4,78 +4,14 @@
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
 };
 
+use antiphon_admin::{OwnCertificate, Use};
 use antiphon_identity::{CredentialFiles, Credentials, Date, Lifetime};
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// The purpose of a certificate of this gateway.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "lowercase")]
-pub enum Use {
-    /// Links.
-    Link,
-    /// The broker connection.
-    Broker,
-    /// The broker's monitoring ports.
-    Monitor,
-    /// The admin port, if it is on TCP.
-    Admin,
-    /// Signing for callers of other regions that our nodes do not know.
-    Vouch,
-}
-
-/// A certificate of this gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OwnCertificate {
-    /// Its purpose.
-    pub of: Use,
-    /// Its file.
-    pub file: String,
-    /// The last second of its validity, since 1970-01-01 UTC.
-    pub not_after: Duration,
-    /// The same time as text, in the format of RFC 3339.
-    pub not_after_date: String,
-    /// SHA-256 of its DER, hexadecimal.
-    pub fingerprint: String,
-    /// The length of its whole period of validity.
-    pub life: Duration,
-    /// The number of times that renewed files were taken into use since the start.
-    pub renewals: u64,
-    /// The reason why the current content of the files is not used, with the name of the file;
-    /// `None` if it is used.
-    pub refused: Option<String>,
-}
 
 /// All certificates of this gateway, at most one for each [`Use`]. Clones share the same data.
 #[derive(Clone, Debug, Default)]
 pub struct OwnCertificates(Arc<Mutex<BTreeMap<Use, OwnCertificate>>>);
-
-impl Use {
-    /// Returns the label: `link`, `broker`, `monitor`, `admin` or `vouch`.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Link => "link",
-            Self::Broker => "broker",
-            Self::Monitor => "monitor",
-            Self::Admin => "admin",
-            Self::Vouch => "vouch",
-        }
-    }
-}
-
-impl OwnCertificate {
-    /// Returns the period of validity.
-    #[must_use]
-    pub fn lifetime(&self) -> Lifetime {
-        Lifetime { end: self.not_after, length: Some(self.life) }
-    }
-}
 
 impl OwnCertificates {
     /// Returns all certificates, ordered by their purpose.

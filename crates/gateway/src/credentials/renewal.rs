@@ -6,6 +6,7 @@ mod watcher;
 
 use std::{fmt, sync::Arc};
 
+use antiphon_admin::Use;
 use antiphon_errors::with_sources;
 use antiphon_identity::{CredentialFiles, Credentials, IdentityError, Names};
 use tokio::sync::{mpsc, watch as latest};
@@ -13,9 +14,7 @@ use tokio::sync::{mpsc, watch as latest};
 pub(crate) use self::watcher::{FileDigests, FileWatcher};
 use crate::{
     credentials::{
-        certificates::{OwnCertificates, Use},
-        ownership::names_us,
-        tls_files::LoadedCredentials,
+        certificates::OwnCertificates, ownership::names_us, tls_files::LoadedCredentials,
     },
     link::LinkTls,
 };

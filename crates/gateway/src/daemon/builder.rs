@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use antiphon_admin::Use;
 use antiphon_core::{Gateway, GatewayState, Hello, Member, Now};
 use antiphon_errors::with_sources;
 use antiphon_identity::{Credentials, Names};
@@ -19,7 +20,7 @@ use crate::{
     clock::Clock,
     config::Config,
     credentials::{
-        certificates::{OwnCertificates, Use},
+        certificates::OwnCertificates,
         notary::Notary,
         renewal::{Files, Renewal},
         tls_files::LoadedCredentials,

@@ -8,6 +8,7 @@ mod secured;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
+use antiphon_admin::{Purpose, Report};
 use antiphon_broker::{BrokerEvent, Operation, Publication};
 use antiphon_config::BrokerSection;
 use antiphon_core::Incarnation;
@@ -27,7 +28,6 @@ use crate::{
     },
     environment::LinkSource,
     link::memory::MemoryNetwork,
-    shell::{Purpose, Report},
     testing::Authority,
 };
 

@@ -5,7 +5,10 @@
 
 use std::{convert::Infallible, future::Future, sync::Arc};
 
-use antiphon_proto::v1::{link_client::LinkClient, link_server::LinkServer};
+use antiphon_proto::{
+    SingleConnection,
+    v1::{link_client::LinkClient, link_server::LinkServer},
+};
 use http::Uri;
 use hyper::{body::Incoming, client, server, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -16,7 +19,6 @@ use super::{
     acceptor::Acceptor, repoll::Repoll, setup_error::SetupError, stream::ErrorRecordingStream,
     tasks::LinkTasks,
 };
-use crate::single_connection::SingleConnection;
 
 /// Number of bytes that a peer may send before the reader takes them. It holds a full window of
 /// credit, so that the peer need not pause even with the longest round trip.

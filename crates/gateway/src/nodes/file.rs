@@ -9,11 +9,10 @@ use std::{
     path::Path,
 };
 
+use antiphon_admin::nodes::{NodesQuery, NodesView};
 use antiphon_core::RegionId;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use serde::{Deserialize, Serialize};
-
-use super::{NodesQuery, NodesView};
 
 /// The version of the format. Fields may be added to it; a gateway ignores those that it does not
 /// know.

@@ -7,15 +7,14 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::nodes::{NodeCounts, NodeState, NodeView, NodesQuery, NodesView};
 use antiphon_wire::Collective;
-
-use super::{NodeCounts, NodeState, NodeView, NodesQuery, NodesView};
 
 /// Limit for the nodes of a region, including those that have left. Each takes about 200 bytes. If
 /// the list is full, new nodes replace those that left first.
-pub const NODES_MAX: usize = 250_000;
+pub(super) const NODES_MAX: usize = 250_000;
 /// Time for which a node that has left is remembered.
-pub const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
+pub(super) const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// Limit for the nodes in one answer, which are less than a megabyte after compression.
 const PAGE_LEN_MAX: usize = 10_000;
 /// The text between the collectives of a node. Their names contain no blanks.

@@ -1,4 +1,9 @@
-use super::*;
+use antiphon_admin::nodes::NodeState;
+
+use super::{
+    list::{KEPT_FOR, NODES_MAX},
+    *,
+};
 
 const MINUTE: u64 = 60;
 

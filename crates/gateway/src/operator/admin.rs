@@ -1,13 +1,13 @@
 //! The `antiphon.admin.v1` service, which answers operators' commands. It listens on a Unix socket,
 //! or on TCP with certificates on both sides. Each operator has [`Rights`].
 
-mod client;
 mod connections;
 mod listener;
 mod socket;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
+use antiphon_admin::{Purpose, Right, Rights, topic};
 use antiphon_core::{AskFailure, OrderError, OrderGiven, Stop};
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
@@ -30,12 +30,10 @@ use tonic::{Request, Response, Status, body::Body};
 use self::connections::{Connections, Refusal};
 use crate::{
     audit::AuditLog,
-    config::{Right, Rights},
     operator::{log, policies::Policies},
-    shell::{Purpose, Question, ShellGone, ShellHandle, topic},
+    shell::{Question, ShellGone, ShellHandle},
 };
 
-pub use client::{Address, AddressError, AdminError, Client};
 pub use listener::{AdminListenError, AdminListener};
 
 /// Most open calls on one connection.

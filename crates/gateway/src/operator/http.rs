@@ -3,6 +3,7 @@
 
 use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::Alarm;
 use antiphon_identity::Lifetime;
 use bytes::Bytes;
@@ -20,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     operator::metrics::Metrics,
-    shell::{BEACON_PREFIX, Report, ShellHandle},
+    shell::{BEACON_PREFIX, ShellHandle},
 };
 
 /// Most connections at one time. Further ones wait to be accepted.

@@ -11,11 +11,11 @@ mod resources;
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::{Connection, Report};
 use antiphon_core::{DropReason, GatewayState, Priority, RegionId, UnitKind};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
 use self::page::{Page, Row};
-use crate::shell::{Connection, Report};
 
 /// The values that are collected between scrapes.
 #[derive(Debug)]

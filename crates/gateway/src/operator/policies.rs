@@ -5,34 +5,14 @@
 
 use std::{path::Path, sync::Arc};
 
-use antiphon_core::PolicyTrial;
+use antiphon_admin::{OUTCOME_SCHEMA, PolicyOutcome, Purpose};
 use antiphon_errors::with_sources;
-use serde::{Deserialize, Serialize};
 
 use crate::{
     config::{PolicySource, Problems, ReadPolicy},
     credentials::callers::Callers,
-    shell::{PolicyOrder, Purpose, ShellGone, ShellHandle},
+    shell::{PolicyOrder, ShellGone, ShellHandle},
 };
-
-/// Schema of [`PolicyOutcome`] as JSON.
-pub const OUTCOME_SCHEMA: &str = "antiphon.policy-apply.v1";
-
-/// The result of reading a new policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PolicyOutcome {
-    /// [`OUTCOME_SCHEMA`].
-    pub schema: String,
-    /// True if the policy is in force.
-    pub applied: bool,
-    /// The file of the policy.
-    pub source: String,
-    /// The problems in it. If there are any, the old policy stays in force.
-    pub problems: Vec<String>,
-    /// Its differences from the policy in force before, for the requests of the last minutes.
-    #[serde(flatten)]
-    pub trial: PolicyTrial,
-}
 
 /// A handle that tries policies and puts them in force. Cheap to clone.
 #[derive(Clone, Debug)]

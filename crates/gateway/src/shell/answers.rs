@@ -7,12 +7,15 @@ mod shares;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use antiphon_admin::{
+    EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA, Topic, TraceAsked,
+    UNKNOWN_TOPIC,
+};
 use antiphon_core::{
-    AdvertKey, AdvertKind, AskFailure, Event, GatewayId, QuestionKey, RegionId, RequestsQuery,
-    Trace,
+    AdvertKey, AdvertKind, AskFailure, Event, GatewayId, QuestionKey, RequestsQuery, Trace,
 };
 use bytes::Bytes;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use tokio::sync::{
     mpsc::{self, error::TrySendError},
     oneshot,
@@ -23,15 +26,8 @@ use self::{
     packing::{Content, Packer, Unpacked, pack},
     shares::{Asker, Shares},
 };
-use super::{
-    Question, Shell, ShellHandle,
-    query::{EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA},
-};
-use crate::{
-    audit::AuditLog,
-    config::{Config, Topic},
-    nodes::Nodes,
-};
+use super::{Question, Shell, ShellHandle};
+use crate::{audit::AuditLog, config::Config, nodes::Nodes};
 
 pub use packing::unpack;
 
@@ -43,37 +39,6 @@ const RECORDS_MAX: usize = 1000;
 
 /// Longest timeout that a trace may have.
 const TRACE_TIMEOUT_MAX: Duration = Duration::from_secs(20);
-
-/// The answer of a gateway whose release does not know a topic.
-pub const UNKNOWN_TOPIC: &str = "unknown topic";
-
-/// The topics on which gateways answer each other. No question changes anything.
-pub mod topic {
-    use crate::config::Topic;
-
-    /// The state of the gateway: a [`Report`](crate::shell::Report).
-    pub const REPORT: &str = Topic::Report.as_str();
-    /// The `Stamp` of the asking gateway's topology advert, as this gateway holds it, or null.
-    pub const ADVERT: &str = Topic::Advert.as_str();
-    /// The route to a region, traced from the gateway that answers. The body is a
-    /// [`TraceAsked`](crate::shell::TraceAsked), the answer a `Trace`.
-    pub const TRACE: &str = Topic::Trace.as_str();
-    /// The records of requests. The body is a `RequestsQuery`, the answer a
-    /// [`Answer`](crate::shell::Answer) `RequestsView`.
-    pub const REQUESTS: &str = Topic::Requests.as_str();
-    /// The decision about a message that is published in the region of the gateway that answers.
-    /// The body is an `ExplainQuery`, the answer a [`Answer`](crate::shell::Answer) `Explanation`.
-    pub const EXPLAIN: &str = Topic::Explain.as_str();
-    /// The nodes of the region. The body is a [`NodesQuery`](crate::nodes::NodesQuery), the answer
-    /// a [`Answer`](crate::shell::Answer) [`NodesView`](crate::nodes::NodesView).
-    pub const NODES: &str = Topic::Nodes.as_str();
-    /// The audit log of a gateway. The body is an [`AuditQuery`](crate::audit::AuditQuery), the
-    /// answer an [`AuditPage`](crate::audit::AuditPage).
-    pub const AUDIT: &str = Topic::Audit.as_str();
-    /// The latest changes of nodes in the region of the gateway that answers. The body is a
-    /// `NodeChangesQuery`, the answer a [`Answer`](crate::shell::Answer) `NodeChangesView`.
-    pub const NODE_CHANGES: &str = Topic::NodeChanges.as_str();
-}
 
 /// The open questions of our operators, whose number the core limits, and the answers for other
 /// gateways that wait to be packed.
@@ -202,15 +167,6 @@ impl Shell {
         }
         Asker::Other(linked.or_else(|| self.core.region_of_member(gateway)).cloned())
     }
-}
-
-/// The parameters of a trace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TraceAsked {
-    /// The region whose broker the trace has to reach.
-    pub to: RegionId,
-    /// The timeout; at most `TRACE_TIMEOUT_MAX`.
-    pub timeout: Duration,
 }
 
 pub(super) fn traced(asked: QuestionKey, trace: &Trace) -> Event {

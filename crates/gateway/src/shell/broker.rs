@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use antiphon_admin::BrokerCounts;
 use antiphon_broker::{
     BarrierId, BrokerCommand, BrokerEvent, Delivery, MemoryBudget, Operation, Publication,
     RefusedPublish, ServerInfo, Stats, SubscriptionId,
@@ -14,7 +15,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{BrokerCounts, Shell};
+use super::Shell;
 
 /// Prefix of the subjects of all beacons. No other subject that the gateway subscribes to has it.
 pub(crate) const BEACON_PREFIX: &str = "antiphon.beacon.";

@@ -2,11 +2,16 @@
 
 use std::{sync::Arc, time::Duration};
 
+use antiphon_admin::{
+    Answer,
+    nodes::{NodesQuery, NodesView},
+    topic,
+};
 use antiphon_core::{GatewayId, Snapshot};
 use tokio::time::sleep;
 
-use super::{Answer, Question, ShellHandle, topic};
-use crate::nodes::{Nodes, NodesQuery, NodesView};
+use super::{Question, ShellHandle};
+use crate::nodes::Nodes;
 
 /// Interval at which a gateway copies changes.
 const INTERVAL: Duration = Duration::from_secs(15);

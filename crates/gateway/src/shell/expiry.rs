@@ -2,9 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::{OwnCertificate, Use};
 use antiphon_identity::ExpiryStage;
-
-use crate::credentials::certificates::{OwnCertificate, Use};
 
 /// Interval between two checks. Seconds do not matter here.
 const PERIOD: Duration = Duration::from_secs(60);

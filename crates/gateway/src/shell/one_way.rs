@@ -5,9 +5,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::DialFacts;
 use antiphon_core::{Endpoint, GatewayId};
-
-use super::DialFacts;
 
 /// Interval between two attempts to reach the same gateway.
 const RETRY: Duration = Duration::from_secs(60);

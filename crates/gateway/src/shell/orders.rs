@@ -1,9 +1,10 @@
 //! Passes operators' orders, such as halts, to the state machine.
 
+use antiphon_admin::Answer;
 use antiphon_core::{Event, OrderError, OrderGiven, OrderView};
 use tokio::sync::oneshot;
 
-use super::{Answer, Query, Shell, ShellGone, ShellHandle};
+use super::{Query, Shell, ShellGone, ShellHandle};
 
 /// Schema of the list of orders.
 const ORDERS_SCHEMA: &str = "antiphon.orders.v1";

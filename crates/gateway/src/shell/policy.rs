@@ -1,57 +1,15 @@
 //! Tries new policies, and puts them in force.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
+use antiphon_admin::{PolicyFacts, Purpose, RefusedPolicy};
 use antiphon_core::{Event, PolicyTrial};
-use serde::{Deserialize, Serialize};
 
-use super::{CallerFacts, Shell};
+use super::{Shell, facts};
 use crate::{
     config::{Problem, ReadPolicy},
     credentials::callers::Callers,
 };
-
-/// The origin of the policy in force.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct PolicyFacts {
-    /// The configured policy file, which is read at start and on request; empty: none is
-    /// configured.
-    pub file: String,
-    /// The file of the policy in force; empty: the default policy.
-    pub source: String,
-    /// The operator or signal that put it in force; empty: it was in force at the start.
-    pub by: String,
-    /// The latest policy that could not be read, if the one in force is older.
-    pub refused: Option<RefusedPolicy>,
-    /// The patterns of the policy in force that no request can match, each with its file, line and
-    /// key.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub unmatched: Vec<String>,
-}
-
-/// A policy that could not be read.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RefusedPolicy {
-    /// When it was read, since 1970-01-01 UTC.
-    pub at: Duration,
-    /// The operator or signal that requested it.
-    pub by: String,
-    /// The file of the policy.
-    pub source: String,
-    /// The problems in it.
-    pub problems: Vec<String>,
-}
-
-/// The purpose of reading a new policy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
-    /// Put it in force.
-    Apply,
-    /// Only report what it would change.
-    Try,
-}
 
 /// A new policy, or the reasons why it could not be read.
 #[derive(Debug)]
@@ -104,7 +62,7 @@ impl Shell {
             self.audit.note(&by, "policy apply", &source);
             let changes = trial.changes.len();
             tracing::info!(source, changes, "a new policy is in force");
-            self.state.trust.callers = callers.as_deref().map(CallerFacts::of);
+            self.state.trust.callers = callers.as_deref().map(facts::caller_facts);
             self.verifiers.renew(callers);
             let file = std::mem::take(&mut self.state.policy.file);
             let unmatched = texts(&unmatched);

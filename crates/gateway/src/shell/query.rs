@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use antiphon_admin::{Answer, EXPLANATION_SCHEMA, RECORDS_SCHEMA, Report};
 use antiphon_core::{
     AskFailure, ExplainError, ExplainQuery, Explanation, GatewayId, OrderGiven, PolicyTrial,
-    QuestionKey, RegionId, RequestsQuery, RequestsView,
+    QuestionKey, RequestsQuery, RequestsView,
 };
 use antiphon_wire::EventSubject;
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
-use super::{PolicyOrder, Report, Shell, orders::OrderResult};
+use super::{PolicyOrder, Shell, orders::OrderResult};
 
 /// Limit for queued queries. Callers wait while the queue is full.
 const QUERIES_LEN_MAX: usize = 64;
@@ -57,48 +57,13 @@ pub enum Query {
 pub struct Question {
     /// The gateway to ask, which may be this one.
     pub to: GatewayId,
-    /// The topic: one of [`super::topic`].
+    /// The topic: one of [`antiphon_admin::topic`].
     pub topic: String,
     /// The parameters, which depend on the topic.
     pub body: Bytes,
     /// The timeout.
     pub timeout: Duration,
 }
-
-/// An answer, with its time and the gateway that gave it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer<T> {
-    /// Kind and version of the answer.
-    pub schema: String,
-    /// Time of the answer, since 1970-01-01 UTC.
-    pub at: Duration,
-    /// The fabric.
-    pub fabric: RegionId,
-    /// The region of the gateway that answers.
-    pub region: RegionId,
-    /// The gateway that answers.
-    pub gateway: GatewayId,
-    /// The answer itself.
-    #[serde(rename = "said")]
-    pub content: T,
-}
-
-impl<T> Answer<T> {
-    /// Replaces the content.
-    pub(super) fn map<U>(self, replace: impl FnOnce(T) -> U) -> Answer<U> {
-        let Self { schema, at, fabric, region, gateway, content } = self;
-        Answer { schema, at, fabric, region, gateway, content: replace(content) }
-    }
-}
-
-/// Schema of a page of the list of nodes.
-pub const NODES_SCHEMA: &str = "antiphon.nodes-page.v1";
-/// Schema of the records of requests.
-pub const RECORDS_SCHEMA: &str = "antiphon.records.v1";
-/// Schema of the changes of nodes.
-pub const NODE_CHANGES_SCHEMA: &str = "antiphon.node-changes.v1";
-/// Schema of an explanation.
-pub const EXPLANATION_SCHEMA: &str = "antiphon.explanation.v1";
 
 /// The error of a query to a shell that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -5,7 +5,8 @@ use std::{
     time::Duration,
 };
 
-use super::report::LinkTraffic;
+use antiphon_admin::LinkTraffic;
+
 use crate::link::LinkStats;
 
 /// Interval between two samples.

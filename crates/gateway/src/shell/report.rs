@@ -6,237 +6,24 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{Alarm, Dropped, Gateway, GatewayId, RegionId, RegionPaths, Snapshot};
+use antiphon_admin::{
+    CertificateFacts, Connection, Daemon, DialFacts, EnrolmentFacts, GossipFacts, LinkTraffic,
+    REPORT_SCHEMA, Report, TroubleFacts,
+};
+use antiphon_core::{Alarm, Dropped, Gateway, RegionId, RegionPaths};
 use antiphon_identity::{Date, Lifetime};
-use serde::{Deserialize, Serialize};
 
-use super::{
-    DialFacts, EnrolmentFacts, PolicyFacts, ProcessFacts, Settings, Shell, TroubleFacts, TrustFacts,
-};
+use super::{Shell, facts};
 use crate::{
-    audit::AuditFacts,
-    credentials::certificates::OwnCertificate,
     link::{LinkStats, Traffic},
-    nodes::NodeCounts,
-    record::{RecordFacts, Recorder},
+    record::Recorder,
 };
-
-/// Schema of [`Report`] as JSON.
-pub const SCHEMA: &str = "antiphon.snapshot.v1";
 
 /// Limit for the kinds of refusals that are counted separately. The kinds are a fixed list, which
 /// is shorter.
 const KINDS_MAX: usize = 64;
 /// Limit for the denied subscriptions that are remembered.
 const DENIED_MAX: usize = 64;
-
-/// The state of a gateway at one moment, as JSON for people and programs.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Report {
-    /// [`SCHEMA`].
-    pub schema: String,
-    /// Time of the report, since 1970-01-01 UTC.
-    pub at: Duration,
-    /// The process and its adapters.
-    pub daemon: Daemon,
-    /// The state machine.
-    pub core: Snapshot,
-    /// All routes to each other region, in use or not.
-    #[serde(default)]
-    pub ways: Vec<RegionPaths>,
-}
-
-/// The process and its adapters.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Daemon {
-    /// Its release.
-    pub version: String,
-    /// Its process id.
-    pub pid: u32,
-    /// Time since it started.
-    pub uptime: Duration,
-    /// Its configuration file.
-    pub config: String,
-    /// The address at which other gateways dial it.
-    pub endpoint: String,
-    /// Its certificate for links.
-    pub certificate: CertificateFacts,
-    /// All its certificates, with their uses.
-    #[serde(default)]
-    pub certificates: Vec<OwnCertificate>,
-    /// Number of links that took over from another one, because certificates were renewed.
-    #[serde(default)]
-    pub handovers: u64,
-    /// Number of certificates and statements that were rejected, by place and kind. The places are
-    /// `link`, `advert`, `gossip`, `beacon`, and `caller` for requests that our region would sign.
-    pub refusals: BTreeMap<String, BTreeMap<String, u64>>,
-    /// Number of requests that were signed for callers of regions with another CA, by region.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub vouched: BTreeMap<RegionId, u64>,
-    /// Subscriptions that the broker denies.
-    pub denied: Vec<Alarm>,
-    /// The broker connection.
-    pub broker: BrokerCounts,
-    /// Traffic of each link that is up.
-    pub links: Vec<LinkTraffic>,
-    /// Number of commands that the links could not take. Each is a bug.
-    pub link_overflows: u64,
-    /// Counters of gossip.
-    pub gossip: GossipFacts,
-    /// Settings from its configuration.
-    #[serde(default)]
-    pub settings: Settings,
-    /// The origin of the policy in force.
-    #[serde(default)]
-    pub policy: PolicyFacts,
-    /// The CAs and keys that it trusts.
-    #[serde(default)]
-    pub trust: TrustFacts,
-    /// The resources of the process, and their limits.
-    #[serde(default)]
-    pub process: ProcessFacts,
-    /// Recent problems.
-    #[serde(default)]
-    pub troubles: TroubleFacts,
-    /// The state of certificates from Vault; `None`: the operator provides them.
-    #[serde(default)]
-    pub enrolment: Option<EnrolmentFacts>,
-    /// The state of the audit log; `None`: there is no file.
-    #[serde(default)]
-    pub audit: Option<AuditFacts>,
-    /// The state of the recording; `None`: nothing is recorded.
-    #[serde(default)]
-    pub record: Option<RecordFacts>,
-    /// The number of nodes in the region; `None`: no gateway of the region has read them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub nodes: Option<NodeCounts>,
-}
-
-/// The gateway's certificate for links.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct CertificateFacts {
-    /// When it expires, since 1970-01-01 UTC.
-    pub not_after: Duration,
-    /// The same as a date, RFC 3339.
-    pub not_after_date: String,
-    /// SHA-256 of its DER, hexadecimal.
-    pub fingerprint: String,
-    /// The subject of the CA that issued it; empty: not known.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub issuer: String,
-    /// Length of its lifetime; `None`: not known.
-    #[serde(default)]
-    pub life: Option<Duration>,
-}
-
-impl CertificateFacts {
-    /// Returns its lifetime.
-    #[must_use]
-    pub fn lifetime(&self) -> Lifetime {
-        Lifetime { end: self.not_after, length: self.life }
-    }
-}
-
-impl LinkTraffic {
-    /// Returns the lifetime of the peer's certificate that expires first.
-    #[must_use]
-    pub fn peer_certificate(&self) -> Option<Lifetime> {
-        Some(Lifetime { end: self.certificate_end?, length: self.certificate_life })
-    }
-}
-
-/// Counters of the broker connection.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BrokerCounts {
-    /// Number of times that it came up.
-    pub connects: u64,
-    /// Number of times that another connection took over without loss, because certificates were
-    /// renewed.
-    #[serde(default)]
-    pub handovers: u64,
-    /// Number of messages received.
-    pub received: u64,
-    /// Size of these messages, in bytes.
-    pub received_bytes: u64,
-    /// Number of messages published.
-    pub published: u64,
-    /// Size of these messages, in bytes.
-    pub published_bytes: u64,
-    /// Size of the received messages that are still being handled, in bytes.
-    pub intake_bytes: u64,
-    /// Number of times that reading stopped because there were too many of those.
-    pub intake_stops: u64,
-    /// Number of failed attempts to connect.
-    pub connect_failures: u64,
-    /// Number of times that the broker disconnected this gateway for reading too slowly, or
-    /// announced to do so.
-    pub lagged: u64,
-    /// Number of messages that are known to be lost by that.
-    pub lost: u64,
-    /// Number of commands that the adapter could not take. Each is a bug.
-    pub overflows: u64,
-}
-
-/// Traffic of one link.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct LinkTraffic {
-    /// The number of the link in this process.
-    pub link: u64,
-    /// The peer.
-    pub gateway: GatewayId,
-    /// The peer's region.
-    pub region: RegionId,
-    /// The control connection.
-    pub control: Connection,
-    /// The data connection.
-    pub data: Connection,
-    /// Number of frames sent.
-    pub frames_out: u64,
-    /// Number of batches in which they were sent.
-    pub batches_out: u64,
-    /// Number of frames received.
-    pub frames_in: u64,
-    /// Bytes received per second, averaged over the last ten seconds.
-    #[serde(default)]
-    pub rate_in: u64,
-    /// Bytes sent per second, averaged over the last ten seconds.
-    #[serde(default)]
-    pub rate_out: u64,
-    /// When the first of the peer's certificates expires, since 1970-01-01 UTC.
-    #[serde(default)]
-    pub certificate_end: Option<Duration>,
-    /// Length of the lifetime of that certificate.
-    #[serde(default)]
-    pub certificate_life: Option<Duration>,
-}
-
-/// Traffic of one connection, TLS included.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Connection {
-    /// Number of bytes received.
-    pub bytes_in: u64,
-    /// Number of bytes sent.
-    pub bytes_out: u64,
-    /// Number of messages that wait to be sent.
-    pub queued: u64,
-}
-
-/// Counters of gossip.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GossipFacts {
-    /// Number of members with a valid record, without this gateway.
-    pub members: u64,
-    /// Number of messages that links took.
-    pub sent: u64,
-    /// Number of messages that were not sent, because there was no link or too many were queued.
-    pub unsent: u64,
-    /// Number of messages received.
-    pub received: u64,
-    /// Number of received messages that were discarded, because they were too many or not readable.
-    pub discarded: u64,
-    /// Number of restarts of gossip.
-    pub restarts: u64,
-}
 
 /// The counts that the shell keeps for the report.
 #[derive(Debug, Default)]
@@ -311,7 +98,7 @@ impl Shell {
     pub(super) fn report(&mut self) -> Box<Report> {
         let now = self.clock.now();
         Box::new(Report {
-            schema: SCHEMA.to_owned(),
+            schema: REPORT_SCHEMA.to_owned(),
             at: now.unix,
             daemon: self.daemon_facts(now.mono),
             core: self.core.snapshot(now),
@@ -338,10 +125,10 @@ impl Shell {
             links: stats.into_iter().map(|link| self.traffic(link, uptime)).collect(),
             link_overflows: links.overflows + links.dials_refused,
             gossip: self.gossip_facts(links.gossip_dropped),
-            settings: Settings::of(&self.config),
+            settings: facts::settings(&self.config),
             policy: self.state.policy.clone(),
             trust: self.state.trust.clone(),
-            process: ProcessFacts::read(),
+            process: facts::process(),
             troubles: self.trouble_facts(),
             enrolment: self.enrolment_facts(),
             audit: self.audit.facts(),
@@ -390,7 +177,7 @@ impl Shell {
 
     fn enrolment_facts(&self) -> Option<EnrolmentFacts> {
         let (vault, state) = (self.config.vault.as_ref()?, self.enrolment.as_ref()?);
-        Some(EnrolmentFacts::of(vault, &state.borrow()))
+        Some(facts::enrolment(vault, &state.borrow()))
     }
 
     fn gossip_facts(&self, dropped_by_links: u64) -> GossipFacts {

@@ -6,7 +6,7 @@ use antiphon_core::{AdvertContent, AdvertDraft, Beacon, Event};
 use antiphon_identity::{Credentials, ExpiryStage, UnixTime};
 use bytes::Bytes;
 
-use super::{Shell, TrustFacts, expiry::ExpiryWarning};
+use super::{Shell, expiry::ExpiryWarning, facts};
 
 impl Shell {
     /// Signs an advert. If it contains a new state of this gateway, gossip publishes the state too.
@@ -92,6 +92,6 @@ impl Shell {
     pub(super) fn update_trust(&mut self, credentials: &Credentials) {
         let callers = self.verifiers.callers();
         let now = UnixTime::since_unix_epoch(self.clock.now().unix);
-        self.state.trust = TrustFacts::of(&self.config, credentials, callers.as_deref(), now);
+        self.state.trust = facts::trust(&self.config, credentials, callers.as_deref(), now);
     }
 }

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use antiphon_gateway::{config, policies::PolicyOutcome, shell::Purpose};
+use antiphon_admin::{PolicyOutcome, Purpose};
+use antiphon_gateway::config;
 use antiphon_text::read_sound_text;
 use clap::Subcommand;
 

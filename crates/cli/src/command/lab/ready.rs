@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::{AdminError, Client};
 use antiphon_core::{GatewayState, Snapshot};
-use antiphon_gateway::admin::{AdminError, Client};
 use antiphon_lab::{Manifest, ReadyCheck};
 
 use crate::resource::regions::usable;
@@ -68,7 +68,7 @@ fn lack_of(snapshot: &Snapshot, name: &str, gateways: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use antiphon_gateway::shell::Report;
+    use antiphon_admin::Report;
 
     use super::*;
 

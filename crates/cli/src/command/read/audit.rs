@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::audit::AuditQuery;
 use antiphon_core::{GatewayId, RegionId};
-use antiphon_gateway::audit::AuditQuery;
 use anyhow::anyhow;
 
 use self::{logs::Logs, moment::Moment};

@@ -225,7 +225,7 @@ fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
     let mut asked: BTreeMap<String, Option<String>> = names.map(|name| (name, None)).collect();
     asked.extend(evidence.silent.iter().map(|(name, why)| (name.clone(), Some(why.clone()))));
     let first = evidence.asked.first().map(|asked| &asked.report);
-    let text = |of: fn(&antiphon_gateway::shell::Report) -> String| first.map(of);
+    let text = |of: fn(&antiphon_admin::Report) -> String| first.map(of);
     Checked {
         at: first.map_or_else(unix, |report| report.at),
         fabric: text(|report| report.core.fabric.to_string()).unwrap_or_default(),

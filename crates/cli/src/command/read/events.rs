@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_admin::{Answer, Report};
 use antiphon_core::{GatewayId, NodeChangesView, RegionId, RegionView};
-use antiphon_gateway::shell::{Answer, Report};
 use antiphon_wire::Identity;
 use tokio::time::sleep;
 

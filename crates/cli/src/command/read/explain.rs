@@ -5,8 +5,9 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::Answer;
 use antiphon_core::{Assumption, ExplainQuery, Explanation, MemberView, RegionId, Snapshot};
-use antiphon_gateway::{config, shell::Answer};
+use antiphon_gateway::config;
 use antiphon_wire::Subject;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
+use antiphon_admin::{Report, nodes::NodesQuery};
 use antiphon_client::config::ConfigError;
-use antiphon_gateway::{nodes::NodesQuery, shell::Report};
 
 use super::{ReportFormat, check_region};
 use crate::{

@@ -5,8 +5,8 @@ mod archived;
 
 use std::{path::PathBuf, time::Duration};
 
+use antiphon_admin::Answer;
 use antiphon_core::{RequestsQuery, RequestsView};
-use antiphon_gateway::shell::Answer;
 use anyhow::anyhow;
 use tokio::time::sleep;
 

@@ -4,8 +4,8 @@ mod deliver;
 
 use std::{path::PathBuf, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_core::{ExplainQuery, RegionId, Trace};
-use antiphon_gateway::shell::Report;
 use antiphon_wire::EventSubject;
 use anyhow::anyhow;
 

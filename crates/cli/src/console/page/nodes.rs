@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use antiphon_admin::nodes::NodeCounts;
 use antiphon_core::RegionId;
-use antiphon_gateway::nodes::NodeCounts;
 use maud::{Markup, html};
 
 use super::{Page, command, table::table};

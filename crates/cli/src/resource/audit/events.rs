@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_admin::audit::{self, AuditEvent, AuditLine};
 use antiphon_core::{AuditedContent, AuditedRequest, GatewayId, RegionId};
-use antiphon_gateway::audit::{self, AuditEvent, AuditLine};
 
 use super::{Entry, gaps::gaps};
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_admin::audit::{AuditEvent, AuditLine};
 use antiphon_core::{GatewayId, RegionId};
-use antiphon_gateway::audit::{AuditEvent, AuditLine};
 use serde::Serialize;
 
 /// A time in which no gateway of a region listened, so that its requests are not in the log.

@@ -1,10 +1,10 @@
 //! The explanation of a message's route, for programs.
 
+use antiphon_admin::Answer;
 use antiphon_core::{
     Arrival, CandidateView, CheckResult, DropReason, Explanation, GatewayId, Holding, Leg,
     MessageKind, NextStep, PathToRegion, RegionId, Route,
 };
-use antiphon_gateway::shell::Answer;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use antiphon_admin::{DialFacts, Report};
 use antiphon_core::{GatewayId, RegionId};
-use antiphon_gateway::shell::{DialFacts, Report};
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -1,10 +1,10 @@
 //! The policy in force, and the result of applying a new one, for programs.
 
+use antiphon_admin::{PolicyOutcome, Report};
 use antiphon_core::{
     PolicyView, RegionId,
     policy::{Direction, Effect, Judged, Pattern, Rate},
 };
-use antiphon_gateway::{policies::PolicyOutcome, shell::Report};
 use schemars::JsonSchema;
 use serde::Serialize;
 

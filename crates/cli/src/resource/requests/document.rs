@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::Answer;
 use antiphon_core::{
     AuditedTarget, DropReason, ObservedRequest, RegionId, RegionUnits, RejectedMessages,
     RejectedRegion, RequestContent, RequestView, RequestedNodes, RequestsView, ReturnedView,
     VouchedView,
 };
-use antiphon_gateway::shell::Answer;
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::Answer;
 use antiphon_core::{
     DropReason, PublishedView, RegionId, RegionUnits, RejectedMessages, RejectedRegion,
     RequestView, RequestsView, ReturnedView, Tally,
 };
-use antiphon_gateway::shell::Answer;
 
 use crate::resource::add_count;
 

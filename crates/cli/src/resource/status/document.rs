@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::{EnrolmentFacts, OwnCertificate, Report, Use};
 use antiphon_core::{GatewayState, Priority, QueueView, RegionId};
-use antiphon_gateway::{
-    OwnCertificate, Use,
-    shell::{EnrolmentFacts, Report},
-};
 use schemars::JsonSchema;
 use serde::Serialize;
 

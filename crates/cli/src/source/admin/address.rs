@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use antiphon_gateway::admin::{Address, AddressError};
+use antiphon_admin::{Address, AddressError};
 use antiphon_lab::{Manifest, ManifestError};
 
 use crate::{Failure, output::human, suggest::did_you_mean};

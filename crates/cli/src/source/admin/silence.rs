@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use antiphon_gateway::admin::{Address, AdminError};
+use antiphon_admin::{Address, AdminError};
 
 /// Returns the next step, which depends on the error of the operating system.
 pub(super) fn advice(address: &Address, error: &AdminError) -> Option<&'static str> {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use antiphon_admin::{Answer, RECORDS_SCHEMA};
 use antiphon_cli::resource::{drops, requests};
 use antiphon_core::{RegionId, RequestsQuery, RequestsView};
-use antiphon_gateway::shell::{Answer, RECORDS_SCHEMA};
 use antiphon_sim::{Chance, Concern, Question, Recipients, Scenario, World, gateway, world_at};
 use antiphon_wire::Identity;
 

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+use antiphon_admin::{
+    AuditFacts, AuditProblem, AuthorityFacts, CallerFacts, DialFacts, EnrolmentFacts,
+    EnrolmentTrouble, OwnCertificate, RefusalFacts, Report, Use, VouchedFacts,
+};
 use antiphon_cli::check::{
     Evidence,
     facts::{Proof, ServerFacts},
@@ -9,14 +13,6 @@ use antiphon_cli::check::{
 use antiphon_core::{
     Alarm, AlarmView, DropExample, DropReason, DropView, Dropped, GatewayState, Incarnation,
     MemberView, ObservedView, Order, OrderView, Priority, Stop,
-};
-use antiphon_gateway::{
-    OwnCertificate, Use,
-    audit::{AuditFacts, AuditProblem},
-    shell::{
-        AuthorityFacts, CallerFacts, DialFacts, EnrolmentFacts, EnrolmentTrouble, RefusalFacts,
-        Report, VouchedFacts,
-    },
 };
 
 use super::good::AT;
@@ -124,7 +120,7 @@ fn authority() -> AuthorityFacts {
     }
 }
 
-fn settings(evidence: &mut Evidence, change: impl Fn(&mut antiphon_gateway::shell::Settings)) {
+fn settings(evidence: &mut Evidence, change: impl Fn(&mut antiphon_admin::Settings)) {
     evidence.asked.iter_mut().for_each(|asked| change(&mut asked.report.daemon.settings));
 }
 
@@ -237,7 +233,7 @@ fn identity() -> Vec<(&'static str, Break)> {
     ]
 }
 
-fn callers(evidence: &mut Evidence) -> &mut antiphon_gateway::shell::CallerFacts {
+fn callers(evidence: &mut Evidence) -> &mut antiphon_admin::CallerFacts {
     first(evidence).daemon.trust.callers.as_mut().unwrap()
 }
 

@@ -3,12 +3,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::Report;
 use antiphon_cli::check::{
     Evidence,
     evidence::GatewayAnswer,
     facts::{ClientFacts, Pair, Proof, ServerFacts},
 };
-use antiphon_gateway::shell::Report;
 use serde_json::{Map, Value, json};
 
 /// The time of every report, in seconds since 1970-01-01 UTC.

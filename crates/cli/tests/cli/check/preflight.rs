@@ -3,13 +3,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_admin::{ProcessFacts, Settings};
 use antiphon_cli::check::{self, State, facts::ServerFacts, preflight::PreflightEvidence};
-use antiphon_gateway::{
-    preflight::{
-        AdvertiseResult, BrokerResult, CertificateResult, Denied, GatewayNames, HeardBeacon,
-        ListenResult, Preflight, SeedResult, Server, VaultResult,
-    },
-    shell::{ProcessFacts, Settings},
+use antiphon_gateway::preflight::{
+    AdvertiseResult, BrokerResult, CertificateResult, Denied, GatewayNames, HeardBeacon,
+    ListenResult, Preflight, SeedResult, Server, VaultResult,
 };
 use antiphon_identity::Lifetime;
 

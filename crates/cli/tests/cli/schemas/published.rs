@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
+use antiphon_admin::audit::AuditLine;
 use antiphon_cli::{check, command, identity, replay, resource, simulation};
 use antiphon_client::{cli as client, playbook, render};
-use antiphon_gateway::audit::AuditLine;
 use schemars::{JsonSchema, Schema};
 use serde_json::json;
 

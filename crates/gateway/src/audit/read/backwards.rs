@@ -8,7 +8,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use serde::{Deserialize, Serialize};
+use antiphon_admin::audit::AuditPosition;
 
 use crate::audit::files::list;
 
@@ -16,15 +16,6 @@ use crate::audit::files::list;
 const BLOCK: u64 = 256 << 10;
 /// Time within which most of a request's outcome is known.
 const OUTCOME: Duration = Duration::from_secs(60);
-
-/// A place in the files of the log. It stays valid when a file is renamed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditPosition {
-    /// The inode of the file.
-    file: u64,
-    /// The end of the next line to read.
-    offset: u64,
-}
 
 /// The files of a log, read from the end.
 pub(super) struct Backwards {

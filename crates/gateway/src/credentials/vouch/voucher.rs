@@ -2,11 +2,12 @@
 
 use std::{future::Future, path::Path, sync::Arc};
 
+use antiphon_admin::Use;
 use tokio::sync::watch;
 
 use super::Vouching;
 use crate::credentials::{
-    certificates::{OwnCertificates, Use},
+    certificates::OwnCertificates,
     renewal::{self, FileWatcher},
 };
 

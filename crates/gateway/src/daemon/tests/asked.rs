@@ -1,15 +1,11 @@
 //! Questions between gateways: which regions get answers, and what the answers show.
 
+use antiphon_admin::{audit::AuditQuery, nodes::NodesQuery, topic};
 use antiphon_core::{AskFailure, NodeChangesQuery, RequestsQuery};
 use bytes::Bytes;
 
 use super::*;
-use crate::{
-    audit::AuditQuery,
-    config,
-    nodes::NodesQuery,
-    shell::{Question, topic},
-};
+use crate::{config, shell::Question};
 
 const REFUSED: &str = "its region answers this only for the regions in `admin.answer`";
 

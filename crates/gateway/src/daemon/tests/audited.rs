@@ -2,11 +2,10 @@
 
 use std::{fs, path::PathBuf};
 
+use antiphon_admin::audit::{AuditEvent, AuditLine};
+
 use super::*;
-use crate::{
-    audit::{AuditEvent, AuditLine},
-    config::AuditFile,
-};
+use crate::config::AuditFile;
 
 impl Fabric {
     fn audit_file(&self) -> PathBuf {

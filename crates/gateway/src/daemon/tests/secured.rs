@@ -3,10 +3,10 @@
 
 use std::{fs, path::PathBuf};
 
+use antiphon_admin::RefusalFacts;
 use antiphon_identity::CredentialFiles;
 
 use super::*;
-use crate::shell::RefusalFacts;
 
 /// The gateways, and a folder with their certificates, revocation lists and CA files.
 struct Secured {

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
+use antiphon_admin::Right;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
 use super::Operator;
-use crate::config::Right;
 
 /// Most connections at one time of operators with the right to change something. Connections whose
 /// operator is not known yet count too. Further ones wait to be accepted.
@@ -76,8 +76,10 @@ impl Connections {
 
 #[cfg(test)]
 mod tests {
+
+    use antiphon_admin::Rights;
+
     use super::*;
-    use crate::config::Rights;
 
     fn operator(rights: &[Right]) -> Operator {
         Operator { name: "alice".to_owned(), rights: rights.iter().copied().collect() }

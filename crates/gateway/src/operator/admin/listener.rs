@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap, net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration,
 };
 
+use antiphon_admin::{Rights, Use};
 use antiphon_identity::{CertificateDer, CredentialsError, Leaf, tls};
 use rustls::ServerConfig;
 use tokio::{
@@ -18,12 +19,8 @@ use super::{
     socket::{self, Access, SocketError},
 };
 use crate::{
-    audit,
-    config::{self, Rights},
-    credentials::{
-        certificates::{OwnCertificates, Use},
-        renewal::Files,
-    },
+    audit, config,
+    credentials::{certificates::OwnCertificates, renewal::Files},
     users,
 };
 
@@ -227,8 +224,10 @@ fn names_of(certificate: &CertificateDer<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+
+    use antiphon_admin::Right;
+
     use super::*;
-    use crate::config::Right;
 
     #[test]
     fn users_have_the_rights_of_their_number_or_name() {

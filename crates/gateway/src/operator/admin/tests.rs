@@ -1,5 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::{Address, AdminError, Client, REPORT_SCHEMA};
 use antiphon_core::{RequestsQuery, Stop};
 use antiphon_identity::CredentialFiles;
 use tempfile::TempDir;
@@ -9,7 +10,7 @@ use super::*;
 use crate::{
     config,
     credentials::certificates::OwnCertificates,
-    shell::{Query, SCHEMA},
+    shell::Query,
     testing::{Authority, audit_log, report, shell_with},
 };
 
@@ -52,7 +53,7 @@ async fn a_snapshot_arrives_as_json_with_its_schema() {
     assert_eq!(client.snapshot().await.unwrap(), report());
     let json = client.snapshot_json().await.unwrap();
     let value: serde_json::Value = serde_json::from_slice(&json).unwrap();
-    assert_eq!(value["schema"], SCHEMA);
+    assert_eq!(value["schema"], REPORT_SCHEMA);
     assert_eq!(value["core"]["gateway"], "eu-1");
 }
 

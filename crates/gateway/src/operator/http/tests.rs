@@ -1,11 +1,9 @@
+use antiphon_admin::{EnrolmentFacts, EnrolmentTrouble};
 use antiphon_core::GatewayState;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::{
-    shell::{EnrolmentFacts, EnrolmentTrouble},
-    testing::{report, shell_with},
-};
+use crate::testing::{report, shell_with};
 
 /// Returns the status line and the body of an answer.
 async fn get(report: Report, path: &str) -> (String, String) {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::Report;
+
 use super::{
     flag,
     page::{Page, Row},
 };
-use crate::shell::Report;
 
 /// All kinds of alarms.
 const KINDS: [&str; 12] = [

@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::{OwnCertificate, Report};
+
 use super::{
     flag,
     page::{Page, Row},
 };
-use crate::{credentials::certificates::OwnCertificate, shell::Report};
 
 /// Adds our own certificates by purpose, and those of peers by gateway.
 pub(super) fn show(page: &mut Page, report: &Report) {

@@ -1,8 +1,9 @@
 //! Metrics for the resources of the process, with the names that Prometheus' own client libraries
 //! use.
 
+use antiphon_admin::Report;
+
 use super::page::Page;
-use crate::shell::Report;
 
 /// Adds the metrics. Unknown values are left out, because 0 would look like a measured value.
 pub(super) fn show(page: &mut Page, report: &Report) {

@@ -1,12 +1,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::{LinkTraffic, RevokedFacts};
 use antiphon_core::{Alarm, DropReason, DropView, LocalView, Tally, TallyKey, TallyView};
 
 use super::*;
-use crate::{
-    shell::{LinkTraffic, RevokedFacts},
-    testing::report,
-};
+use crate::testing::report;
 
 fn metrics_page(report: &Report) -> String {
     Metrics::new().text(report)

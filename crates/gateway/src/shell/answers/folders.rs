@@ -8,9 +8,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use antiphon_admin::PolicyFacts;
 use serde_json::Value;
 
-use crate::{config::Config, shell::PolicyFacts};
+use crate::config::Config;
 
 /// The folders of files that reports and errors may name, the longest first.
 #[derive(Debug)]
@@ -84,8 +85,10 @@ fn without(text: &str, folder: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+
+    use antiphon_admin::RefusedPolicy;
+
     use super::*;
-    use crate::shell::RefusedPolicy;
 
     fn folders() -> Folders {
         Folders(["/etc/antiphon/..", "/etc/antiphon", "/srv/my keys"].map(str::to_owned).into())

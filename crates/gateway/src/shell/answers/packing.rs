@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use antiphon_admin::{Answer, Report, audit::AuditQuery, nodes::NodesQuery};
 use antiphon_core::{Explanation, NodeChangesView, QuestionKey, RequestsView, Stamp};
 use bytes::Bytes;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
@@ -16,11 +17,7 @@ use super::{
     folders::Folders,
     shares::{Asker, Slot},
 };
-use crate::{
-    audit::{AuditLog, AuditQuery},
-    nodes::{Nodes, NodesQuery},
-    shell::{Answer, Report, ShellHandle},
-};
+use crate::{audit::AuditLog, nodes::Nodes, shell::ShellHandle};
 
 /// Limit for the size of an unpacked answer, in bytes.
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;

@@ -3,10 +3,9 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use antiphon_admin::Topic;
 use antiphon_core::RegionId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-use crate::config::Topic;
 
 /// The time in which a region earns one question: it may ask 20 in a second.
 const PERIOD: Duration = Duration::from_millis(50);

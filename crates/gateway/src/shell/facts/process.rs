@@ -2,35 +2,19 @@
 
 use std::{fs, path::Path};
 
+use antiphon_admin::ProcessFacts;
 use rustix::process::{Resource, getrlimit};
-use serde::{Deserialize, Serialize};
 
-/// The resources of the process, and their limits. 0 means that a value is not known.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct ProcessFacts {
-    /// Number of open files, including sockets.
-    pub open_files: u64,
-    /// Limit for open files.
-    pub open_files_max: u64,
-    /// Resident memory, in bytes.
-    pub memory_bytes: u64,
-    /// Limit for the memory, in bytes: that of the control group, else the machine's memory.
-    pub memory_bytes_max: u64,
-}
-
-impl ProcessFacts {
-    /// Reads the current values from `/proc` and the control group. Values that cannot be read are
-    /// 0.
-    pub(crate) fn read() -> Self {
-        let open = fs::read_dir("/proc/self/fd").map_or(0, |entries| entries.count() as u64);
-        Self {
-            // The folder itself was open while it was read, so it does not count.
-            open_files: open.saturating_sub(1),
-            open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
-            memory_bytes: kibibytes("/proc/self/status", "VmRSS:"),
-            memory_bytes_max: memory_max(),
-        }
+/// Reads the current values from `/proc` and the control group. Values that cannot be read are
+/// 0.
+pub(crate) fn process() -> ProcessFacts {
+    let open = fs::read_dir("/proc/self/fd").map_or(0, |entries| entries.count() as u64);
+    ProcessFacts {
+        // The folder itself was open while it was read, so it does not count.
+        open_files: open.saturating_sub(1),
+        open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
+        memory_bytes: kibibytes("/proc/self/status", "VmRSS:"),
+        memory_bytes_max: memory_max(),
     }
 }
 
@@ -79,7 +63,7 @@ mod tests {
 
     #[test]
     fn the_resources_and_limits_of_the_process_are_read() {
-        let facts = ProcessFacts::read();
+        let facts = process();
         assert!(facts.open_files >= 3 && facts.open_files <= facts.open_files_max, "{facts:?}");
         assert!(facts.memory_bytes > 1 << 20, "{facts:?}");
         assert!(facts.memory_bytes <= facts.memory_bytes_max, "{facts:?}");

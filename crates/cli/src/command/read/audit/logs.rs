@@ -2,11 +2,11 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use antiphon_core::RegionId;
-use antiphon_gateway::{
+use antiphon_admin::{
+    Report,
     audit::{AuditLine, AuditPage, AuditQuery},
-    shell::Report,
 };
+use antiphon_core::RegionId;
 use tokio::time::Instant;
 
 use super::quota::Quota;

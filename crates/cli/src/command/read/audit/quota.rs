@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_admin::audit::AuditPage;
 use antiphon_core::RegionId;
-use antiphon_gateway::audit::AuditPage;
 
 /// The bytes that a region may send for any search: eight full pages.
 const BASE_BYTES: usize = 64 << 20;

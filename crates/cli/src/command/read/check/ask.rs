@@ -2,11 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
+use antiphon_admin::{Address, Report, topic};
 use antiphon_core::{GatewayId, Stamp};
-use antiphon_gateway::{
-    admin::Address,
-    shell::{Report, topic},
-};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
 use tokio::{task::JoinSet, time::Instant};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_gateway::nodes::NodesQuery;
+use antiphon_admin::nodes::NodesQuery;
 use futures_util::future::join_all;
 
 use crate::{

@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use antiphon_gateway::{
-    admin::Address,
-    preflight::{self, Preflight},
-};
+use antiphon_admin::Address;
+use antiphon_gateway::preflight::{self, Preflight};
 
 use super::brokers;
 use crate::{

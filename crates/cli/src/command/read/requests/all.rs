@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use antiphon_admin::Answer;
 use antiphon_core::{GatewayId, RequestsQuery, RequestsView};
-use antiphon_gateway::shell::Answer;
 use anyhow::anyhow;
 
 use super::{Args, archived};

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
+use antiphon_admin::Answer;
 use antiphon_core::{RequestsQuery, RequestsView};
-use antiphon_gateway::shell::Answer;
 use anyhow::Context;
 
 use super::all::Records;

@@ -76,3 +76,18 @@ pub enum NodeState {
     /// It was connected, and two readings of all brokers did not show it.
     Left,
 }
+
+/// The number of nodes in the region.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeCounts {
+    /// Nodes that are connected.
+    pub connected: u64,
+    /// Nodes that have left and are still remembered.
+    pub left: u64,
+    /// Nodes whose servers closed the connection because they did not answer, and that are still
+    /// remembered.
+    pub silent: u64,
+    /// Connected nodes that are not in the list, because it is full.
+    pub omitted: u64,
+}

@@ -8,9 +8,12 @@ use antiphon_core::{
 };
 use antiphon_https::tcp;
 use antiphon_identity::{CredentialFiles, CredentialsError, tls};
-use antiphon_proto::admin_v1::{
-    ApplyPolicyRequest, AskRequest, DrainRequest, ExplainRequest, LogRequest, OrderRequest,
-    RequestsRequest, SnapshotRequest, UndrainRequest, admin_client::AdminClient,
+use antiphon_proto::{
+    SingleConnection,
+    admin_v1::{
+        ApplyPolicyRequest, AskRequest, DrainRequest, ExplainRequest, LogRequest, OrderRequest,
+        RequestsRequest, SnapshotRequest, UndrainRequest, admin_client::AdminClient,
+    },
 };
 use http::Uri;
 use hyper::client::conn::http2;
@@ -23,11 +26,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tonic::{Code, Status};
 
-use crate::{
-    operator::policies::PolicyOutcome,
-    shell::{Answer, Purpose, Report},
-    single_connection::SingleConnection,
-};
+use crate::{Answer, PolicyOutcome, Purpose, Report};
 
 /// HTTP/2 requests must have an origin, but the gateway ignores it.
 const ORIGIN: &str = "http://admin.antiphon.invalid";

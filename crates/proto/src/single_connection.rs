@@ -11,7 +11,7 @@ use tonic::body::Body;
 
 /// A gRPC transport over one connection, which never opens another.
 #[derive(Clone)]
-pub(crate) struct SingleConnection(pub(crate) http2::SendRequest<Body>);
+pub struct SingleConnection(pub http2::SendRequest<Body>);
 
 impl tower::Service<http::Request<Body>> for SingleConnection {
     type Response = http::Response<Incoming>;

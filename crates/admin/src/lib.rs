@@ -1,0 +1,20 @@
+//! The interface between gateways and the programs that operate them.
+//!
+//! - [`topic`]: the questions that a gateway answers, and the [`Right`] that each needs.
+//! - [`Report`]: the state of a gateway.
+//! - [`audit`] and [`nodes`]: the audit log and the list of nodes, as gateways send them.
+//! - [`Client`]: a connection to a gateway's admin service.
+
+mod answer;
+pub mod audit;
+mod client;
+pub mod nodes;
+mod report;
+mod rights;
+pub mod topic;
+
+pub use answer::*;
+pub use client::{Address, AddressError, AdminError, Client};
+pub use report::*;
+pub use rights::{Right, Rights};
+pub use topic::{Topic, TraceAsked, UNKNOWN_TOPIC};

@@ -1,0 +1,74 @@
+//! The settings in a report.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use antiphon_core::{GatewayId, NodeEventsConfig, Reach, RegionId};
+use serde::{Deserialize, Serialize};
+
+/// The settings on which gateways have to agree, and the limits for values that `antiphon check`
+/// measures. Contains no secrets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Settings {
+    /// Servers of the broker.
+    pub servers: Vec<String>,
+    /// Monitoring ports of the broker's servers.
+    pub monitors: Vec<String>,
+    /// True if the broker connection uses TLS.
+    pub broker_tls: bool,
+    /// The configured subject on which nodes send replies.
+    pub reply_subject: String,
+    /// Further subjects on which replies may be published here.
+    pub reply_subjects: Vec<String>,
+    /// Collectives that the region exports.
+    pub collectives: BTreeSet<String>,
+    /// Exported collectives that this gateway only observes after a start, and does not forward.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub observe: BTreeSet<String>,
+    /// Names of Choria Federation members, with the region that each represents.
+    pub federation: BTreeMap<String, RegionId>,
+    /// Addresses of the seeds.
+    pub seeds: Vec<String>,
+    /// Regions that are dialled; `None`: all.
+    pub peers: Option<BTreeSet<RegionId>>,
+    /// The gateways that can dial this one.
+    #[serde(skip_serializing_if = "Reach::is_all")]
+    pub reach: Reach,
+    /// Addresses at which some gateways are dialled, instead of those that they advertise.
+    pub dial: BTreeMap<GatewayId, String>,
+    /// Configured costs of links, by region.
+    pub costs: BTreeMap<RegionId, u32>,
+    /// Regions that DNS names represent.
+    pub named_regions: BTreeSet<RegionId>,
+    /// True if a Common Name counts as a DNS name.
+    pub common_name: bool,
+    /// True if this gateway carries traffic between other regions.
+    pub transit: bool,
+    /// `[transit] trust`: regions whose unsigned messages are accepted. `None`: the release does not
+    /// report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transit_trust: Option<BTreeSet<RegionId>>,
+    /// `[broker] joined`: `all`, `none`, or the regions whose brokers may be joined with ours.
+    /// `None`: the release does not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub joined: Option<String>,
+    /// The events of nodes that the region exchanges with others. `None`: the release does not
+    /// report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events: Option<NodeEventsConfig>,
+    /// Limit for the data that waits for one region, in bytes.
+    pub queue_bytes_max: u64,
+    /// Limit for the data that one session retains until it is acknowledged, in bytes.
+    pub retention_bytes_max: u64,
+    /// Limit for messages that are published without a confirmation.
+    pub publish_messages_max: u64,
+    /// Limit for messages from the broker that are held in memory, in bytes.
+    pub intake_bytes_max: u64,
+    /// Limit for the links that a frame may cross.
+    pub hops_max: u8,
+    /// Time limit for a drain.
+    pub drain_grace: Duration,
+}

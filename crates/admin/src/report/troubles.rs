@@ -1,0 +1,69 @@
+//! Recent problems, with time and reason. Counters alone do not show whether a problem is recent.
+
+use std::time::Duration;
+
+use antiphon_core::GatewayId;
+use serde::{Deserialize, Serialize};
+
+/// Recent problems.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TroubleFacts {
+    /// Dial targets that failed and have not succeeded since.
+    pub dials: Vec<DialFacts>,
+    /// Gateways that this one cannot reach, although they have opened a link to it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub one_way: Vec<DialFacts>,
+    /// The latest certificate or statement of each kind that was rejected.
+    pub refusals: Vec<RefusalFacts>,
+    /// Jumps of the system's clock.
+    pub clock: ClockFacts,
+    /// The server and the reason of the last failed attempt to connect to the broker; `None` while
+    /// connected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub broker: Option<String>,
+    /// When the broker last disconnected this gateway for reading too slowly, since 1970-01-01 UTC.
+    pub lagged: Option<Duration>,
+}
+
+/// The latest failed attempt to dial one target.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DialFacts {
+    /// The gateway; `None` for a seed, of which only the address is known.
+    pub gateway: Option<GatewayId>,
+    /// The address.
+    pub endpoint: String,
+    /// True if a peer answered, and one side rejected the other.
+    pub refused: bool,
+    /// The reason, for people.
+    pub reason: String,
+    /// Number of failures in a row.
+    pub count: u64,
+    /// Time of the latest one, since 1970-01-01 UTC.
+    pub last: Duration,
+}
+
+/// The latest certificate or statement of one kind that was rejected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefusalFacts {
+    /// The place: `link`, `advert`, `gossip`, `beacon` or `caller`.
+    pub place: String,
+    /// The reason as a stable word.
+    pub kind: String,
+    /// The peer and the reason, for people.
+    pub detail: String,
+    /// Time of the refusal, since 1970-01-01 UTC.
+    pub last: Duration,
+}
+
+/// Jumps of the system's clock that were noticed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ClockFacts {
+    /// Number of jumps.
+    pub jumps: u64,
+    /// Time of the last one, since 1970-01-01 UTC, as the clock showed it afterwards.
+    pub last: Option<Duration>,
+    /// Size of the last one, in milliseconds. It is negative if the clock was set back.
+    pub last_millis: i64,
+}
