@@ -1,9 +1,25 @@
-//! The envelope of an answer.
+//! Replies of gateways, and their usual envelope.
 
 use std::time::Duration;
 
 use antiphon_core::{GatewayId, RegionId};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::Report;
+
+/// The reply to a [`Question`](crate::Question). It may come from a hostile region, so commands
+/// check these values first.
+pub trait Reply: Serialize + DeserializeOwned + Send + 'static {
+    /// Returns the gateway that the reply names as its author, and its region.
+    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
+        None
+    }
+
+    /// Returns the number of gateways or regions in the reply, whichever is greater.
+    fn members(&self) -> usize {
+        0
+    }
+}
 
 /// An answer, with its time and the gateway that gave it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,14 +47,18 @@ impl<T> Answer<T> {
     }
 }
 
-/// Schema of a page of the list of nodes.
-pub const NODES_SCHEMA: &str = "antiphon.nodes-page.v1";
+impl<T: Serialize + DeserializeOwned + Send + 'static> Reply for Answer<T> {
+    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
+        Some((&self.gateway, &self.region))
+    }
+}
 
-/// Schema of the records of requests.
-pub const RECORDS_SCHEMA: &str = "antiphon.records.v1";
+impl Reply for Report {
+    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
+        Some((&self.core.gateway, &self.core.region))
+    }
 
-/// Schema of the changes of nodes.
-pub const NODE_CHANGES_SCHEMA: &str = "antiphon.node-changes.v1";
-
-/// Schema of an explanation.
-pub const EXPLANATION_SCHEMA: &str = "antiphon.explanation.v1";
+    fn members(&self) -> usize {
+        self.core.gateways.len().max(self.core.regions.len())
+    }
+}

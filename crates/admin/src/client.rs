@@ -26,7 +26,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tonic::{Code, Status};
 
-use crate::{Answer, PolicyOutcome, Purpose, Report};
+use crate::{Answer, PolicyOutcome, Purpose, Question, Report};
 
 /// HTTP/2 requests must have an origin, but the gateway ignores it.
 const ORIGIN: &str = "http://admin.antiphon.invalid";
@@ -269,27 +269,25 @@ impl Client {
         Ok((reply.filter, reply.before))
     }
 
-    /// Asks another gateway through this one. Returns the answer as JSON, in the format of the
-    /// topic.
+    /// Asks any gateway of the fabric through this one.
     ///
     /// # Errors
-    /// Returns [`AdminError::Declined`] if the other gateway does not answer or refuses, and
-    /// another error if the connection is lost.
-    pub async fn ask(
+    /// Returns [`AdminError::Declined`] if that gateway does not answer or refuses,
+    /// [`AdminError::Answer`] if its answer is invalid, and another error if the connection is lost.
+    pub async fn ask<Q: Question>(
         &mut self,
         gateway: &GatewayId,
-        topic: &str,
-        body: Vec<u8>,
-        patience: Duration,
-    ) -> Result<Vec<u8>, AdminError> {
+        query: &Q,
+        timeout: Duration,
+    ) -> Result<Q::Reply, AdminError> {
         let request = AskRequest {
             gateway: gateway.to_string(),
-            topic: topic.to_owned(),
-            body: body.into(),
-            timeout_ms: u64::try_from(patience.as_millis()).unwrap_or(u64::MAX),
+            topic: Q::TOPIC.as_str().to_owned(),
+            body: serde_json::to_vec(query)?.into(),
+            timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         };
         let reply = self.client.ask(request).await.map_err(declined)?;
-        Ok(reply.into_inner().json.into())
+        Ok(serde_json::from_slice(&reply.into_inner().json)?)
     }
 
     async fn over(

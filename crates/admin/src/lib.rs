@@ -1,6 +1,6 @@
 //! The interface between gateways and the programs that operate them.
 //!
-//! - [`topic`]: the questions that a gateway answers, and the [`Right`] that each needs.
+//! - [`Topic`]: the questions that a gateway answers, and the [`Right`] that each needs.
 //! - [`Report`]: the state of a gateway.
 //! - [`audit`] and [`nodes`]: the audit log and the list of nodes, as gateways send them.
 //! - [`Client`]: a connection to a gateway's admin service.
@@ -11,10 +11,10 @@ mod client;
 pub mod nodes;
 mod report;
 mod rights;
-pub mod topic;
+mod topic;
 
-pub use answer::*;
+pub use answer::{Answer, Reply};
 pub use client::{Address, AddressError, AdminError, Client};
 pub use report::*;
 pub use rights::{Right, Rights};
-pub use topic::{Topic, TraceAsked, UNKNOWN_TOPIC};
+pub use topic::*;

@@ -1,80 +1,117 @@
-//! The topics on which gateways answer each other.
+//! The topics on which gateways answer. No question changes anything.
+//!
+//! A topic has one entry in the table below, and one arm in the gateway's `shell/answers.rs`. Names
+//! and the JSON of queries and replies travel between releases, so new fields need defaults.
+
+mod table;
 
 use std::time::Duration;
 
-use antiphon_core::RegionId;
+use antiphon_core::{
+    ExplainQuery, Explanation, NodeChangesQuery, NodeChangesView, RegionId, RequestsQuery,
+    RequestsView, Stamp, Trace,
+};
 use serde::{Deserialize, Serialize};
 
-pub const REPORT: &str = Topic::Report.as_str();
-pub const ADVERT: &str = Topic::Advert.as_str();
-pub const TRACE: &str = Topic::Trace.as_str();
-pub const REQUESTS: &str = Topic::Requests.as_str();
-pub const EXPLAIN: &str = Topic::Explain.as_str();
-pub const NODES: &str = Topic::Nodes.as_str();
-pub const AUDIT: &str = Topic::Audit.as_str();
-pub const NODE_CHANGES: &str = Topic::NodeChanges.as_str();
+pub use self::table::{Audience, Question};
+use crate::{
+    Answer, Reply, Report, Right,
+    audit::{AuditPage, AuditQuery},
+    nodes::{NodesQuery, NodesView},
+};
+
+table::topics! {
+    /// The state of the gateway.
+    Report(ReportQuery) -> Report { name: "report", right: Read, audience: Report, paged: false }
+    /// The topology advert of the asking gateway, as the other one holds it.
+    Advert(AdvertQuery) -> Option<Stamp> {
+        name: "advert", right: Read, audience: Fabric, paged: false
+    }
+    /// The route to a region, traced from the gateway that answers.
+    Trace(TraceQuery) -> Trace { name: "trace", right: Read, audience: Fabric, paged: false }
+    /// The records of requests.
+    Requests(RequestsQuery) -> Answer<RequestsView> {
+        name: "requests", right: Audit, audience: Requests, paged: false
+    }
+    /// The decision about a message that is published in the region of the gateway that answers.
+    Explain(ExplainQuery) -> Answer<Explanation> {
+        name: "explain", right: Read, audience: Explain, paged: false
+    }
+    /// The nodes of the region.
+    Nodes(NodesQuery) -> Answer<NodesView> {
+        name: "nodes", right: Read, audience: Nodes, paged: true
+    }
+    /// The audit log.
+    Audit(AuditQuery) -> AuditPage { name: "audit", right: Audit, audience: Audit, paged: true }
+    /// The latest changes of nodes.
+    NodeChanges(NodeChangesQuery) -> Answer<NodeChangesView> {
+        name: "node-changes", right: Read, audience: Nodes, paged: false
+    }
+}
 
 /// The answer of a gateway whose release does not know a topic.
 pub const UNKNOWN_TOPIC: &str = "unknown topic";
 
+/// Schema of a page of the list of nodes.
+pub const NODES_SCHEMA: &str = "antiphon.nodes-page.v1";
+/// Schema of the records of requests.
+pub const RECORDS_SCHEMA: &str = "antiphon.records.v1";
+/// Schema of the changes of nodes.
+pub const NODE_CHANGES_SCHEMA: &str = "antiphon.node-changes.v1";
+/// Schema of an explanation.
+pub const EXPLANATION_SCHEMA: &str = "antiphon.explanation.v1";
+
+/// A query for the report.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ReportQuery;
+
+/// A query for the version of the asking gateway's advert.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct AdvertQuery;
+
 /// The parameters of a trace.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TraceAsked {
+pub struct TraceQuery {
     /// The region whose broker the trace has to reach.
     pub to: RegionId,
-    /// The timeout; at most `TRACE_TIMEOUT_MAX`.
+    /// The timeout. The gateway has a limit of its own.
     pub timeout: Duration,
 }
 
-/// A topic on which gateways answer each other. No question changes anything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Topic {
-    /// The state of a gateway.
-    Report,
-    /// The advert of the asking gateway, as the other one holds it.
-    Advert,
-    /// The route to a region.
-    Trace,
-    /// The records of requests.
-    Requests,
-    /// The decision about a message.
-    Explain,
-    /// The nodes of the region.
-    Nodes,
-    /// The audit log.
-    Audit,
-    /// The latest changes of nodes.
-    NodeChanges,
-}
+impl Reply for Option<Stamp> {}
+impl Reply for Trace {}
+impl Reply for AuditPage {}
 
-impl Topic {
-    pub const ALL: [Self; 8] = [
-        Self::Report,
-        Self::Advert,
-        Self::Trace,
-        Self::Requests,
-        Self::Explain,
-        Self::Nodes,
-        Self::Audit,
-        Self::NodeChanges,
-    ];
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    /// Returns its name between gateways.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Report => "report",
-            Self::Advert => "advert",
-            Self::Trace => "trace",
-            Self::Requests => "requests",
-            Self::Explain => "explain",
-            Self::Nodes => "nodes",
-            Self::Audit => "audit",
-            Self::NodeChanges => "node-changes",
+    /// Released gateways and commands use these names, and operators were given these rights.
+    #[test]
+    fn topics_keep_their_released_names_and_rights() {
+        for name in ["report", "advert", "trace", "explain", "nodes", "node-changes"] {
+            assert_eq!(Topic::named(name).map(Topic::right), Some(Right::Read), "{name}");
+        }
+        for name in ["requests", "audit"] {
+            assert_eq!(Topic::named(name).map(Topic::right), Some(Right::Audit), "{name}");
+        }
+        for topic in Topic::ALL {
+            assert_eq!(Topic::named(topic.as_str()), Some(*topic), "two topics share a name");
         }
     }
 
-    /// Returns the topic with this name, or `None` if this release does not know it.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|topic| topic.as_str() == name)
+    #[test]
+    fn topics_without_parameters_ignore_the_body() {
+        for body in ["", "null", "{}"].map(str::as_bytes) {
+            assert!(matches!(Topic::Report.read(body), Ok(AnyQuestion::Report(_))));
+            assert!(matches!(Topic::Advert.read(body), Ok(AnyQuestion::Advert(_))));
+        }
+    }
+
+    #[test]
+    fn topics_with_parameters_read_the_body() {
+        let read = Topic::Nodes.read(br#"{"absent":true}"#);
+        assert!(matches!(read, Ok(AnyQuestion::Nodes(NodesQuery { absent: true, .. }))));
+        assert!(Topic::Nodes.read(b"").is_err());
     }
 }

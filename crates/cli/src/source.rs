@@ -10,7 +10,7 @@ pub mod view;
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
-use antiphon_admin::{Report, topic};
+use antiphon_admin::{AdvertQuery, Report, ReportQuery};
 use antiphon_core::{GatewayId, GatewayState, RegionId, Stamp};
 use anyhow::anyhow;
 use tokio::task::JoinSet;
@@ -111,7 +111,7 @@ impl SourceArgs {
             };
             return Ok(View { held, ..View::of_one(own) });
         };
-        let answer = asked.ask(&known(&own, other)?, topic::REPORT, self.timeout).await?;
+        let answer = asked.ask(&known(&own, other)?, &ReportQuery, self.timeout).await?;
         let silence = |why: String| Failure::unanswered(anyhow!("{other}: {why}"));
         answer.map(View::of_one).map_err(silence)
     }
@@ -156,7 +156,7 @@ pub(crate) async fn query_all(
 ) -> Result<Archive, Failure> {
     let own = asked.clone().report().await?;
     let (mut reports, silent) = ask_others(asked, &own, |asked, target| async move {
-        asked.ask::<Report>(&target, topic::REPORT, patience).await
+        asked.ask(&target, &ReportQuery, patience).await
     })
     .await?;
     let first = own.core.gateway.clone();
@@ -226,7 +226,7 @@ async fn held(
     let members = report.core.gateways.iter().filter(|member| member.route.is_some());
     let (held, _) =
         ask_all(asked, members.map(Target::from).collect(), |asked, target| async move {
-            let answer = asked.ask::<Option<Stamp>>(&target, topic::ADVERT, HELD_TIMEOUT).await?;
+            let answer = asked.ask(&target, &AdvertQuery, HELD_TIMEOUT).await?;
             Ok(answer.map(|stamp| (target.gateway, stamp)))
         })
         .await?;

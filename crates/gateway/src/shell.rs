@@ -56,15 +56,15 @@ use crate::{
     record::Recorder,
 };
 
-pub use answers::unpack;
 pub(crate) use answers::{Answers, answers};
 use broker::not_permitted;
 pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
 pub(crate) use copies::copy_nodes;
 pub(crate) use inputs::Inputs;
 pub(crate) use interest::{InterestOut, interest};
-pub use policy::PolicyOrder;
-pub use query::{Query, Question, ShellGone, ShellHandle};
+pub(crate) use policy::PolicyOrder;
+pub(crate) use query::{EncodedQuestion, Query};
+pub use query::{ShellGone, ShellHandle};
 use verifiers::Job;
 pub(crate) use verifiers::{Verdict, VerifierPool, verifier_pool};
 
@@ -340,27 +340,12 @@ impl Shell {
                     tracing::debug!("the caller left before the report was ready");
                 }
             }
-            Query::Requests(wanted, answer) => self.on_requests(&wanted, answer),
-            Query::Explain(asked, answer) => self.on_explain(&asked, answer),
-            Query::Policy(order, answer) => {
-                let trial = self.on_policy_order(*order);
-                if answer.send(trial).is_err() {
-                    tracing::debug!("the caller left before the policy was tried");
-                }
-            }
+            Query::Call(function) => function(self),
             Query::Order(order, answer) => self.on_order(order, answer),
             Query::Drain { grace } => {
                 let grace = grace.unwrap_or(self.config.drain_grace);
                 tracing::info!(?grace, "draining");
                 self.drive(Event::Drain { grace });
-            }
-            Query::Undrain(answer) => {
-                let possible = self.core.can_undrain();
-                tracing::info!(possible, "undrain requested");
-                self.drive(Event::Undrain);
-                if answer.send(possible).is_err() {
-                    tracing::debug!("the caller left before the drain was cancelled");
-                }
             }
             Query::Ask { question, answer } => {
                 let ask = self.answers.begin(question, answer);
@@ -368,6 +353,14 @@ impl Shell {
             }
             Query::Packed { asked, answer } => self.drive(Event::Answer { asked, answer }),
         }
+    }
+
+    /// Cancels a drain. Returns false if there is none, or if it is too late.
+    pub(crate) fn undrain(&mut self) -> bool {
+        let possible = self.core.can_undrain();
+        tracing::info!(possible, "undrain requested");
+        self.drive(Event::Undrain);
+        possible
     }
 
     /// Closes the remaining links, and waits until each has written its last message. A peer needs

@@ -162,12 +162,9 @@ pub(crate) fn shell_with(report: Report) -> (ShellHandle, mpsc::Receiver<Query>)
             match query {
                 Query::Report(answer) => answer.send(Box::new(report.clone())).unwrap(),
                 other @ (Query::Drain { .. }
-                | Query::Policy(..)
                 | Query::Order(..)
-                | Query::Undrain(_)
                 | Query::Ask { .. }
-                | Query::Requests(..)
-                | Query::Explain(..)
+                | Query::Call(_)
                 | Query::Packed { .. }) => {
                     others.send(other).await.unwrap();
                 }

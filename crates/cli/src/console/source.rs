@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use antiphon_admin::{Address, Answer, Report, nodes::NodesQuery, topic};
+use antiphon_admin::{Address, Answer, Report, ReportQuery, nodes::NodesQuery};
 use antiphon_core::{ExplainQuery, Explanation, NodeChangesView, RequestsQuery, RequestsView};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
@@ -156,7 +156,7 @@ impl Live {
     ) -> Result<(Vec<Arc<Report>>, Vec<Silent>), Failure> {
         let asked = self.gateway().await?;
         ask_others(&asked, own, |asked, target| async move {
-            let report = asked.ask::<Report>(&target, topic::REPORT, PATIENCE).await?;
+            let report = asked.ask(&target, &ReportQuery, PATIENCE).await?;
             Ok(report.map(without_details).map(Arc::new))
         })
         .await

@@ -7,23 +7,19 @@ mod tls;
 use std::{path::Path, path::PathBuf, time::Duration};
 
 use antiphon_admin::{
-    Address, AdminError, Answer, Client, PolicyOutcome, Purpose, Report, TraceAsked,
-    audit::{AuditPage, AuditQuery},
-    nodes::{NodesQuery, NodesView},
-    topic,
+    Address, AdminError, Answer, Client, PolicyOutcome, Purpose, Question, Report, TraceQuery,
 };
 use antiphon_core::{
-    ExplainQuery, Explanation, GatewayId, NodeChangesQuery, NodeChangesView, OrderGiven, OrderView,
-    RegionId, RequestsQuery, RequestsView, Trace,
+    ExplainQuery, Explanation, GatewayId, OrderGiven, OrderView, RegionId, RequestsQuery,
+    RequestsView, Trace,
 };
 use antiphon_errors::with_sources;
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
-use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
-use super::target::{Attributed, Target};
+use super::target::Target;
 use crate::{Failure, context::Context, output::text::clean_line};
 
 pub use address::{ChoiceError, LabError};
@@ -179,42 +175,32 @@ impl AdminConnection {
         in_time(&self.address, self.client.snapshot()).await
     }
 
-    /// Queries another gateway through this one. If the other one does not answer, the inner `Err`
-    /// contains the reason.
+    /// Asks any gateway through this one. If that gateway does not answer, the inner `Err` contains
+    /// the reason.
     ///
     /// # Errors
     /// Fails if this gateway does not answer, or if the answer of the other one is invalid.
-    pub async fn ask<T: DeserializeOwned + Attributed>(
+    pub async fn ask<Q: Question>(
         &self,
         target: &Target,
-        topic: &str,
+        query: &Q,
         patience: Duration,
-    ) -> Result<Result<T, String>, Failure> {
-        self.ask_about(target, (topic, Vec::new()), patience).await
-    }
-
-    async fn ask_about<T: DeserializeOwned + Attributed>(
-        &self,
-        target: &Target,
-        (topic, body): (&str, Vec<u8>),
-        patience: Duration,
-    ) -> Result<Result<T, String>, Failure> {
+    ) -> Result<Result<Q::Reply, String>, Failure> {
         let gateway = &target.gateway;
         let mut client = self.client.clone();
-        let asking = client.ask(gateway, topic, body, patience);
+        let asking = client.ask(gateway, query, patience);
         let limit = patience.saturating_add(ANSWER_TIMEOUT);
         let late = |_| anyhow!("{}: no answer within {}s", self.address, limit.as_secs());
-        let answer = timeout(limit, asking).await.map_err(late).map_err(Failure::unanswered)?;
-        let json = match answer {
-            Ok(json) => json,
-            // The other gateway chose the words.
-            Err(AdminError::Declined(why)) => return Ok(Err(clean_line(&why).into_owned())),
-            Err(error) => return Err(failure(&self.address, error)),
-        };
-        target.read(&json).map_err(|error| {
-            let error = error.to_string();
-            Failure::problem(anyhow!("invalid answer from {gateway}: {}", clean_line(&error)))
-        })
+        // Both errors contain untrusted text of the other gateway: remove control characters.
+        match timeout(limit, asking).await.map_err(late).map_err(Failure::unanswered)? {
+            Ok(reply) => Ok(target.accept(reply)),
+            Err(AdminError::Declined(why)) => Ok(Err(clean_line(&why).into_owned())),
+            Err(AdminError::Answer(error)) => {
+                let error = clean_line(&error.to_string()).into_owned();
+                Err(Failure::problem(anyhow!("invalid answer from {gateway}: {error}")))
+            }
+            Err(error) => Err(failure(&self.address, error)),
+        }
     }
 
     /// Traces the route to a region from any gateway, including this one. If that is not possible,
@@ -228,9 +214,7 @@ impl AdminConnection {
         to: RegionId,
         timeout: Duration,
     ) -> Result<Result<Trace, String>, Failure> {
-        let body = serde_json::to_vec(&TraceAsked { to, timeout }).map_err(Failure::problem)?;
-        let patience = timeout.saturating_add(ANSWER_TIMEOUT);
-        self.ask_about(target, (topic::TRACE, body), patience).await
+        self.ask(target, &TraceQuery { to, timeout }, timeout.saturating_add(ANSWER_TIMEOUT)).await
     }
 
     /// Returns the requests that the gateway remembers.
@@ -242,81 +226,6 @@ impl AdminConnection {
         wanted: &RequestsQuery,
     ) -> Result<Answer<RequestsView>, Failure> {
         in_time(&self.address, self.client.requests(wanted)).await
-    }
-
-    /// Returns the requests that another gateway remembers. If it does not answer, the inner `Err`
-    /// contains the reason.
-    ///
-    /// # Errors
-    /// Fails like [`ask`](Self::ask).
-    pub async fn requests_of(
-        &self,
-        target: &Target,
-        wanted: &RequestsQuery,
-        patience: Duration,
-    ) -> Result<Result<Answer<RequestsView>, String>, Failure> {
-        let body = serde_json::to_vec(wanted).map_err(Failure::problem)?;
-        self.ask_about(target, (topic::REQUESTS, body), patience).await
-    }
-
-    /// Returns a page of the nodes that a gateway lists for its region. If it does not answer, the
-    /// inner `Err` contains the reason.
-    ///
-    /// # Errors
-    /// Fails like [`ask`](Self::ask).
-    pub async fn nodes_of(
-        &self,
-        target: &Target,
-        wanted: &NodesQuery,
-        patience: Duration,
-    ) -> Result<Result<Answer<NodesView>, String>, Failure> {
-        let body = serde_json::to_vec(wanted).map_err(Failure::problem)?;
-        self.ask_about(target, (topic::NODES, body), patience).await
-    }
-
-    /// Returns a page of the audit log of any gateway, including this one. If it does not answer, the
-    /// inner `Err` contains the reason.
-    ///
-    /// # Errors
-    /// Fails like [`ask`](Self::ask).
-    pub async fn audit_of(
-        &self,
-        target: &Target,
-        wanted: &AuditQuery,
-        patience: Duration,
-    ) -> Result<Result<AuditPage, String>, Failure> {
-        let body = serde_json::to_vec(wanted).map_err(Failure::problem)?;
-        self.ask_about(target, (topic::AUDIT, body), patience).await
-    }
-
-    /// Returns the changes of nodes that any gateway remembers, including this one. If it does not
-    /// answer, the inner `Err` contains the reason.
-    ///
-    /// # Errors
-    /// Fails like [`ask`](Self::ask).
-    pub async fn node_changes_of(
-        &self,
-        target: &Target,
-        wanted: &NodeChangesQuery,
-        patience: Duration,
-    ) -> Result<Result<Answer<NodeChangesView>, String>, Failure> {
-        let body = serde_json::to_vec(wanted).map_err(Failure::problem)?;
-        self.ask_about(target, (topic::NODE_CHANGES, body), patience).await
-    }
-
-    /// Returns what another gateway would do with a message. If it does not answer, the inner `Err`
-    /// contains the reason.
-    ///
-    /// # Errors
-    /// Fails like [`ask`](Self::ask).
-    pub async fn explain_of(
-        &self,
-        target: &Target,
-        wanted: &ExplainQuery,
-        patience: Duration,
-    ) -> Result<Result<Answer<Explanation>, String>, Failure> {
-        let body = serde_json::to_vec(wanted).map_err(Failure::problem)?;
-        self.ask_about(target, (topic::EXPLAIN, body), patience).await
     }
 
     /// Returns what the gateway would do with a message.

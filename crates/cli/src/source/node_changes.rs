@@ -40,7 +40,7 @@ impl NodeChanges {
         let (mut answers, mut silent) = ask_all(asked, gateways, |asked, target| {
             let after = self.last.get(&target.gateway).copied().unwrap_or_default();
             let wanted = NodeChangesQuery { after, node: self.node.clone() };
-            async move { asked.node_changes_of(&target, &wanted, patience).await }
+            async move { asked.ask(&target, &wanted, patience).await }
         })
         .await?;
         for answer in &answers {

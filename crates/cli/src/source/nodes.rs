@@ -166,7 +166,7 @@ async fn of_gateway(
 ) -> Result<RegionNodes, String> {
     let mut pages = Pages::default();
     loop {
-        let answer = asked.nodes_of(target, &wanted, patience).await;
+        let answer = asked.ask(target, &wanted, patience).await;
         let page = match answer.map_err(|failure| failure.to_string())? {
             Ok(answer) => answer.content,
             Err(why) if why == UNKNOWN_TOPIC => return Err("its release lists no nodes".to_owned()),

@@ -1,8 +1,7 @@
 //! Gateways that are asked through the connected one, and the check that an answer is theirs.
 
-use antiphon_admin::{Answer, Report, audit::AuditPage};
-use antiphon_core::{GatewayId, MemberView, RegionId, Snapshot, Stamp, Trace};
-use serde::de::DeserializeOwned;
+use antiphon_admin::Reply;
+use antiphon_core::{GatewayId, MemberView, RegionId, Snapshot};
 
 /// The most gateways, and the most regions, in the report of another gateway. Commands compare all
 /// of them with each other, so a longer list could keep them busy forever.
@@ -17,17 +16,6 @@ pub struct Target {
     pub region: RegionId,
 }
 
-/// An answer of a gateway, which may name the gateway that gave it.
-pub trait Attributed {
-    /// Returns the gateway that the answer names, and its region.
-    fn origin(&self) -> Option<(&GatewayId, &RegionId)>;
-
-    /// Returns the number of gateways or regions in the answer, whichever is greater.
-    fn members(&self) -> usize {
-        0
-    }
-}
-
 impl Target {
     /// Returns the gateway that made this snapshot.
     #[must_use]
@@ -35,19 +23,9 @@ impl Target {
         Self { gateway: core.gateway.clone(), region: core.region.clone() }
     }
 
-    /// Parses an answer of this gateway. The inner `Err` is the reason why the answer does not count:
-    /// a gateway of another region must not answer in the name of ours.
-    ///
-    /// # Errors
-    /// Fails if the JSON is not an answer.
-    pub(super) fn read<T: Attributed + DeserializeOwned>(
-        &self,
-        json: &[u8],
-    ) -> serde_json::Result<Result<T, String>> {
-        serde_json::from_slice(json).map(|answer| self.accept(answer))
-    }
-
-    fn accept<T: Attributed>(&self, answer: T) -> Result<T, String> {
+    /// Returns an answer of this gateway, or the reason why it does not count: a gateway of another
+    /// region must not answer in the name of ours.
+    pub(super) fn accept<T: Reply>(&self, answer: T) -> Result<T, String> {
         if let Some((gateway, region)) = answer.origin()
             && (gateway, region) != (&self.gateway, &self.region)
         {
@@ -66,44 +44,11 @@ impl From<&MemberView> for Target {
     }
 }
 
-impl Attributed for Report {
-    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
-        Some((&self.core.gateway, &self.core.region))
-    }
-
-    fn members(&self) -> usize {
-        self.core.gateways.len().max(self.core.regions.len())
-    }
-}
-
-impl<T> Attributed for Answer<T> {
-    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
-        Some((&self.gateway, &self.region))
-    }
-}
-
-impl Attributed for AuditPage {
-    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
-        None
-    }
-}
-
-impl Attributed for Option<Stamp> {
-    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
-        None
-    }
-}
-
-impl Attributed for Trace {
-    fn origin(&self) -> Option<(&GatewayId, &RegionId)> {
-        None
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
+    use antiphon_admin::{Answer, Report};
     use serde_json::json;
 
     use super::*;
@@ -116,7 +61,7 @@ mod tests {
                 "schema": "", "at": Duration::ZERO, "fabric": "acme", "region": region,
                 "gateway": gateway, "said": "good",
             });
-            let read = us.read::<Answer<String>>(answer.to_string().as_bytes()).unwrap();
+            let read = us.accept::<Answer<String>>(serde_json::from_value(answer).unwrap());
             read.map(|answer| answer.content)
         };
         assert_eq!(answer("us-1", "us").as_deref(), Ok("good"));
@@ -131,9 +76,7 @@ mod tests {
         let report = include_bytes!("../../tests/golden/report.json");
         let mut report: Report = serde_json::from_slice(report).unwrap();
         let target = Target::of(&report.core);
-        let read = |report: &Report| {
-            target.read::<Report>(&serde_json::to_vec(report).unwrap()).unwrap().is_ok()
-        };
+        let read = |report: &Report| target.accept(report.clone()).is_ok();
         assert!(read(&report));
         let member = report.core.gateways[0].clone();
         report.core.gateways.resize(MEMBERS_MAX + 1, member);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::{Right, Rights, Topic};
+use antiphon_admin::{Audience, Right, Rights, Topic};
 use antiphon_config::Table;
 use antiphon_core::{GatewayId, RegionId};
 use serde::Deserialize;
@@ -16,7 +16,7 @@ const SOCKET_PATH_BYTES_MAX: usize = 107;
 
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "must be \"all\", \"own\" or a list of regions")]
-enum Audience {
+enum RawAudience {
     Word(AudienceWord),
     Regions(Vec<String>),
 }
@@ -89,20 +89,19 @@ fn warn_of_unknown_users(operators: &BTreeMap<String, Rights>, table: &Table<'_>
 /// answered to all regions. Only the audit log is kept from other regions by default, because it
 /// shows everything that the callers of our region do.
 pub(super) fn answer(table: &Table<'_>) -> BTreeMap<String, BTreeSet<RegionId>> {
-    let audience = |key, default| match table.get(key).or(Audience::Word(default)) {
-        Audience::Word(AudienceWord::All) => None,
-        Audience::Word(AudienceWord::Own) => Some(BTreeSet::new()),
-        Audience::Regions(regions) => Some(table.parse_all(key, &regions)),
+    let audience = |key, default| match table.get(key).or(RawAudience::Word(default)) {
+        RawAudience::Word(AudienceWord::All) => None,
+        RawAudience::Word(AudienceWord::Own) => Some(BTreeSet::new()),
+        RawAudience::Regions(regions) => Some(table.parse_all(key, &regions)),
     };
-    let regions = |topic: Topic| match topic {
-        Topic::Report => audience("report", AudienceWord::All),
-        Topic::Requests => audience("requests", AudienceWord::All),
-        Topic::Explain => audience("explain", AudienceWord::All),
-        Topic::Nodes | Topic::NodeChanges => audience("nodes", AudienceWord::All),
-        Topic::Audit => audience("audit", AudienceWord::Own),
-        // They show adverts and links, which all gateways know.
-        Topic::Advert | Topic::Trace => None,
+    let regions = |topic: Topic| match topic.audience() {
+        Audience::Report => audience("report", AudienceWord::All),
+        Audience::Requests => audience("requests", AudienceWord::All),
+        Audience::Explain => audience("explain", AudienceWord::All),
+        Audience::Nodes => audience("nodes", AudienceWord::All),
+        Audience::Audit => audience("audit", AudienceWord::Own),
+        Audience::Fabric => None,
     };
     let answered = |topic: Topic| Some((topic.as_str().to_owned(), regions(topic)?));
-    Topic::ALL.into_iter().filter_map(answered).collect()
+    Topic::ALL.iter().copied().filter_map(answered).collect()
 }

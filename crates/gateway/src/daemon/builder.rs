@@ -157,8 +157,7 @@ impl Builder {
             self.spawn_for_shell("enrolment", keeper.run());
             state
         });
-        let (answers, packing) =
-            answers(handle.clone(), Arc::clone(&nodes), self.audit.clone(), &self.config);
+        let (answers, packing) = answers(handle.clone(), &self.config);
         self.spawn_for_shell("answers", packing);
         let mut core = self.config.core(self.member.incarnation);
         core.origin_key = self.notary.origin_key();

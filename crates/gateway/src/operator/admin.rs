@@ -7,8 +7,8 @@ mod socket;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use antiphon_admin::{Purpose, Right, Rights, topic};
-use antiphon_core::{AskFailure, OrderError, OrderGiven, Stop};
+use antiphon_admin::{Purpose, Question, Right, Rights, Topic};
+use antiphon_core::{AskFailure, OrderError, OrderGiven, RequestsQuery, Stop};
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
     ExplainReply, ExplainRequest, LogReply, LogRequest, OrderReply, OrderRequest, RequestsReply,
@@ -31,7 +31,7 @@ use self::connections::{Connections, Refusal};
 use crate::{
     audit::AuditLog,
     operator::{log, policies::Policies},
-    shell::{Question, ShellGone, ShellHandle},
+    shell::{EncodedQuestion, Shell, ShellGone, ShellHandle},
 };
 
 pub use listener::{AdminListenError, AdminListener};
@@ -165,36 +165,48 @@ fn authorize<T>(request: &Request<T>, right: Right) -> Result<&Operator, Status>
     Err(Status::permission_denied(format!("{name} lacks the right {right} ([admin.rights])")))
 }
 
+impl Service {
+    /// Answers a call that asks this gateway about one topic. Unlike `Ask`, it does not queue behind
+    /// the questions of other gateways, and reports an invalid query as such.
+    async fn answer_here<Q: Question>(
+        &self,
+        request: &Request<impl Sync>,
+        body: &[u8],
+        answer: fn(&Shell, &Q) -> Result<Q::Reply, String>,
+    ) -> Result<Bytes, Status> {
+        authorize(request, Q::TOPIC.right())?;
+        let query = read(body)?;
+        let reply = self.shell.call(move |shell| answer(shell, &query)).await.map_err(gone)?;
+        to_json(&reply.map_err(Status::invalid_argument)?)
+    }
+}
+
 #[tonic::async_trait]
 impl Admin for Service {
     async fn snapshot(
         &self,
         request: Request<SnapshotRequest>,
     ) -> Result<Response<SnapshotReply>, Status> {
-        authorize(&request, Right::Read)?;
+        authorize(&request, Topic::Report.right())?;
         let report = self.shell.report().await.map_err(gone)?;
-        Ok(Response::new(SnapshotReply { json: written(&*report)? }))
+        Ok(Response::new(SnapshotReply { json: to_json(&*report)? }))
     }
 
     async fn requests(
         &self,
         request: Request<RequestsRequest>,
     ) -> Result<Response<RequestsReply>, Status> {
-        authorize(&request, Right::Audit)?;
-        let wanted = read(&request.into_inner().json)?;
-        let answer = self.shell.requests(wanted).await.map_err(gone)?;
-        Ok(Response::new(RequestsReply { json: written(&answer)? }))
+        let answer = |shell: &Shell, query: &RequestsQuery| Ok(shell.requests(query));
+        let json = self.answer_here(&request, &request.get_ref().json, answer).await?;
+        Ok(Response::new(RequestsReply { json }))
     }
 
     async fn explain(
         &self,
         request: Request<ExplainRequest>,
     ) -> Result<Response<ExplainReply>, Status> {
-        authorize(&request, Right::Read)?;
-        let asked = read(&request.into_inner().json)?;
-        let explained = self.shell.explain(asked).await.map_err(gone)?;
-        let answer = explained.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        Ok(Response::new(ExplainReply { json: written(&answer)? }))
+        let json = self.answer_here(&request, &request.get_ref().json, Shell::explain).await?;
+        Ok(Response::new(ExplainReply { json }))
     }
 
     async fn drain(&self, request: Request<DrainRequest>) -> Result<Response<DrainReply>, Status> {
@@ -213,7 +225,7 @@ impl Admin for Service {
         let (by, verb, detail) = (order.by.clone(), verb(&order), detail(&order));
         let known = self.shell.order(order).await.map_err(gone)?.map_err(not_taken)?;
         self.audit.note(&by, verb, &detail);
-        Ok(Response::new(OrderReply { json: written(&known)? }))
+        Ok(Response::new(OrderReply { json: to_json(&known)? }))
     }
 
     async fn undrain(
@@ -222,10 +234,10 @@ impl Admin for Service {
     ) -> Result<Response<UndrainReply>, Status> {
         let who = authorize(&request, Right::Change)?.claiming(&request.get_ref().who);
         self.audit.note(&who, "undrain", "");
-        match self.shell.undrain().await.map_err(gone)? {
-            true => Ok(Response::new(UndrainReply {})),
-            false => Err(Status::failed_precondition("not draining, or too late to cancel")),
+        if !self.shell.call(Shell::undrain).await.map_err(gone)? {
+            return Err(Status::failed_precondition("not draining, or too late to cancel"));
         }
+        Ok(Response::new(UndrainReply {}))
     }
 
     async fn log(&self, request: Request<LogRequest>) -> Result<Response<LogReply>, Status> {
@@ -244,12 +256,13 @@ impl Admin for Service {
     }
 
     async fn ask(&self, request: Request<AskRequest>) -> Result<Response<AskReply>, Status> {
-        let sees_requests = [topic::REQUESTS, topic::AUDIT].contains(&&*request.get_ref().topic);
-        authorize(&request, if sees_requests { Right::Audit } else { Right::Read })?;
+        // An unknown topic is passed on, because the other gateway may run a later release.
+        let topic = Topic::named(&request.get_ref().topic);
+        authorize(&request, topic.map_or(Right::Read, Topic::right))?;
         let AskRequest { gateway, topic, body, timeout_ms } = request.into_inner();
         let to = gateway.parse().map_err(|error| Status::invalid_argument(format!("{error}")))?;
         let timeout = Duration::from_millis(timeout_ms);
-        let question = Question { to, topic, body, timeout };
+        let question = EncodedQuestion { to, topic, body, timeout };
         let json = self.shell.ask(question).await.map_err(gone)?.map_err(unanswered)?;
         Ok(Response::new(AskReply { json: json.into() }))
     }
@@ -267,7 +280,7 @@ impl Admin for Service {
             None => self.policies.reload(purpose, &who).await,
             Some(text) => self.policies.apply((name, text), purpose, &who).await,
         };
-        Ok(Response::new(ApplyPolicyReply { json: written(&outcome.map_err(gone)?)? }))
+        Ok(Response::new(ApplyPolicyReply { json: to_json(&outcome.map_err(gone)?)? }))
     }
 }
 
@@ -312,7 +325,7 @@ fn read<T: DeserializeOwned>(json: &[u8]) -> Result<T, Status> {
     serde_json::from_slice(json).map_err(|error| Status::invalid_argument(error.to_string()))
 }
 
-fn written(answer: &impl Serialize) -> Result<Bytes, Status> {
+fn to_json(answer: &impl Serialize) -> Result<Bytes, Status> {
     let json = serde_json::to_vec(answer).map_err(|error| {
         tracing::error!(%error, "cannot write an answer as JSON");
         Status::internal("cannot write the answer as JSON")

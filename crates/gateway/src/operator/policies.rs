@@ -73,7 +73,7 @@ impl Policies {
         let problems = read.as_ref().err().cloned().unwrap_or_default();
         let applied = purpose == Purpose::Apply && problems.is_empty();
         let order = PolicyOrder { read, source: source.clone(), purpose, by: by.to_owned() };
-        let trial = self.shell.order_policy(order).await?;
+        let trial = self.shell.call(|shell| shell.on_policy_order(order)).await?;
         Ok(PolicyOutcome { schema: OUTCOME_SCHEMA.to_owned(), applied, source, problems, trial })
     }
 }

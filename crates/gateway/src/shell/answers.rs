@@ -8,28 +8,28 @@ mod shares;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_admin::{
-    EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA, Topic, TraceAsked,
-    UNKNOWN_TOPIC,
+    Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
+    Topic, TraceQuery, UNKNOWN_TOPIC, audit::AuditQuery, nodes::NodesQuery,
 };
 use antiphon_core::{
-    AdvertKey, AdvertKind, AskFailure, Event, GatewayId, QuestionKey, RequestsQuery, Trace,
+    AdvertKey, AdvertKind, AskFailure, Event, ExplainQuery, Explanation, GatewayId, QuestionKey,
+    RequestsQuery, RequestsView, Trace,
 };
+use antiphon_wire::EventSubject;
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use tokio::sync::{
     mpsc::{self, error::TrySendError},
     oneshot,
 };
 
+pub(super) use self::packing::unpack;
 use self::{
     folders::Folders,
-    packing::{Content, Packer, Unpacked, pack},
+    packing::{Unpacked, awaited, blocking, pack, pack_all, ready, without_folders},
     shares::{Asker, Shares},
 };
-use super::{Question, Shell, ShellHandle};
-use crate::{audit::AuditLog, config::Config, nodes::Nodes};
-
-pub use packing::unpack;
+use super::{EncodedQuestion, Shell, ShellHandle};
+use crate::config::Config;
 
 /// Limit for answers that wait to be packed. Further questions are rejected.
 const UNPACKED_LEN_MAX: usize = 32;
@@ -46,6 +46,7 @@ const TRACE_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 pub(crate) struct Answers {
     unpacked: mpsc::Sender<Unpacked>,
     shares: Shares,
+    folders: Folders,
     last_ticket: u64,
     open: BTreeMap<u64, oneshot::Sender<Result<Bytes, AskFailure>>>,
 }
@@ -53,27 +54,29 @@ pub(crate) struct Answers {
 /// Creates the list of open questions, and the task that packs answers for the shell.
 pub(crate) fn answers(
     shell: ShellHandle,
-    nodes: Arc<Nodes>,
-    audit: AuditLog,
     config: &Config,
-) -> (Answers, impl Future<Output = ()> + Send + 'static) {
-    let (sender, unpacked) = mpsc::channel(UNPACKED_LEN_MAX);
-    let packer = Packer { unpacked, nodes, audit, folders: Folders::of(config) };
-    let shares = Shares::default();
-    let answers = Answers { unpacked: sender, shares, last_ticket: 0, open: BTreeMap::new() };
-    (answers, packer.run(shell))
+) -> (Answers, impl Future<Output = ()> + use<>) {
+    let (unpacked, queue) = mpsc::channel(UNPACKED_LEN_MAX);
+    let answers = Answers {
+        unpacked,
+        shares: Shares::default(),
+        folders: Folders::of(config),
+        last_ticket: 0,
+        open: BTreeMap::new(),
+    };
+    (answers, pack_all(queue, Folders::of(config), shell))
 }
 
 impl Answers {
     pub(super) fn begin(
         &mut self,
-        question: Question,
+        question: EncodedQuestion,
         answer: oneshot::Sender<Result<Bytes, AskFailure>>,
     ) -> Event {
         self.last_ticket += 1;
         let ticket = self.last_ticket;
         self.open.insert(ticket, answer);
-        let Question { to, topic, body, timeout } = question;
+        let EncodedQuestion { to, topic, body, timeout } = question;
         Event::Ask { ticket, to, topic, body, timeout }
     }
 
@@ -120,38 +123,87 @@ impl Shell {
         let topic = Topic::named(topic).ok_or(UNKNOWN_TOPIC)?;
         let (asker, now) = (self.asker(&asked.from), self.clock.now());
         let slot = self.answers.shares.admit(&asker, topic, now.mono)?;
-        let content = match topic {
-            Topic::Trace => {
-                let TraceAsked { to, timeout } = read(body)?;
+        let work = match topic.read(body).map_err(|error| error.to_string())? {
+            AnyQuestion::Report(query) if asker == Asker::OwnRegion => {
+                ready(&query, *self.report())
+            }
+            AnyQuestion::Report(_) => without_folders(
+                self.report(),
+                self.answers.folders.with_policies(&self.state.policy),
+            ),
+            AnyQuestion::Advert(query) => {
+                let key = AdvertKey { gateway: asked.from.clone(), kind: AdvertKind::Topology };
+                ready(&query, self.core.advert_stamp(&key))
+            }
+            AnyQuestion::Trace(TraceQuery { to, timeout }) => {
                 let timeout = timeout.min(TRACE_TIMEOUT_MAX);
                 return Ok(Some(Event::Trace { asked: asked.clone(), to, timeout }));
             }
-            Topic::Report => Content::Report(self.report()),
-            Topic::Advert => {
-                let key = AdvertKey { gateway: asked.from.clone(), kind: AdvertKind::Topology };
-                Content::Advert(self.core.advert_stamp(&key))
-            }
-            Topic::Requests => {
-                let mut wanted: RequestsQuery = read(body)?;
+            AnyQuestion::Requests(mut query) => {
                 if asker != Asker::OwnRegion {
-                    wanted.limit = wanted.limit.min(RECORDS_MAX);
+                    query.limit = query.limit.min(RECORDS_MAX);
                 }
-                let view = self.core.requests(&wanted, now);
-                Content::Requests(Box::new(self.answer_with(RECORDS_SCHEMA, view)))
+                ready(&query, self.requests(&query))
             }
-            Topic::Explain => {
-                let explained = self.explain(&read(body)?).map_err(|error| error.to_string())?;
-                Content::Explanation(Box::new(self.answer_with(EXPLANATION_SCHEMA, explained)))
+            AnyQuestion::Explain(query) => ready(&query, self.explain(&query)?),
+            AnyQuestion::Nodes(query) => {
+                let nodes = Arc::clone(&self.nodes);
+                let answer = self.answer_with(NODES_SCHEMA, query);
+                blocking::<NodesQuery>(move || answer.map(|query| nodes.page(&query)))
             }
-            Topic::Nodes => Content::Nodes(Box::new(self.answer_with(NODES_SCHEMA, read(body)?))),
-            Topic::Audit => Content::Audit(read(body)?),
-            Topic::NodeChanges => {
-                let view = self.core.node_changes(&read(body)?, now);
-                Content::NodeChanges(Box::new(self.answer_with(NODE_CHANGES_SCHEMA, view)))
+            AnyQuestion::Audit(query) => {
+                let audit = self.audit.clone();
+                awaited::<AuditQuery>(async move { audit.page(query).await })
+            }
+            AnyQuestion::NodeChanges(query) => {
+                let changes = self.core.node_changes(&query, now);
+                ready(&query, self.answer_with(NODE_CHANGES_SCHEMA, changes))
             }
         };
-        self.answers.pack(Unpacked { asked: asked.clone(), asker, content, slot })?;
+        self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
         Ok(None)
+    }
+
+    /// Returns the records of requests.
+    pub(crate) fn requests(&self, query: &RequestsQuery) -> Answer<RequestsView> {
+        self.answer_with(RECORDS_SCHEMA, self.core.requests(query, self.clock.now()))
+    }
+
+    /// Explains what the gateway would decide about a message. If our region signs it for a caller
+    /// of a region with another CA, adds the caller id that our nodes will see.
+    pub(crate) fn explain(&self, asked: &ExplainQuery) -> Result<Answer<Explanation>, String> {
+        let mut explanation =
+            self.core.explain(asked, self.clock.now()).map_err(|error| error.to_string())?;
+        let (from, ours) = (&explanation.from, &self.config.region);
+        let vouch = self.config.vouch.as_ref().map(|vouching| vouching.settings());
+        let vouch = vouch.filter(|vouch| vouch.regions().any(|region| region == from));
+        // Events of nodes have no caller.
+        let is_event = EventSubject::is_legal(&explanation.subject);
+        if let Some(vouch) = vouch.filter(|_| from != ours && !is_event) {
+            let vouched = vouch.describe(from, explanation.caller.as_deref());
+            let here = explanation.candidates.iter_mut();
+            for candidate in
+                here.filter(|candidate| candidate.region == *ours && candidate.rejection.is_none())
+            {
+                let detail = match &mut candidate.arrival {
+                    Some(arrival) => &mut arrival.detail,
+                    None => &mut candidate.detail,
+                };
+                *detail = format!("{detail}; {vouched}");
+            }
+        }
+        Ok(self.answer_with(EXPLANATION_SCHEMA, explanation))
+    }
+
+    pub(super) fn answer_with<T>(&self, schema: &str, content: T) -> Answer<T> {
+        Answer {
+            schema: schema.to_owned(),
+            at: self.clock.now().unix,
+            fabric: self.config.fabric.clone(),
+            region: self.member.region.clone(),
+            gateway: self.member.gateway.clone(),
+            content,
+        }
     }
 
     /// Returns who asks. The core has checked that the question comes from the region of `gateway`. A
@@ -173,12 +225,9 @@ pub(super) fn traced(asked: QuestionKey, trace: &Trace) -> Event {
     Event::Answer { asked, answer: pack(trace) }
 }
 
-fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(body).map_err(|error| error.to_string())
-}
-
 #[cfg(test)]
 mod tests {
+    use antiphon_admin::AdvertQuery;
     use antiphon_core::Incarnation;
 
     use super::*;
@@ -192,12 +241,13 @@ mod tests {
                 asked: QuestionKey { from, incarnation, number: 1 },
                 slot: Shares::default().admit(&asker, Topic::Advert, Duration::ZERO).unwrap(),
                 asker,
-                content: Content::Advert(None),
+                work: ready(&AdvertQuery, None),
             }
         };
         let (sender, waiting) = mpsc::channel(1);
         let (shares, open) = (Shares::default(), BTreeMap::new());
-        let answers = Answers { unpacked: sender, shares, last_ticket: 0, open };
+        let answers =
+            Answers { unpacked: sender, shares, folders: Folders::default(), last_ticket: 0, open };
         answers.pack(unpacked()).unwrap();
         assert_eq!(answers.pack(unpacked()).unwrap_err(), "too many open questions");
         drop(waiting);

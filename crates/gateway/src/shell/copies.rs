@@ -2,15 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use antiphon_admin::{
-    Answer,
-    nodes::{NodesQuery, NodesView},
-    topic,
-};
+use antiphon_admin::nodes::NodesQuery;
 use antiphon_core::{GatewayId, Snapshot};
 use tokio::time::sleep;
 
-use super::{Question, ShellHandle};
+use super::ShellHandle;
 use crate::nodes::Nodes;
 
 /// Interval at which a gateway copies changes.
@@ -45,7 +41,7 @@ pub(crate) async fn copy_nodes(shell: ShellHandle, nodes: Arc<Nodes>) {
                     break;
                 }
                 Err(reason) => {
-                    tracing::debug!(%gateway, reason, "cannot copy the list of nodes");
+                    tracing::debug!(%gateway, reason = reason.to_string(), "cannot copy the list of nodes");
                 }
             }
         }
@@ -69,21 +65,12 @@ async fn copy(
     nodes: &Nodes,
     gateway: &GatewayId,
     changed_after: u64,
-) -> Result<u64, String> {
+) -> anyhow::Result<u64> {
     let mut query = NodesQuery { changed_after, ..NodesQuery::default() };
     let mut version = None;
     loop {
-        let body = serde_json::to_vec(&query).map_err(|error| error.to_string())?.into();
-        let (to, topic) = (gateway.clone(), topic::NODES.to_owned());
-        let question = Question { to, topic, body, timeout: TIMEOUT };
-        let answer = shell.ask(question).await.map_err(|error| error.to_string())?;
-        let json = answer.map_err(|failure| failure.to_string())?;
-        let answer: Answer<NodesView> =
-            serde_json::from_slice(&json).map_err(|error| error.to_string())?;
-        let page = answer.content;
-        if page.read_secs == 0 {
-            return Err("it has no list yet".to_owned());
-        }
+        let page = shell.ask_typed(gateway.clone(), &query, TIMEOUT).await?.content;
+        anyhow::ensure!(page.read_secs > 0, "it has no list yet");
         // Nodes that change while the pages are copied have a later version than the first page.
         let version = *version.get_or_insert(page.version);
         query.after = page.nodes.last().map(|node| node.name.clone());

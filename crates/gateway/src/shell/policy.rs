@@ -13,7 +13,7 @@ use crate::{
 
 /// A new policy, or the reasons why it could not be read.
 #[derive(Debug)]
-pub struct PolicyOrder {
+pub(crate) struct PolicyOrder {
     /// The policy, and the CAs and keys that prove callers; or the problems in it.
     pub(crate) read: Result<(ReadPolicy, Option<Arc<Callers>>), Vec<String>>,
     /// The file of the policy.
@@ -38,7 +38,7 @@ impl Shell {
     }
 
     /// Tries a policy, and puts it in force if requested. Requests that are under way continue.
-    pub(super) fn on_policy_order(&mut self, order: PolicyOrder) -> PolicyTrial {
+    pub(crate) fn on_policy_order(&mut self, order: PolicyOrder) -> PolicyTrial {
         let PolicyOrder { read, source, purpose, by } = order;
         let now = self.clock.now();
         let (ReadPolicy { policy, unmatched }, callers) = match read {

@@ -2,31 +2,22 @@
 
 use std::time::Duration;
 
-use antiphon_admin::{Answer, EXPLANATION_SCHEMA, RECORDS_SCHEMA, Report};
-use antiphon_core::{
-    AskFailure, ExplainError, ExplainQuery, Explanation, GatewayId, OrderGiven, PolicyTrial,
-    QuestionKey, RequestsQuery, RequestsView,
-};
-use antiphon_wire::EventSubject;
+use antiphon_admin::{Question, Report};
+use antiphon_core::{AskFailure, GatewayId, OrderGiven, QuestionKey};
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
-use super::{PolicyOrder, Shell, orders::OrderResult};
+use super::{Shell, answers::unpack, orders::OrderResult};
 
 /// Limit for queued queries. Callers wait while the queue is full.
 const QUERIES_LEN_MAX: usize = 64;
 
 /// A query to the shell.
-#[derive(Debug)]
-pub enum Query {
+pub(crate) enum Query {
     /// Return the current state of the gateway.
     Report(oneshot::Sender<Box<Report>>),
-    /// Return the records of requests.
-    Requests(RequestsQuery, oneshot::Sender<Answer<RequestsView>>),
-    /// Explain what the gateway would decide about a message.
-    Explain(Box<ExplainQuery>, oneshot::Sender<Result<Answer<Explanation>, ExplainError>>),
-    /// Try a policy, or put it in force.
-    Policy(Box<PolicyOrder>, oneshot::Sender<PolicyTrial>),
+    /// Run a function: see [`ShellHandle::call`].
+    Call(Box<dyn FnOnce(&mut Shell) + Send>),
     /// Carry out an operator's order, which stops something or lets it continue.
     Order(Box<OrderGiven>, oneshot::Sender<OrderResult>),
     /// Start a drain, with this time limit or the configured one.
@@ -34,13 +25,11 @@ pub enum Query {
         /// Time after which the gateway leaves, even if it still holds messages.
         grace: Option<Duration>,
     },
-    /// Cancel a drain. The answer is true if that was possible.
-    Undrain(oneshot::Sender<bool>),
     /// Ask another gateway.
     Ask {
         /// The question.
-        question: Question,
-        /// The packed answer; see [`super::unpack`].
+        question: EncodedQuestion,
+        /// The packed answer; see [`unpack`].
         answer: oneshot::Sender<Result<Bytes, AskFailure>>,
     },
     /// Send an answer to another gateway, which a task has prepared.
@@ -52,17 +41,17 @@ pub enum Query {
     },
 }
 
-/// A question to another gateway.
+/// A question to another gateway, whose topic may be one of a later release.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Question {
+pub(crate) struct EncodedQuestion {
     /// The gateway to ask, which may be this one.
-    pub to: GatewayId,
-    /// The topic: one of [`antiphon_admin::topic`].
-    pub topic: String,
+    pub(crate) to: GatewayId,
+    /// The name of the topic.
+    pub(crate) topic: String,
     /// The parameters, which depend on the topic.
-    pub body: Bytes,
+    pub(crate) body: Bytes,
     /// The timeout.
-    pub timeout: Duration,
+    pub(crate) timeout: Duration,
 }
 
 /// The error of a query to a shell that has ended.
@@ -96,29 +85,41 @@ impl ShellHandle {
         report.await.map_err(|_| ShellGone)
     }
 
-    /// Cancels a drain. Returns false if there is none, or if it is too late.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
-    pub async fn undrain(&self) -> Result<bool, ShellGone> {
-        let (answer, undrained) = oneshot::channel();
-        self.queries.send(Query::Undrain(answer)).await.map_err(|_| ShellGone)?;
-        undrained.await.map_err(|_| ShellGone)
+    /// Runs a function on the shell's loop, and returns its result. The function must not take long,
+    /// because the loop carries all traffic.
+    pub(crate) async fn call<T: Send + 'static>(
+        &self,
+        function: impl FnOnce(&mut Shell) -> T + Send + 'static,
+    ) -> Result<T, ShellGone> {
+        let (sender, result) = oneshot::channel();
+        // If the caller has left, the result is no longer needed.
+        self.send(Query::Call(Box::new(|shell| drop(sender.send(function(shell)))))).await?;
+        result.await.map_err(|_| ShellGone)
     }
 
-    /// Asks another gateway. The answer is JSON.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended. The inner error is the reason why there is no
-    /// answer.
-    pub async fn ask(&self, question: Question) -> Result<Result<Vec<u8>, AskFailure>, ShellGone> {
+    /// Asks any gateway. Returns the JSON of its reply, or the reason why there is none.
+    pub(crate) async fn ask(
+        &self,
+        question: EncodedQuestion,
+    ) -> Result<Result<Vec<u8>, AskFailure>, ShellGone> {
         let (sender, answer) = oneshot::channel();
-        let query = Query::Ask { question, answer: sender };
-        self.queries.send(query).await.map_err(|_| ShellGone)?;
+        self.send(Query::Ask { question, answer: sender }).await?;
         let packed = answer.await.map_err(|_| ShellGone)?;
         Ok(packed.and_then(|packed| {
-            super::unpack(&packed).map_err(|error| AskFailure::Refused(error.to_string()))
+            unpack(&packed).map_err(|error| AskFailure::Refused(error.to_string()))
         }))
+    }
+
+    /// Asks any gateway like [`ask`](Self::ask), with the types of a topic.
+    pub(super) async fn ask_typed<Q: Question>(
+        &self,
+        to: GatewayId,
+        query: &Q,
+        timeout: Duration,
+    ) -> anyhow::Result<Q::Reply> {
+        let (topic, body) = (Q::TOPIC.as_str().to_owned(), serde_json::to_vec(query)?.into());
+        let answer = self.ask(EncodedQuestion { to, topic, body, timeout }).await?;
+        Ok(serde_json::from_slice(&answer.map_err(anyhow::Error::msg)?)?)
     }
 
     /// Passes a prepared answer to the shell.
@@ -127,111 +128,11 @@ impl ShellHandle {
         self.queries.send(Query::Packed { asked, answer }).await.ok();
     }
 
-    /// Returns the records of requests.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
-    pub async fn requests(&self, wanted: RequestsQuery) -> Result<Answer<RequestsView>, ShellGone> {
-        let (sender, answer) = oneshot::channel();
-        self.queries.send(Query::Requests(wanted, sender)).await.map_err(|_| ShellGone)?;
-        answer.await.map_err(|_| ShellGone)
-    }
-
-    /// Explains what the gateway would decide about a message.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended. The inner error is the reason why the message
-    /// cannot be explained.
-    pub async fn explain(
-        &self,
-        asked: ExplainQuery,
-    ) -> Result<Result<Answer<Explanation>, ExplainError>, ShellGone> {
-        let (sender, answer) = oneshot::channel();
-        let query = Query::Explain(Box::new(asked), sender);
-        self.queries.send(query).await.map_err(|_| ShellGone)?;
-        answer.await.map_err(|_| ShellGone)
-    }
-
-    /// Tries a policy, and puts it in force if requested.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
-    pub(crate) async fn order_policy(&self, order: PolicyOrder) -> Result<PolicyTrial, ShellGone> {
-        let (answer, trial) = oneshot::channel();
-        self.queries.send(Query::Policy(Box::new(order), answer)).await.map_err(|_| ShellGone)?;
-        trial.await.map_err(|_| ShellGone)
-    }
-
     /// Starts a drain.
     ///
     /// # Errors
     /// Returns an error if the shell has ended.
     pub async fn drain(&self, grace: Option<Duration>) -> Result<(), ShellGone> {
         self.queries.send(Query::Drain { grace }).await.map_err(|_| ShellGone)
-    }
-}
-
-impl Shell {
-    pub(super) fn answer_with<T>(&self, schema: &str, content: T) -> Answer<T> {
-        Answer {
-            schema: schema.to_owned(),
-            at: self.clock.now().unix,
-            fabric: self.config.fabric.clone(),
-            region: self.member.region.clone(),
-            gateway: self.member.gateway.clone(),
-            content,
-        }
-    }
-
-    pub(super) fn on_requests(
-        &self,
-        wanted: &RequestsQuery,
-        answer: oneshot::Sender<Answer<RequestsView>>,
-    ) {
-        let view = self.core.requests(wanted, self.clock.now());
-        reply(answer, self.answer_with(RECORDS_SCHEMA, view));
-    }
-
-    pub(super) fn on_explain(
-        &self,
-        asked: &ExplainQuery,
-        answer: oneshot::Sender<Result<Answer<Explanation>, ExplainError>>,
-    ) {
-        let explained = self.explain(asked);
-        reply(
-            answer,
-            explained.map(|explanation| self.answer_with(EXPLANATION_SCHEMA, explanation)),
-        );
-    }
-
-    /// Explains what the gateway would decide about a message. If our region signs it for a caller
-    /// of a region with another CA, adds the caller id that our nodes will see.
-    pub(super) fn explain(&self, asked: &ExplainQuery) -> Result<Explanation, ExplainError> {
-        let mut explanation = self.core.explain(asked, self.clock.now())?;
-        let (from, ours) = (&explanation.from, &self.config.region);
-        let vouch = self.config.vouch.as_ref().map(|vouching| vouching.settings());
-        let vouch = vouch.filter(|vouch| vouch.regions().any(|region| region == from));
-        // Events of nodes have no caller.
-        let is_event = EventSubject::is_legal(&explanation.subject);
-        if let Some(vouch) = vouch.filter(|_| from != ours && !is_event) {
-            let vouched = vouch.describe(from, explanation.caller.as_deref());
-            let here = explanation.candidates.iter_mut();
-            for candidate in
-                here.filter(|candidate| candidate.region == *ours && candidate.rejection.is_none())
-            {
-                let detail = match &mut candidate.arrival {
-                    Some(arrival) => &mut arrival.detail,
-                    None => &mut candidate.detail,
-                };
-                *detail = format!("{detail}; {vouched}");
-            }
-        }
-        Ok(explanation)
-    }
-}
-
-fn reply<T>(sender: oneshot::Sender<T>, answer: T) {
-    if sender.send(answer).is_err() {
-        tracing::debug!("the caller left before the answer was ready");
     }
 }

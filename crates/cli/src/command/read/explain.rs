@@ -167,7 +167,7 @@ async fn ask_region(
     let is_near = |member: &MemberView| member.route.is_some() || member.gateway == core.gateway;
     for member in core.gateways.iter().filter(|member| member.region == *region && is_near(member))
     {
-        match gateway.explain_of(&member.into(), question, PATIENCE).await {
+        match gateway.ask(&member.into(), question, PATIENCE).await {
             Ok(Ok(answer)) => return Ok(answer.content),
             Ok(Err(reason)) => why = reason,
             Err(failure) => why = failure.to_string(),
@@ -188,7 +188,7 @@ async fn ask_origin(
             core.gateways.iter().filter(|member| member.region == *from && core.region != *from);
         let mut silent = Vec::new();
         for other in there.filter(|member| member.route.is_some()) {
-            match gateway.explain_of(&other.into(), asked, PATIENCE).await? {
+            match gateway.ask(&other.into(), asked, PATIENCE).await? {
                 Ok(answer) => return Ok(answer),
                 Err(why) => silent.push(format!("{}: {why}", other.gateway)),
             }

@@ -1,11 +1,11 @@
 //! Questions between gateways: which regions get answers, and what the answers show.
 
-use antiphon_admin::{audit::AuditQuery, nodes::NodesQuery, topic};
+use antiphon_admin::{Topic, audit::AuditQuery, nodes::NodesQuery};
 use antiphon_core::{AskFailure, NodeChangesQuery, RequestsQuery};
 use bytes::Bytes;
 
 use super::*;
-use crate::{config, shell::Question};
+use crate::{config, shell::EncodedQuestion};
 
 const REFUSED: &str = "its region answers this only for the regions in `admin.answer`";
 
@@ -28,17 +28,17 @@ impl Fabric {
         Box::pin(self.start_with(config)).await;
     }
 
-    async fn ask(&self, from: &str, to: &str, topic: &str) -> Result<Value, AskFailure> {
+    async fn ask(&self, from: &str, to: &str, topic: Topic) -> Result<Value, AskFailure> {
         let body = match topic {
-            topic::REQUESTS => serde_json::to_vec(&RequestsQuery::default()),
-            topic::NODES => serde_json::to_vec(&NodesQuery::default()),
-            topic::AUDIT => serde_json::to_vec(&AuditQuery::default()),
-            topic::NODE_CHANGES => serde_json::to_vec(&NodeChangesQuery::default()),
-            _ => Ok(Vec::new()),
+            Topic::Requests => serde_json::to_vec(&RequestsQuery::default()),
+            Topic::Nodes => serde_json::to_vec(&NodesQuery::default()),
+            Topic::Audit => serde_json::to_vec(&AuditQuery::default()),
+            Topic::NodeChanges => serde_json::to_vec(&NodeChangesQuery::default()),
+            Topic::Report | Topic::Advert | Topic::Trace | Topic::Explain => Ok(Vec::new()),
         };
-        let (topic, body) = (topic.to_owned(), Bytes::from(body.unwrap()));
+        let (topic, body) = (topic.as_str().to_owned(), Bytes::from(body.unwrap()));
         let timeout = Duration::from_secs(5);
-        let question = Question { to: to.parse().unwrap(), topic, body, timeout };
+        let question = EncodedQuestion { to: to.parse().unwrap(), topic, body, timeout };
         let answer = self.gateways[from].shell().ask(question).await.unwrap();
         answer.map(|json| serde_json::from_slice(&json).unwrap())
     }
@@ -50,13 +50,12 @@ async fn other_regions_see_all_but_the_audit_log_by_default() {
     fabric.start_answering("eu-1", vec!["us-1"], "").await;
     fabric.start("eu-2", vec!["us-1"]).await;
     fabric.until_meshed().await;
-    for topic in [topic::REPORT, topic::REQUESTS, topic::NODES, topic::NODE_CHANGES, topic::ADVERT]
-    {
+    for topic in [Topic::Report, Topic::Requests, Topic::Nodes, Topic::NodeChanges, Topic::Advert] {
         fabric.ask("us-1", "eu-1", topic).await.unwrap();
     }
-    let refused = fabric.ask("us-1", "eu-1", topic::AUDIT).await;
+    let refused = fabric.ask("us-1", "eu-1", Topic::Audit).await;
     assert_eq!(refused, Err(AskFailure::Refused(REFUSED.to_owned())));
-    let AskFailure::Refused(reason) = fabric.ask("eu-2", "eu-1", topic::AUDIT).await.unwrap_err()
+    let AskFailure::Refused(reason) = fabric.ask("eu-2", "eu-1", Topic::Audit).await.unwrap_err()
     else {
         panic!("no answer")
     };
@@ -73,20 +72,20 @@ async fn a_region_can_keep_each_answer_to_itself() {
     fabric.start("ap-1", vec!["us-1"]).await;
     fabric.until_meshed().await;
     for topic in [
-        topic::REPORT,
-        topic::REQUESTS,
-        topic::EXPLAIN,
-        topic::NODES,
-        topic::NODE_CHANGES,
-        topic::AUDIT,
+        Topic::Report,
+        Topic::Requests,
+        Topic::Explain,
+        Topic::Nodes,
+        Topic::NodeChanges,
+        Topic::Audit,
     ] {
         let refused = fabric.ask("us-1", "eu-1", topic).await;
-        assert_eq!(refused, Err(AskFailure::Refused(REFUSED.to_owned())), "{topic}");
+        assert_eq!(refused, Err(AskFailure::Refused(REFUSED.to_owned())), "{topic:?}");
         let own = fabric.ask("eu-2", "eu-1", topic).await;
-        assert_ne!(own, Err(AskFailure::Refused(REFUSED.to_owned())), "{topic}");
-        let listed = [topic::EXPLAIN, topic::AUDIT].contains(&topic);
+        assert_ne!(own, Err(AskFailure::Refused(REFUSED.to_owned())), "{topic:?}");
+        let listed = [Topic::Explain, Topic::Audit].contains(&topic);
         let refused = fabric.ask("ap-1", "eu-1", topic).await;
-        assert_eq!(refused == Err(AskFailure::Refused(REFUSED.to_owned())), !listed, "{topic}");
+        assert_eq!(refused == Err(AskFailure::Refused(REFUSED.to_owned())), !listed, "{topic:?}");
     }
 }
 
@@ -100,9 +99,9 @@ async fn only_the_own_region_sees_in_which_folders_files_are() {
     let policies = fabric.gateways["eu-1"].policies();
     assert!(policies.apply(policy, Purpose::Apply, "ops").await.unwrap().applied);
     let folder = fabric.authority.folder().to_str().unwrap();
-    let own = fabric.ask("eu-2", "eu-1", topic::REPORT).await.unwrap();
+    let own = fabric.ask("eu-2", "eu-1", Topic::Report).await.unwrap();
     assert!(own.to_string().contains(folder), "{own:#}");
-    let other = fabric.ask("us-1", "eu-1", topic::REPORT).await.unwrap();
+    let other = fabric.ask("us-1", "eu-1", Topic::Report).await.unwrap();
     assert!(!other.to_string().contains(folder), "{other:#}");
     assert_eq!(other["daemon"]["certificates"][0]["file"], "eu-1.pem");
     assert_eq!(other["daemon"]["policy"]["source"], "policy.toml");

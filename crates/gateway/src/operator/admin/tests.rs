@@ -1,6 +1,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_admin::{Address, AdminError, Client, REPORT_SCHEMA};
+use antiphon_admin::{Address, AdminError, Client, REPORT_SCHEMA, ReportQuery, audit::AuditQuery};
 use antiphon_core::{RequestsQuery, Stop};
 use antiphon_identity::CredentialFiles;
 use tempfile::TempDir;
@@ -103,7 +103,7 @@ async fn questions_to_other_gateways_go_through_the_shell() {
     let mut client = Client::connect(&address, None).await.unwrap();
     let us: antiphon_core::GatewayId = "us-1".parse().unwrap();
     for failure in [AskFailure::Late, AskFailure::Refused("busy".to_owned())] {
-        let asking = client.ask(&us, "report", b"{}".to_vec(), Duration::from_secs(2));
+        let asking = client.ask(&us, &ReportQuery, Duration::from_secs(2));
         let answering = async {
             let Some(Query::Ask { question, answer }) = served.rest.recv().await else {
                 panic!("no question")
@@ -114,7 +114,7 @@ async fn questions_to_other_gateways_go_through_the_shell() {
         let (answer, ()) = tokio::join!(asking, answering);
         assert!(matches!(answer, Err(AdminError::Declined(_))), "{failure}: {answer:?}");
     }
-    let wrong = client.ask(&us, "report", Vec::new(), Duration::ZERO);
+    let wrong = client.ask(&us, &ReportQuery, Duration::ZERO);
     served.cancelled.cancel();
     assert!(matches!(wrong.await, Err(AdminError::Refused(_))));
 }
@@ -187,8 +187,8 @@ async fn an_operator_who_may_only_read_changes_nothing() {
         client.apply_policy(None, Purpose::Apply).await.err(),
         client.apply_policy(None, Purpose::Try).await.err(),
         client.requests(&RequestsQuery::default()).await.err(),
-        client.ask(&us, topic::REQUESTS, Vec::new(), Duration::from_secs(2)).await.err(),
-        client.ask(&us, topic::AUDIT, Vec::new(), Duration::from_secs(2)).await.err(),
+        client.ask(&us, &RequestsQuery::default(), Duration::from_secs(2)).await.err(),
+        client.ask(&us, &AuditQuery::default(), Duration::from_secs(2)).await.err(),
     ];
     for (call, error) in denied.into_iter().enumerate() {
         let error = error.unwrap_or_else(|| panic!("call {call} was answered")).to_string();

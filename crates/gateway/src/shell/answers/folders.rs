@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::config::Config;
 
 /// The folders of files that reports and errors may name, the longest first.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Folders(Vec<String>);
 
 impl Folders {

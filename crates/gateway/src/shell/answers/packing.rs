@@ -1,15 +1,13 @@
 //! Packs answers for other gateways. The shell only copies the data, because it also carries all
 //! traffic, and packing a large answer takes milliseconds.
 
-use std::{
-    io::{self, Read, Write},
-    sync::Arc,
-};
+use std::io::{self, Read, Write};
 
-use antiphon_admin::{Answer, Report, audit::AuditQuery, nodes::NodesQuery};
-use antiphon_core::{Explanation, NodeChangesView, QuestionKey, RequestsView, Stamp};
+use antiphon_admin::{Question, Report};
+use antiphon_core::QuestionKey;
 use bytes::Bytes;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use futures_util::future::BoxFuture;
 use serde::Serialize;
 use tokio::{sync::mpsc, task::spawn_blocking};
 
@@ -17,91 +15,75 @@ use super::{
     folders::Folders,
     shares::{Asker, Slot},
 };
-use crate::{audit::AuditLog, nodes::Nodes, shell::ShellHandle};
+use crate::shell::ShellHandle;
 
 /// Limit for the size of an unpacked answer, in bytes.
 const UNPACKED_BYTES_MAX: u64 = 64 << 20;
 
 /// An answer that has not been packed yet.
-#[derive(Debug)]
 pub(super) struct Unpacked {
     pub(super) asked: QuestionKey,
     pub(super) asker: Asker,
-    pub(super) content: Content,
+    pub(super) work: Work,
     pub(super) slot: Slot,
 }
 
-#[derive(Debug)]
-pub(super) enum Content {
-    Report(Box<Report>),
-    Advert(Option<Stamp>),
-    Requests(Box<Answer<RequestsView>>),
-    Explanation(Box<Answer<Explanation>>),
-    NodeChanges(Box<Answer<NodeChangesView>>),
-    /// The nodes that fit the query.
-    Nodes(Box<Answer<NodesQuery>>),
-    /// The lines of the audit log that fit the query.
-    Audit(Box<AuditQuery>),
+/// The remaining work for an answer. Nothing of it runs before [`pack_all`] polls it.
+pub(super) type Work = BoxFuture<'static, Result<Bytes, String>>;
+
+/// Returns the work for a reply that is complete.
+pub(super) fn ready<Q: Question>(_: &Q, reply: Q::Reply) -> Work {
+    blocking::<Q>(|| reply)
 }
 
-/// The task that packs answers, one after the other.
-pub(super) struct Packer {
-    pub(super) unpacked: mpsc::Receiver<Unpacked>,
-    pub(super) nodes: Arc<Nodes>,
-    pub(super) audit: AuditLog,
-    pub(super) folders: Folders,
+/// Returns the work for a reply that takes too long to compute on the shell's loop.
+pub(super) fn blocking<Q: Question>(reply: impl FnOnce() -> Q::Reply + Send + 'static) -> Work {
+    Box::pin(on_thread(move || pack(&reply())))
 }
 
-type Pack = Box<dyn FnOnce() -> Result<Bytes, String> + Send>;
+/// Returns the work for a reply that has to be waited for.
+pub(super) fn awaited<Q: Question>(
+    reply: impl Future<Output = Result<Q::Reply, String>> + Send + 'static,
+) -> Work {
+    Box::pin(async move {
+        let reply = reply.await?;
+        on_thread(move || pack(&reply)).await
+    })
+}
 
-impl Packer {
-    /// Passes packed answers to the shell, until the shell has ended.
-    pub(super) async fn run(mut self, shell: ShellHandle) {
-        while let Some(Unpacked { asked, asker, content, slot }) = self.unpacked.recv().await {
-            let pack = self.prepare(content, &asker).await;
-            let packed = spawn_blocking(pack).await.unwrap_or_else(|error| {
-                tracing::error!(%error, "cannot pack an answer");
-                Err("cannot pack the answer".to_owned())
-            });
-            let packed = packed.map_err(|mut reason| {
-                if asker != Asker::OwnRegion {
-                    self.folders.hide(&mut reason);
-                }
-                reason
-            });
-            shell.packed(asked, packed).await;
-            drop(slot);
-        }
-    }
+/// Returns the work for a report that must not show these folders.
+pub(super) fn without_folders(report: Box<Report>, folders: Folders) -> Work {
+    Box::pin(on_thread(move || {
+        let mut report = serde_json::to_value(report).map_err(|error| failed(&error))?;
+        folders.hide_in(&mut report);
+        pack(&report)
+    }))
+}
 
-    /// Returns the work that needs a thread of its own.
-    async fn prepare(&self, content: Content, asker: &Asker) -> Pack {
-        match content {
-            Content::Report(report) if *asker == Asker::OwnRegion => {
-                Box::new(move || pack(&report))
-            }
-            Content::Report(report) => {
-                let folders = self.folders.with_policies(&report.daemon.policy);
-                Box::new(move || {
-                    let mut report =
-                        serde_json::to_value(report).map_err(|error| failed(&error))?;
-                    folders.hide_in(&mut report);
-                    pack(&report)
-                })
-            }
-            Content::Advert(stamp) => Box::new(move || pack(&stamp)),
-            Content::Requests(view) => Box::new(move || pack(&view)),
-            Content::Explanation(explanation) => Box::new(move || pack(&explanation)),
-            Content::NodeChanges(view) => Box::new(move || pack(&view)),
-            Content::Nodes(query) => {
-                let nodes = Arc::clone(&self.nodes);
-                Box::new(move || pack(&query.map(|query| nodes.page(&query))))
-            }
-            Content::Audit(query) => {
-                let page = self.audit.page(*query).await;
-                Box::new(move || pack(&page?))
-            }
+async fn on_thread(
+    pack: impl FnOnce() -> Result<Bytes, String> + Send + 'static,
+) -> Result<Bytes, String> {
+    spawn_blocking(pack).await.unwrap_or_else(|error| {
+        tracing::error!(%error, "cannot pack an answer");
+        Err("cannot pack the answer".to_owned())
+    })
+}
+
+/// Packs answers one after the other and passes them to the shell, until the shell has ended.
+pub(super) async fn pack_all(
+    mut unpacked: mpsc::Receiver<Unpacked>,
+    folders: Folders,
+    shell: ShellHandle,
+) {
+    while let Some(Unpacked { asked, asker, work, slot }) = unpacked.recv().await {
+        let mut packed = work.await;
+        if let Err(reason) = &mut packed
+            && asker != Asker::OwnRegion
+        {
+            folders.hide(reason);
         }
+        shell.packed(asked, packed).await;
+        drop(slot);
     }
 }
 
@@ -120,11 +102,8 @@ fn failed(error: &dyn std::error::Error) -> String {
     "cannot encode the answer".to_owned()
 }
 
-/// Returns the JSON of a packed answer.
-///
-/// # Errors
-/// Returns an error if the data was not packed by a gateway, or if the answer is too large.
-pub fn unpack(packed: &[u8]) -> io::Result<Vec<u8>> {
+/// Returns the JSON of a packed answer, unless it is invalid or too large.
+pub(in crate::shell) fn unpack(packed: &[u8]) -> io::Result<Vec<u8>> {
     let mut json = Vec::new();
     let read = GzDecoder::new(packed).take(UNPACKED_BYTES_MAX + 1).read_to_end(&mut json)?;
     if read as u64 > UNPACKED_BYTES_MAX {

@@ -54,21 +54,12 @@ impl Shares {
         let share = self.0.entry(region.clone()).or_default();
         let slot = Arc::clone(&share.slots).try_acquire_owned();
         let slot = slot.map_err(|_| "too many open questions of the same region")?;
-        match topic {
-            // The loop only passes them on, and a command asks for many pages in a row.
-            Topic::Nodes | Topic::Audit => {}
-            Topic::Report
-            | Topic::Advert
-            | Topic::Trace
-            | Topic::Requests
-            | Topic::Explain
-            | Topic::NodeChanges => {
-                let earned = share.earned.max(now) + PERIOD;
-                if earned > now + PERIOD * SAVED_MAX {
-                    return Err("too many questions of the same region: try again in a second");
-                }
-                share.earned = earned;
+        if !topic.is_paged() {
+            let earned = share.earned.max(now) + PERIOD;
+            if earned > now + PERIOD * SAVED_MAX {
+                return Err("too many questions of the same region: try again in a second");
             }
+            share.earned = earned;
         }
         Ok(Slot { _permit: Some(slot) })
     }

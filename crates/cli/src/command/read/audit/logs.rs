@@ -113,7 +113,7 @@ impl Logs {
                 let query = log.and_then(|log| log.next.clone()).unwrap_or_default();
                 let timeout = self.timeout;
                 async move {
-                    let page = asked.audit_of(&target, &query, timeout).await?;
+                    let page = asked.ask(&target, &query, timeout).await?;
                     Ok(page.map(|page| (target, page)))
                 }
             })

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
-use antiphon_admin::{Address, Report, topic};
+use antiphon_admin::{Address, Report, ReportQuery};
 use antiphon_core::{GatewayId, Stamp};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
@@ -68,7 +68,7 @@ async fn others(
         let (gateway, target) = (gateway.clone(), Target::from(member));
         asking.spawn(async move {
             let (begin, before) = (Instant::now(), unix());
-            let answer = gateway.ask::<Report>(&target, topic::REPORT, PATIENCE).await;
+            let answer = gateway.ask(&target, &ReportQuery, PATIENCE).await;
             let took = begin.elapsed();
             (target.gateway.to_string(), answer, took, before + took / 2)
         });

@@ -81,7 +81,7 @@ pub(crate) async fn query_all(
     let report = asked.report().await?;
     let (mut answers, silent) = ask_others(asked, &report, |asked, target| {
         let wanted = wanted.clone();
-        async move { asked.requests_of(&target, &wanted, timeout).await }
+        async move { asked.ask(&target, &wanted, timeout).await }
     })
     .await?;
     answers.push(asked.requests(wanted).await?);
