@@ -1,13 +1,14 @@
 //! The interface between gateways and the programs that operate them.
 //!
 //! - [`Topic`]: the questions that a gateway answers, and the [`Right`] that each needs.
-//! - [`Report`]: the state of a gateway.
+//! - [`Report`]: the state of a gateway, and each [`Fault`] that it shows.
 //! - [`audit`] and [`nodes`]: the audit log and the list of nodes, as gateways send them.
 //! - [`Client`]: a connection to a gateway's admin service.
 
 mod answer;
 pub mod audit;
 mod client;
+mod fault;
 pub mod nodes;
 mod report;
 mod rights;
@@ -15,6 +16,7 @@ mod topic;
 
 pub use answer::{Answer, Reply};
 pub use client::{Address, AddressError, AdminError, Client};
+pub use fault::{Fault, Severity, usable_gateways};
 pub use report::*;
 pub use rights::{Right, Rights};
 pub use topic::*;

@@ -6,7 +6,6 @@
 //! is reported once, by the check that finds its cause. `docs/checks.md` is generated from the same
 //! values.
 
-mod advice;
 mod broker;
 mod callers;
 mod collectives;
@@ -38,11 +37,11 @@ mod versions;
 
 use self::preflight::PreflightEvidence;
 pub use self::{
-    advice::Advice,
     evidence::Evidence,
-    outcome::{Finding, Outcome, State},
+    outcome::{Outcome, State},
 };
-use crate::{Exit, resource::finding::Severity};
+pub use crate::resource::finding::{Advice, Finding};
+use crate::{Exit, resource::finding};
 
 /// One check: what is expected of a fabric or a configuration, and how to test it.
 #[derive(Debug)]
@@ -159,10 +158,5 @@ pub fn run_preflight(evidence: &PreflightEvidence) -> Vec<Answer> {
 /// Returns the exit code for these answers. Warnings count only if `strict` is set.
 #[must_use]
 pub fn exit(answers: &[Answer], strict: bool) -> Exit {
-    let findings = answers.iter().flat_map(|answer| &answer.outcome.findings);
-    match findings.map(|finding| finding.severity).max() {
-        Some(Severity::Problem) => Exit::Problem,
-        Some(Severity::Warning) if strict => Exit::Warning,
-        Some(Severity::Warning) | None => Exit::Good,
-    }
+    finding::exit(answers.iter().flat_map(|answer| &answer.outcome.findings), strict)
 }

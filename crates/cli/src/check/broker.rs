@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_admin::Report;
+use antiphon_admin::{Fault, Report};
 use antiphon_core::{Alarm, DropReason};
 
 use super::{
@@ -154,14 +154,13 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn away(evidence: &Evidence) -> Outcome {
-    let disconnected = evidence.reports().filter(|report| !report.core.broker.up).map(|report| {
-        let since = human::span(report.core.broker.since);
-        let reason = report.daemon.troubles.broker.as_deref().map(human::reason);
-        let reason = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
-        Finding::problem(format!(
-            "{} has not been connected to its broker for {since}{reason}",
-            report.core.gateway
-        ))
+    let disconnected = evidence.faults().filter_map(|(report, fault)| {
+        let Fault::BrokerDown { lasted, reason } = fault else { return None };
+        let (gateway, lasted) = (&report.core.gateway, human::span(lasted));
+        let reason = reason.map(|why| format!(": {}", human::reason(why))).unwrap_or_default();
+        Some(Finding::problem(format!(
+            "{gateway} has not been connected to its broker for {lasted}{reason}"
+        )))
     });
     let members = evidence.members();
     let heard =
@@ -207,13 +206,9 @@ fn may_publish(evidence: &Evidence) -> Outcome {
 }
 
 fn denied(evidence: &Evidence, wanted: &str) -> Outcome {
-    let alarms = evidence.reports().flat_map(|report| {
-        let known = report.core.alarms.iter().map(|view| &view.alarm);
-        known.chain(&report.daemon.denied).map(move |alarm| (&report.core, alarm))
-    });
-    let alarms = alarms.filter_map(|(core, alarm)| {
+    let alarms = evidence.alarms().filter_map(|(report, alarm)| {
         let Alarm::PermissionDenied { operation, subject } = alarm else { return None };
-        let (gateway, region) = (&core.gateway, &core.region);
+        let (gateway, region) = (&report.core.gateway, &report.core.region);
         (operation == wanted).then(|| {
             let next = Advice::hint("allow ").value(operation).words(" on ").value(subject);
             Finding::problem(format!("{gateway} may not {operation} on {subject}"))

@@ -1,5 +1,6 @@
 //! Output of `antiphon check` for programs.
 
+use antiphon_admin::Severity;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -8,7 +9,7 @@ use super::{
     facts::{self, Proof},
     show::{Checked, next_of},
 };
-use crate::resource::{document::Timestamp, finding::Severity, millis};
+use crate::resource::{document::Timestamp, millis};
 
 /// The results of `antiphon check`.
 #[derive(Debug, Serialize, JsonSchema)]

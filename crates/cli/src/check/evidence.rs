@@ -5,10 +5,15 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{Report, nodes::NodeState};
-use antiphon_core::{Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView};
+use antiphon_admin::{Fault, Report, nodes::NodeState};
+use antiphon_core::{
+    Alarm, Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView,
+};
 
-use super::facts::{ClientFacts, Pair, ServerFacts};
+use super::{
+    Finding,
+    facts::{ClientFacts, Pair, ServerFacts},
+};
 use crate::source::nodes::FabricNodes;
 
 /// Age up to which drops and policy refusals count as recent.
@@ -106,6 +111,25 @@ impl Evidence {
             all.entry(&report.core.region).or_default().push(report);
         }
         all
+    }
+
+    /// Returns every fault, with the report that shows it.
+    pub(super) fn faults(&self) -> impl Iterator<Item = (&Report, Fault<'_>)> {
+        self.reports()
+            .flat_map(|report| report.faults().into_iter().map(move |fault| (report, fault)))
+    }
+
+    /// Returns the selected faults as `antiphon status` describes them, after their gateway's name.
+    pub(super) fn findings(&self, select: fn(&Fault<'_>) -> bool) -> impl Iterator<Item = Finding> {
+        self.faults().filter(move |(_, fault)| select(fault)).map(|(report, fault)| {
+            let Finding { severity, text, .. } = Finding::of(&fault);
+            Finding::new(severity, format!("{}: {text}", report.core.gateway))
+        })
+    }
+
+    /// Returns the faults that are alarms, with the report that shows them.
+    pub(super) fn alarms(&self) -> impl Iterator<Item = (&Report, &Alarm)> {
+        self.reports().flat_map(|report| report.alarms().map(move |alarm| (report, alarm)))
     }
 
     /// Returns every link, with the report that lists it.

@@ -5,20 +5,14 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{AuthorityFacts, CallerFacts, Report};
+use antiphon_admin::{AuthorityFacts, CallerFacts, Fault, Report, Severity, Use};
 use antiphon_core::Alarm;
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, callers,
     evidence::{LAST_HOUR, is_recent},
 };
-use crate::{
-    output::human,
-    resource::{
-        certificates,
-        finding::{self, Severity, not_renewed, severity},
-    },
-};
+use crate::output::human;
 
 /// Remaining lifetime below which a CA is reported. Replacing a CA takes time.
 const AUTHORITY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -197,22 +191,12 @@ pub(super) fn shared_cas(cas: &BTreeMap<String, BTreeSet<String>>) -> impl Itera
 }
 
 fn unused(evidence: &Evidence) -> Outcome {
-    let findings = evidence.reports().flat_map(|report| {
-        let gateway = &report.core.gateway;
-        certificates::refused(report).map(move |why| Finding::warning(format!("{gateway}: {why}")))
-    });
+    let findings = evidence.findings(|fault| matches!(fault, Fault::CertificateUnused { .. }));
     Outcome::of(findings, "none is left unused")
 }
 
 fn renewals(evidence: &Evidence) -> Outcome {
-    let findings = evidence.reports().filter_map(|report| {
-        let found = not_renewed(report)?;
-        let text = format!("{}: {}", report.core.gateway, found.text);
-        Some(match found.severity {
-            Severity::Warning => Finding::warning(text),
-            Severity::Problem => Finding::problem(text),
-        })
-    });
+    let findings = evidence.findings(|fault| matches!(fault, Fault::NotRenewed { .. }));
     let asking = evidence.reports().filter(|report| report.daemon.enrolment.is_some()).count();
     Outcome::of(findings, format!("asked by {}", human::count(asking as u64, "gateway")))
 }
@@ -226,13 +210,11 @@ fn at_once(evidence: &Evidence) -> Outcome {
 }
 
 fn certificates(evidence: &Evidence, wanted: Severity) -> Outcome {
-    let findings = evidence.reports().filter_map(|report| {
-        let stage = report.daemon.certificate.lifetime().expiry_stage(report.at)?;
-        (severity(stage) == wanted).then(|| match wanted {
-            Severity::Warning => Finding::warning(its_end(report)),
-            Severity::Problem => Finding::problem(its_end(report)),
-        })
+    let expiring = evidence.faults().filter(|(_, fault)| {
+        matches!(fault, Fault::CertificateExpires { of: Use::Link, .. })
+            && fault.severity() == wanted
     });
+    let findings = expiring.map(|(report, _)| Finding::new(wanted, its_end(report)));
     let left = |report: &Report| report.daemon.certificate.lifetime().left(report.at);
     let least = evidence.reports().map(left).min().unwrap_or_default();
     Outcome::of(findings, format!("the first expires in {}", human::days(least)))
@@ -370,9 +352,9 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
 }
 
 fn duplicates(evidence: &Evidence) -> Outcome {
-    let alarmed = evidence.reports().flat_map(|report| &report.core.alarms);
-    let alarmed = alarmed.filter(|view| matches!(view.alarm, Alarm::DuplicateGateway { .. }));
-    let alarmed = alarmed.map(|view| Finding::problem(finding::alarm(&view.alarm).text));
+    let alarmed =
+        evidence.alarms().filter(|(_, alarm)| matches!(alarm, Alarm::DuplicateGateway { .. }));
+    let alarmed = alarmed.map(|(_, alarm)| Finding::of(&Fault::Alarm(alarm)));
     let mut lives: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for report in evidence.reports() {
         let place = (&report.daemon.endpoint, &report.daemon.config, report.core.incarnation);

@@ -74,11 +74,9 @@ pub(super) fn native(evidence: &Evidence) -> Outcome {
 /// report, and those on a server where the other region has more gateways.
 fn misplaced_gateways(evidence: &Evidence) -> BTreeSet<MisplacedGateway<'_>> {
     let mut found = BTreeSet::new();
-    for report in evidence.reports() {
-        for view in &report.core.alarms {
-            if let Alarm::MisplacedGateway { gateway, region } = &view.alarm {
-                found.insert(MisplacedGateway { gateway, region, owner: &report.core.region });
-            }
+    for (report, alarm) in evidence.alarms() {
+        if let Alarm::MisplacedGateway { gateway, region } = alarm {
+            found.insert(MisplacedGateway { gateway, region, owner: &report.core.region });
         }
     }
     for pair in joined_pairs(evidence) {
@@ -98,11 +96,9 @@ fn misplaced_gateways(evidence: &Evidence) -> BTreeSet<MisplacedGateway<'_>> {
 
 /// Returns the pairs of regions whose gateways receive each other's beacons.
 fn joined_pairs(evidence: &Evidence) -> BTreeSet<RegionPair<'_>> {
-    let alarms = evidence.reports().flat_map(|report| {
-        report.core.alarms.iter().filter_map(|view| {
-            let Alarm::NativelyJoined { region } = &view.alarm else { return None };
-            Some((&report.core.region, region))
-        })
+    let alarms = evidence.alarms().filter_map(|(report, alarm)| {
+        let Alarm::NativelyJoined { region } = alarm else { return None };
+        Some((&report.core.region, region))
     });
     let views = evidence.other_regions().filter(|(_, region)| region.native);
     let views = views.map(|(report, region)| (&report.core.region, &region.region));

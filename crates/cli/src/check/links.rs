@@ -211,11 +211,9 @@ fn flapping(evidence: &Evidence) -> Outcome {
 }
 
 fn misbehaving(evidence: &Evidence) -> Outcome {
-    let alarms = evidence.reports().flat_map(|report| {
-        report.core.alarms.iter().map(move |view| (&report.core.gateway, &view.alarm))
-    });
-    let findings = alarms.filter_map(|(us, alarm)| {
+    let findings = evidence.alarms().filter_map(|(report, alarm)| {
         let Alarm::PeerMisbehaves { gateway, what } = alarm else { return None };
+        let us = &report.core.gateway;
         Some(Finding::problem(format!("{gateway} broke the protocol towards {us}: {what}")))
     });
     Outcome::of(findings, "all do")

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_admin::{DialFacts, Report};
+use antiphon_admin::{DialFacts, Fault, Report};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, evidence::accepts_frames, links};
@@ -115,11 +115,8 @@ fn states(evidence: &Evidence) -> Outcome {
 }
 
 fn joined(evidence: &Evidence) -> Outcome {
-    let idle = evidence.reports().filter(|report| {
-        let core = &report.core;
-        core.state == GatewayState::Active && core.broker.up && !core.joined
-    });
-    let findings = idle.map(|report| {
+    let idle = evidence.faults().filter(|(_, fault)| *fault == Fault::NotJoined);
+    let findings = idle.map(|(report, _)| {
         Finding::problem(format!("{} takes no messages from its broker", report.core.gateway))
     });
     Outcome::of(findings, evidence.gateways_asked())
@@ -190,10 +187,10 @@ fn out_of_reach(evidence: &Evidence) -> Outcome {
 fn alone(evidence: &Evidence) -> Outcome {
     let others = |report: &Report| report.core.regions.iter().filter(|region| !region.ours).count();
     // MEMB-007 reports gateways whose seeds fail.
-    let alone =
-        evidence.reports().filter(|report| others(report) == 0 && !has_failed_seeds(report));
-    let findings = alone
-        .map(|report| Finding::problem(format!("{} knows no other region", report.core.gateway)));
+    let alone = evidence.faults().filter(|(_, fault)| *fault == Fault::NoOtherRegion);
+    let findings = alone.filter(|(report, _)| !has_failed_seeds(report)).map(|(report, _)| {
+        Finding::problem(format!("{} knows no other region", report.core.gateway))
+    });
     let findings: Vec<_> = findings.collect();
     let most = evidence.reports().map(others).max().unwrap_or_default();
     if most == 0 && findings.is_empty() {

@@ -12,10 +12,7 @@ use antiphon_identity::Lifetime;
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, evidence::percent, facts::ServerFacts,
 };
-use crate::{
-    output::{CommandLine, human},
-    resource::finding::{Severity, severity},
-};
+use crate::output::{CommandLine, human};
 
 /// Smallest `max_pending` without a warning: nats-server's default of 64 MB, which holds some
 /// 60,000 replies of 1 kB.
@@ -317,12 +314,10 @@ fn whole_clusters(evidence: &Evidence) -> Outcome {
 fn identities(evidence: &Evidence) -> Outcome {
     let mut homes: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     let listed: Vec<_> = evidence.servers.iter().filter(|server| server.nodes.is_some()).collect();
-    for report in evidence.reports() {
-        for alarm in report.core.alarms.iter().map(|view| &view.alarm) {
-            if let Alarm::IdentityInTwoRegions { identity, region } = alarm {
-                let regions = [region.as_str(), report.core.region.as_str()];
-                homes.entry(identity).or_default().extend(regions);
-            }
+    for (report, alarm) in evidence.alarms() {
+        if let Alarm::IdentityInTwoRegions { identity, region } = alarm {
+            let regions = [region.as_str(), report.core.region.as_str()];
+            homes.entry(identity).or_default().extend(regions);
         }
     }
     if listed.is_empty() && homes.is_empty() {
@@ -388,15 +383,12 @@ fn certificates(evidence: &Evidence) -> Outcome {
     };
     let findings = expiring.filter_map(|(server, end)| {
         let lifetime = Lifetime { end, length: life_in(&server.region) };
-        let severity = severity(lifetime.expiry_stage(now)?);
+        let severity = lifetime.expiry_stage(now)?.into();
         let text = match lifetime.left(now) {
             Duration::ZERO => format!("the certificate of {} has expired", at(server)),
             left => format!("the certificate of {} expires in {}", at(server), human::days(left)),
         };
-        Some(match severity {
-            Severity::Warning => Finding::warning(text),
-            Severity::Problem => Finding::problem(text),
-        })
+        Some(Finding::new(severity, text))
     });
     let left = human::days(first.saturating_sub(now));
     Outcome::of(findings, format!("the first expires in {left}"))

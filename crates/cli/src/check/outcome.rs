@@ -1,10 +1,10 @@
 //! Results of checks.
 
+use antiphon_admin::Severity;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::Advice;
-use crate::resource::finding::Severity;
+use super::Finding;
 
 /// The result of a check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,17 +18,6 @@ pub struct Outcome {
     /// True if there is no result because the check concerns other fabrics, or because an option
     /// for it was not given. Nothing is missing then.
     pub inapplicable: bool,
-}
-
-/// One fault.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    /// The severity.
-    pub severity: Severity,
-    /// The fault and its place, in one line.
-    pub text: String,
-    /// The command or setting that fixes it, if it is more exact than the check's own.
-    pub next: Option<Advice>,
 }
 
 /// The state in which a check ended.
@@ -108,29 +97,6 @@ impl State {
             Self::Unknown => "unknown",
             Self::Warning => "warning",
             Self::Problem => "problem",
-        }
-    }
-}
-
-impl Finding {
-    pub(super) fn warning(text: impl Into<String>) -> Self {
-        Self { severity: Severity::Warning, text: text.into(), next: None }
-    }
-
-    pub(super) fn problem(text: impl Into<String>) -> Self {
-        Self { severity: Severity::Problem, text: text.into(), next: None }
-    }
-
-    /// Adds the command or setting that fixes the fault.
-    pub(super) fn next(self, next: impl Into<Advice>) -> Self {
-        Self { next: Some(next.into()), ..self }
-    }
-
-    /// Adds the command or setting that fixes the fault, if it is known.
-    pub(super) fn next_if_known(self, next: Option<Advice>) -> Self {
-        match next {
-            Some(next) => self.next(next),
-            None => self,
         }
     }
 }

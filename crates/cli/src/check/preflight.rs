@@ -8,10 +8,7 @@ use std::time::Duration;
 use antiphon_gateway::preflight::Preflight;
 
 use super::{Advice, Check, Finding, Outcome, Test, facts::ServerFacts, identity::shared_cas};
-use crate::{
-    output::{CommandLine, human},
-    resource::finding::{Severity, severity},
-};
+use crate::output::{CommandLine, human};
 
 /// Largest clock difference from the broker without a warning: NTP keeps clocks closer than this.
 const SKEW_MAX: Duration = Duration::from_secs(5);
@@ -156,10 +153,7 @@ fn expiry(evidence: &PreflightEvidence) -> Outcome {
             let (setting, file, end) =
                 (certificate.setting, &certificate.file, &certificate.not_after_date);
             let text = format!("{setting}: {file} expires in {left}, at {end}");
-            Some(match severity(stage) {
-                Severity::Warning => Finding::warning(text),
-                Severity::Problem => Finding::problem(text),
-            })
+            Some(Finding::new(stage.into(), text))
         });
         let left = tried.certificates.iter().map(|certificate| certificate.lifetime.left(tried.at));
         let least = left.min().unwrap_or_default();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_admin::Fault;
 use antiphon_core::{RegionId, RegionView};
 
 use super::{
@@ -104,8 +105,10 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn reach(evidence: &Evidence) -> Outcome {
-    let lost = evidence.other_regions().filter(|(_, region)| region.route.is_none());
-    let lost = lost.filter(|(_, region)| evidence.has_working_gateway(region.region.as_str()));
+    let lost = evidence.faults().filter_map(|(report, fault)| {
+        let Fault::NoRoute(region) = fault else { return None };
+        evidence.has_working_gateway(region.region.as_str()).then_some((report, region))
+    });
     let closed = evidence.closed_regions();
     let observing = observing_transit(evidence, &closed);
     let mut in_trial = false;

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::Report;
+use antiphon_admin::{Fault, Report};
 use antiphon_core::{DropReason, GatewayId, RegionId};
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     output::human,
-    resource::{Total, add_count, finding::not_audited},
+    resource::{Total, add_count},
 };
 
 /// Lowest limit of open files without a warning: enough for a hundred gateways at a busy moment.
@@ -187,19 +187,23 @@ fn audit_logs(evidence: &Evidence) -> Outcome {
             let lines = human::count(audit.lost, "line");
             (audit.lost > 0).then(|| Finding::warning(format!("{name} lost {lines}")))
         };
-        let problem = not_audited(report);
-        problem.map(|finding| Finding::problem(format!("{name}: {}", finding.text))).or_else(lost)
+        let fault =
+            report.faults().into_iter().find(|fault| matches!(fault, Fault::NotAudited { .. }));
+        fault
+            .map(|fault| Finding::problem(format!("{name}: {}", Finding::of(&fault).text)))
+            .or_else(lost)
     });
     Outcome::of(findings, format!("kept in {}", human::count(regions.len() as u64, "region")))
 }
 
 fn overflows(evidence: &Evidence) -> Outcome {
-    let lost = |report: &Report| {
-        report.daemon.link_overflows.saturating_add(report.daemon.broker.overflows)
-    };
-    let findings = evidence.reports().filter(|report| lost(report) > 0).map(|report| {
-        let count = human::count(lost(report), "order");
-        Finding::problem(format!("{} lost {count}", report.core.gateway))
+    let findings = evidence.faults().filter_map(|(report, fault)| {
+        let Fault::Overflows(lost) = fault else { return None };
+        Some(Finding::problem(format!(
+            "{} lost {}",
+            report.core.gateway,
+            human::count(lost, "order")
+        )))
     });
     Outcome::of(findings, "none")
 }

@@ -2,14 +2,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use antiphon_admin::Severity;
+
 use super::{Advice, Answer, Finding, State, facts::Pair, order};
-use crate::{
-    output::{
-        human, render,
-        screen::Screen,
-        table::{Cell, Column, Table, Tone},
-    },
-    resource::finding::Severity,
+use crate::output::{
+    human, render,
+    screen::Screen,
+    table::{Cell, Column, Table, Tone},
 };
 
 /// The results of all checks, with the fabric and gateway that they are about.

@@ -4,14 +4,14 @@ mod links;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_admin::Report;
+use antiphon_admin::{Fault, Report, Severity};
 use antiphon_core::{Alarm, GatewayId, MemberView, RegionId};
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::links::Frames;
 use crate::{
     drawing::{LinkState, Mark, Topology},
-    resource::finding::{self, Severity, findings},
+    resource::finding::{Finding, findings},
     source::view::View,
 };
 
@@ -187,7 +187,7 @@ fn certificate(report: &Report) -> Certificate {
     let near = own.lifetime().expiry_stage(report.at);
     Certificate {
         end: own.not_after,
-        mark: near.map_or(Mark::Good, |near| mark(finding::severity(near))),
+        mark: near.map_or(Mark::Good, |near| mark(near.into())),
         fingerprint: own.fingerprint.clone(),
     }
 }
@@ -201,13 +201,10 @@ pub(super) const fn mark(severity: Severity) -> Mark {
 
 /// Returns the alarms of all gateways without duplicates.
 pub(super) fn alarms(now: &View, wanted: impl Fn(&Alarm) -> bool) -> BTreeMap<String, Mark> {
-    let alarms = now.reports().flat_map(|report| {
-        let raised = report.core.alarms.iter().map(|view| &view.alarm);
-        raised.chain(&report.daemon.denied)
-    });
-    alarms
+    now.reports()
+        .flat_map(Report::alarms)
         .filter(|alarm| wanted(alarm))
-        .map(finding::alarm)
+        .map(|alarm| Finding::of(&Fault::Alarm(alarm)))
         .map(|finding| (finding.text, mark(finding.severity)))
         .collect()
 }

@@ -3,7 +3,6 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::{OwnCertificate, Report, Use};
-use antiphon_identity::Lifetime;
 
 use crate::output::human;
 
@@ -39,21 +38,8 @@ fn all(report: &Report) -> &[OwnCertificate] {
     &report.daemon.certificates
 }
 
-/// Returns the lifetime of each certificate other than the one for links, with the name of its use.
-pub(super) fn others(report: &Report) -> impl Iterator<Item = (&'static str, Lifetime)> {
-    let others = all(report).iter().filter(|certificate| certificate.of != Use::Link);
-    others.map(|certificate| (name(certificate.of), certificate.lifetime()))
-}
-
-/// Returns the reasons why renewed certificate files are not used. A reason names the file.
-pub(crate) fn refused(report: &Report) -> impl Iterator<Item = String> {
-    all(report).iter().filter_map(|certificate| {
-        let reason = certificate.refused.as_ref()?;
-        Some(format!("a renewed certificate for {} is not used: {reason}", name(certificate.of)))
-    })
-}
-
-fn name(of: Use) -> &'static str {
+/// Returns the purpose of a certificate in words.
+pub(super) fn name(of: Use) -> &'static str {
     match of {
         Use::Link => "links",
         Use::Broker => "the broker",

@@ -115,17 +115,11 @@ pub struct Recent {
     pub units: u64,
 }
 
-/// Counts the drops of the last minute.
+/// Returns the drops of the last minute.
 #[must_use]
 pub fn recent(report: &Report) -> Recent {
-    let drops = &report.core.drops;
-    // An event that our own policy keeps here has a destination, but was never on its way.
-    let units =
-        drops.iter().filter(|view| view.to.is_some() && view.reason != DropReason::PolicyExport);
-    Recent {
-        count: drops.iter().map(|view| view.recent).total(),
-        units: units.map(|view| view.recent).total(),
-    }
+    let count = report.core.drops.iter().map(|view| view.recent).total();
+    Recent { count, units: report.recent_losses() }
 }
 
 /// Dropped messages, and the reasons.

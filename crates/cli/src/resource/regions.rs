@@ -1,7 +1,7 @@
 //! `antiphon regions`: all regions that the gateway knows.
 
-use antiphon_admin::Report;
-use antiphon_core::{GatewayState, MemberView, RegionId, RegionView, Route, Snapshot, Stop};
+use antiphon_admin::{Report, usable_gateways};
+use antiphon_core::{RegionId, RegionView, Route, Snapshot, Stop};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -53,16 +53,9 @@ fn gateways(region: &RegionView, snapshot: &Snapshot) -> Cell {
     Cell::from(format!("{usable}/{}", region.gateways)).tone(tone)
 }
 
-/// Returns the number of gateways in a region that can publish there and that have a route. The
-/// route matters because the advert of a gateway that died stays valid for a while, but its links
-/// do not.
+/// Returns the number of gateways in a region that can publish there and that have a route.
 pub(crate) fn usable(snapshot: &Snapshot, region: &RegionId) -> u64 {
-    let reached = |member: &&MemberView| {
-        let here = member.gateway == snapshot.gateway || member.route.is_some();
-        let takes = member.state.is_some_and(GatewayState::takes_frames);
-        member.region == *region && here && takes && member.broker == Some(true)
-    };
-    snapshot.gateways.iter().filter(reached).count() as u64
+    usable_gateways(snapshot).filter(|member| member.region == *region).count() as u64
 }
 
 fn notes(region: &RegionView, snapshot: &Snapshot) -> Cell {

@@ -4,7 +4,7 @@ mod document;
 
 use std::time::Duration;
 
-use antiphon_admin::{Daemon, EnrolmentFacts, Report};
+use antiphon_admin::{Daemon, EnrolmentFacts, Report, Severity};
 use antiphon_core::{BrokerView, Priority, QueueView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -12,7 +12,7 @@ use serde::Serialize;
 pub use self::document::{Document, document};
 use super::{
     Total, certificates, drops,
-    finding::{Finding, Severity, findings},
+    finding::{Finding, findings},
     links, millis, observe,
 };
 use crate::{

@@ -2,12 +2,12 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use antiphon_admin::{EnrolmentFacts, EnrolmentTrouble, Report, RevokedFacts};
+use antiphon_admin::{EnrolmentFacts, EnrolmentTrouble, Report, RevokedFacts, Severity};
 use antiphon_cli::{
     Exit,
     resource::{
         drops::{Recent, recent},
-        finding::{self, Severity, findings},
+        finding::{self, findings},
         routes::is_reachable,
     },
 };

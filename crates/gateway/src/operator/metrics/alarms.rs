@@ -2,32 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_admin::Report;
+use antiphon_admin::{Fault, Report};
 
 use super::{
     flag,
     page::{Page, Row},
 };
-
-/// All kinds of alarms.
-const KINDS: [&str; 12] = [
-    "natively-joined",
-    "two-clusters",
-    "duplicate-gateway",
-    "misplaced-gateway",
-    "origin-unsigned",
-    "peer-misbehaves",
-    "permission-denied",
-    "identity-in-two-regions",
-    "halted",
-    "link-ordered-down",
-    NOT_RENEWED,
-    NOT_AUDITED,
-];
-/// The alarm for Vault issuing no new certificate.
-const NOT_RENEWED: &str = "certificate-not-renewed";
-/// The alarm for an audit log that cannot be written.
-const NOT_AUDITED: &str = "audit-log-not-written";
 
 /// The places where identities are verified.
 const PLACES: [&str; 5] = ["link", "advert", "gossip", "beacon", "caller"];
@@ -35,16 +15,9 @@ const PLACES: [&str; 5] = ["link", "advert", "gossip", "beacon", "caller"];
 pub(super) fn show(page: &mut Page, report: &Report) {
     let (daemon, core) = (&report.daemon, &report.core);
     // Kinds without alarms are included, so that an alert can see the change.
-    let mut counts = BTreeMap::from(KINDS.map(|kind| (kind, 0.0)));
-    for alarm in core.alarms.iter().map(|view| &view.alarm).chain(&daemon.denied) {
-        *counts.entry(alarm.kind()).or_default() += 1.0;
-    }
-    let enrolment = daemon.enrolment.as_ref();
-    if enrolment.is_some_and(|enrolment| enrolment.trouble.is_some()) {
-        counts.insert(NOT_RENEWED, 1.0);
-    }
-    if daemon.audit.as_ref().is_some_and(|audit| audit.problem.is_some()) {
-        counts.insert(NOT_AUDITED, 1.0);
+    let mut counts: BTreeMap<_, _> = Fault::ALARM_KINDS.iter().map(|kind| (*kind, 0.0)).collect();
+    for kind in report.faults().iter().filter_map(Fault::alarm_kind) {
+        *counts.entry(kind).or_default() += 1.0;
     }
     let rows = counts.into_iter().map(|(kind, n)| Row::new([("kind", kind.to_owned())], n));
     page.gauge("alarms", "Active alarms", rows);

@@ -23,17 +23,17 @@ pub struct Hint(Cow<'static, str>);
 
 impl Advice {
     /// Creates advice that names no command, or only commands that cannot be run as written.
-    pub(super) const fn hint(hint: &'static str) -> Self {
+    pub(crate) const fn hint(hint: &'static str) -> Self {
         Self { command: None, joint: "", hint: Hint(Cow::Borrowed(hint)) }
     }
 
     /// Creates advice to run a command.
-    pub(super) const fn run(command: &'static str) -> Self {
+    pub(crate) const fn run(command: &'static str) -> Self {
         Self::run_and(command, "", "")
     }
 
     /// Creates advice to run a command, followed by a hint.
-    pub(super) const fn run_and(
+    pub(crate) const fn run_and(
         command: &'static str,
         joint: &'static str,
         hint: &'static str,
@@ -42,7 +42,7 @@ impl Advice {
     }
 
     /// Creates advice to run a command with values, followed by a hint.
-    pub(super) const fn run_line(
+    pub(crate) const fn run_line(
         command: CommandLine,
         joint: &'static str,
         hint: &'static str,
@@ -51,19 +51,19 @@ impl Advice {
     }
 
     /// Adds constant words to the hint.
-    pub(super) fn words(mut self, words: &'static str) -> Self {
+    pub(crate) fn words(mut self, words: &'static str) -> Self {
         self.hint.0.to_mut().push_str(words);
         self
     }
 
     /// Adds a value to the hint.
-    pub(super) fn value(mut self, value: impl fmt::Display) -> Self {
+    pub(crate) fn value(mut self, value: impl fmt::Display) -> Self {
         self.hint.0.to_mut().push_str(&quoted(&value.to_string()));
         self
     }
 
     /// Adds a command to the hint.
-    pub(super) fn line(mut self, command: &CommandLine) -> Self {
+    pub(crate) fn line(mut self, command: &CommandLine) -> Self {
         self.hint.0.to_mut().push_str(command.as_str());
         self
     }

@@ -1,0 +1,173 @@
+//! The catalogue of faults: the points in one gateway's report that need an operator's attention.
+//!
+//! `antiphon status` and the console show every fault. `antiphon check` selects faults for its
+//! checks, and compares them with other reports. The metric `antiphon_alarms` counts those that are
+//! alarms.
+
+mod find;
+
+use std::time::Duration;
+
+use antiphon_core::{Alarm, GatewayId, GatewayState, LinkView, RegionId, RegionView};
+use antiphon_identity::ExpiryStage;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+pub use self::find::usable_gateways;
+use crate::Use;
+
+/// A fault that [`Report::faults`](crate::Report::faults) has found.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Fault<'a> {
+    /// The gateway is not connected to its broker. `reason` is that of the last failed attempt.
+    BrokerDown { lasted: Duration, reason: Option<&'a str> },
+    /// The gateway is active and connected to its broker, but is not in the queue groups.
+    NotJoined,
+    /// The gateway is starting or leaving.
+    NotActive(GatewayState),
+    /// A certificate of the gateway expires soon, or has expired.
+    CertificateExpires { of: Use, left: Duration, stage: ExpiryStage },
+    /// The certificate of a peer is in its last day. The link closes when it expires.
+    PeerCertificateExpires { peer: &'a GatewayId, left: Duration },
+    /// The files of a certificate have changed, and cannot be used.
+    CertificateUnused { of: Use, reason: &'a str },
+    /// Vault issues no new certificate. The old one is valid for the time `left`.
+    NotRenewed { lasted: Duration, left: Duration, reason: &'a str },
+    /// A revocation list is overdue, so later revocations are unknown.
+    RevocationListExpired { issuer: &'a str, late: Duration },
+    /// These links are not up.
+    LinksDown(Vec<&'a LinkView>),
+    /// The gateway's own queues could not take this number of commands, which is a bug.
+    Overflows(u64),
+    /// This number of messages was dropped on the way between regions in the last minute.
+    RecentLosses(u64),
+    /// The policy in this file cannot be read, so the old one stays in force.
+    PolicyRefused(&'a str),
+    /// The audit log cannot be written. Its lines wait in memory for a while.
+    NotAudited { lasted: Duration, reason: &'a str },
+    /// The gateway knows no other region.
+    NoOtherRegion,
+    /// There is no route to this region.
+    NoRoute(&'a RegionView),
+    /// Not all known gateways of another region can publish there.
+    GatewaysMissing { region: &'a RegionId, usable: u64, known: u64 },
+    /// An alarm of the state machine, or a subscription that the broker denies.
+    Alarm(&'a Alarm),
+}
+
+/// The severity of a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// Worth a look.
+    Warning,
+    /// Messages are lost, or soon will be.
+    Problem,
+}
+
+impl Fault<'_> {
+    /// All values of [`alarm_kind`](Self::alarm_kind).
+    pub const ALARM_KINDS: &'static [&'static str] = &[
+        "natively-joined",
+        "two-clusters",
+        "duplicate-gateway",
+        "misplaced-gateway",
+        "origin-unsigned",
+        "peer-misbehaves",
+        "permission-denied",
+        "identity-in-two-regions",
+        "halted",
+        "link-ordered-down",
+        "certificate-not-renewed",
+        "audit-log-not-written",
+    ];
+
+    /// Returns its label in the metric `antiphon_alarms`, or `None` if it has a metric of its own.
+    #[must_use]
+    pub fn alarm_kind(&self) -> Option<&'static str> {
+        match self {
+            Self::Alarm(alarm) => Some(alarm.kind()),
+            Self::NotRenewed { .. } => Some("certificate-not-renewed"),
+            Self::NotAudited { .. } => Some("audit-log-not-written"),
+            Self::BrokerDown { .. }
+            | Self::NotJoined
+            | Self::NotActive(_)
+            | Self::CertificateExpires { .. }
+            | Self::PeerCertificateExpires { .. }
+            | Self::CertificateUnused { .. }
+            | Self::RevocationListExpired { .. }
+            | Self::LinksDown(_)
+            | Self::Overflows(_)
+            | Self::RecentLosses(_)
+            | Self::PolicyRefused(_)
+            | Self::NoOtherRegion
+            | Self::NoRoute(_)
+            | Self::GatewaysMissing { .. } => None,
+        }
+    }
+
+    /// Returns its severity for the gateway that has it.
+    #[must_use]
+    pub fn severity(&self) -> Severity {
+        match self {
+            Self::CertificateExpires { stage, .. } => (*stage).into(),
+            // A failing renewal becomes a problem when half of the time that was left has passed.
+            Self::NotRenewed { lasted, left, .. } if lasted >= left => Severity::Problem,
+            Self::BrokerDown { .. }
+            | Self::NotJoined
+            | Self::NoRoute(_)
+            | Self::Alarm(
+                Alarm::NativelyJoined { .. }
+                | Alarm::TwoClusters { .. }
+                | Alarm::DuplicateGateway { .. }
+                | Alarm::IdentityInTwoRegions { .. }
+                | Alarm::PermissionDenied { .. }
+                | Alarm::MisplacedGateway { .. },
+            ) => Severity::Problem,
+            Self::NotActive(_)
+            | Self::PeerCertificateExpires { .. }
+            | Self::CertificateUnused { .. }
+            | Self::NotRenewed { .. }
+            | Self::RevocationListExpired { .. }
+            | Self::LinksDown(_)
+            | Self::Overflows(_)
+            | Self::RecentLosses(_)
+            | Self::PolicyRefused(_)
+            | Self::NotAudited { .. }
+            | Self::NoOtherRegion
+            | Self::GatewaysMissing { .. }
+            | Self::Alarm(
+                Alarm::OriginUnsigned { .. }
+                | Alarm::PeerMisbehaves { .. }
+                | Alarm::Halted { .. }
+                | Alarm::LinkOrderedDown { .. },
+            ) => Severity::Warning,
+        }
+    }
+}
+
+impl From<ExpiryStage> for Severity {
+    fn from(stage: ExpiryStage) -> Self {
+        match stage {
+            ExpiryStage::Month | ExpiryStage::Week => Self::Warning,
+            ExpiryStage::Day => Self::Problem,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Without its row of zeros, an alert would miss the first alarm of a kind.
+    #[test]
+    fn alarm_kinds_include_every_alarm_of_the_core() {
+        // The error for an unknown variant lists all variants, which are named like their kinds.
+        let error = serde_json::from_str::<Alarm>(r#"{"alarm":"?"}"#).unwrap_err().to_string();
+        let kinds: Vec<&str> = error.split('`').skip(3).step_by(2).collect();
+        assert!(kinds.contains(&"halted"), "{error}");
+        for kind in kinds {
+            assert!(Fault::ALARM_KINDS.contains(&kind), "{kind}");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Finds the faults in a report. Reports of other regions may contain any values, so sums saturate,
+//! and the time taken grows only with the size of the report.
+
+use std::collections::BTreeMap;
+
+use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, Snapshot};
+use antiphon_identity::{ExpiryStage, Lifetime};
+
+use super::Fault;
+use crate::{Report, Use};
+
+impl Report {
+    /// Returns all faults, in the order in which `antiphon status` shows those of one severity.
+    #[must_use]
+    pub fn faults(&self) -> Vec<Fault<'_>> {
+        let Self { core, daemon, at, .. } = self;
+        let mut faults = Vec::new();
+        faults.extend((!core.broker.up).then_some(Fault::BrokerDown {
+            lasted: core.broker.since,
+            reason: daemon.troubles.broker.as_deref(),
+        }));
+        if core.state != GatewayState::Active {
+            faults.push(Fault::NotActive(core.state));
+        } else if core.broker.up && !core.joined {
+            faults.push(Fault::NotJoined);
+        }
+        faults.extend(self.expiry(Use::Link, daemon.certificate.lifetime()));
+        let down: Vec<_> = core.links.iter().filter(|link| link.state != "up").collect();
+        faults.extend((!down.is_empty()).then_some(Fault::LinksDown(down)));
+        let overflows = daemon.link_overflows.saturating_add(daemon.broker.overflows);
+        faults.extend((overflows > 0).then_some(Fault::Overflows(overflows)));
+        let losses = self.recent_losses();
+        faults.extend((losses > 0).then_some(Fault::RecentLosses(losses)));
+        faults.extend(daemon.policy.refused.iter().map(|new| Fault::PolicyRefused(&new.source)));
+        if let Some(trouble) = daemon.enrolment.as_ref().and_then(|vault| vault.trouble.as_ref()) {
+            let lasted = at.saturating_sub(trouble.since);
+            let left = daemon.certificate.lifetime().left(*at);
+            faults.push(Fault::NotRenewed { lasted, left, reason: &trouble.text });
+        }
+        if let Some(problem) = daemon.audit.as_ref().and_then(|audit| audit.problem.as_ref()) {
+            let lasted = at.saturating_sub(problem.since);
+            faults.push(Fault::NotAudited { lasted, reason: &problem.reason });
+        }
+        faults.extend(self.other_certificate_faults());
+        faults.extend(region_faults(core));
+        faults.extend(self.alarms().map(Fault::Alarm));
+        faults
+    }
+
+    /// Returns the alarms of the state machine, and the subscriptions that the broker denies.
+    pub fn alarms(&self) -> impl Iterator<Item = &Alarm> {
+        self.core.alarms.iter().map(|view| &view.alarm).chain(&self.daemon.denied)
+    }
+
+    /// Returns the number of messages that were dropped on their way between regions in the last
+    /// minute. Those that were refused before routing, such as registration data, are normal.
+    #[must_use]
+    pub fn recent_losses(&self) -> u64 {
+        let routed = self.core.drops.iter().filter(|view| view.to.is_some());
+        // An event that our own policy keeps here has a destination, but was never on its way.
+        let lost = routed.filter(|view| view.reason != DropReason::PolicyExport);
+        lost.map(|view| view.recent).fold(0, u64::saturating_add)
+    }
+
+    fn expiry(&self, of: Use, lifetime: Lifetime) -> Option<Fault<'_>> {
+        let stage = lifetime.expiry_stage(self.at)?;
+        Some(Fault::CertificateExpires { of, left: lifetime.left(self.at), stage })
+    }
+
+    fn other_certificate_faults(&self) -> impl Iterator<Item = Fault<'_>> {
+        let daemon = &self.daemon;
+        let lists = daemon.trust.revoked.iter().filter_map(|list| {
+            Some(Fault::RevocationListExpired { issuer: &list.issuer, late: list.late(self.at)? })
+        });
+        // A certificate that expires together with the one for links is usually the same one.
+        let others = daemon.certificates.iter();
+        let others = others
+            .filter(|own| own.of != Use::Link && own.not_after != daemon.certificate.not_after)
+            .filter_map(|own| self.expiry(own.of, own.lifetime()));
+        // Before the last day, the peer should renew its certificate, and reports failures itself.
+        let peers = daemon.links.iter().filter_map(|link| {
+            let lifetime = link.peer_certificate()?;
+            let left = lifetime.left(self.at);
+            let fault = Fault::PeerCertificateExpires { peer: &link.gateway, left };
+            (lifetime.expiry_stage(self.at)? == ExpiryStage::Day).then_some(fault)
+        });
+        let unused = daemon.certificates.iter().filter_map(|own| {
+            Some(Fault::CertificateUnused { of: own.of, reason: own.refused.as_ref()? })
+        });
+        lists.chain(others).chain(peers).chain(unused)
+    }
+}
+
+fn region_faults(core: &Snapshot) -> Vec<Fault<'_>> {
+    if core.regions.iter().all(|view| view.ours) {
+        return vec![Fault::NoOtherRegion];
+    }
+    let mut usable = BTreeMap::<_, u64>::new();
+    for member in usable_gateways(core) {
+        *usable.entry(&member.region).or_default() += 1;
+    }
+    let faults = core.regions.iter().filter(|view| !view.ours).filter_map(|view| {
+        if view.route.is_none() {
+            return Some(Fault::NoRoute(view));
+        }
+        let usable = usable.get(&view.region).copied().unwrap_or_default();
+        let fault = Fault::GatewaysMissing { region: &view.region, usable, known: view.gateways };
+        (usable < view.gateways).then_some(fault)
+    });
+    faults.collect()
+}
+
+/// Returns the gateways that can publish in their region and that have a route. The route matters
+/// because the advert of a gateway that died stays valid for a while, but its links do not.
+pub fn usable_gateways(core: &Snapshot) -> impl Iterator<Item = &MemberView> {
+    core.gateways.iter().filter(|member| {
+        let reached = member.gateway == core.gateway || member.route.is_some();
+        reached
+            && member.state.is_some_and(GatewayState::takes_frames)
+            && member.broker == Some(true)
+    })
+}
