@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{GatewayId, NodeEventsConfig, Reach, RegionId};
+use antiphon_core::{Config, GatewayId, NodeEventsConfig, Reach, RegionId};
 use serde::{Deserialize, Serialize};
 
 /// The settings on which gateways have to agree, and the limits for values that `antiphon check`
@@ -71,4 +71,38 @@ pub struct Settings {
     pub hops_max: u8,
     /// Time limit for a drain.
     pub drain_grace: Duration,
+}
+
+impl From<Config> for Settings {
+    /// Takes the settings of the state machine. Those of its drivers are left empty.
+    fn from(config: Config) -> Self {
+        Self {
+            reply_subject: config.reply_template,
+            reply_subjects: config.reply_subjects,
+            collectives: config.export.iter().map(ToString::to_string).collect(),
+            observe: config.observe.iter().flatten().map(ToString::to_string).collect(),
+            federation: config.federation,
+            seeds: config.seeds.iter().map(ToString::to_string).collect(),
+            peers: config.peers,
+            reach: config.reach,
+            costs: config.costs,
+            transit: config.transit,
+            transit_trust: config.transit_trust,
+            joined: Some(joined(config.joinable.as_ref())),
+            events: Some(config.events),
+            queue_bytes_max: config.limits.queue_bytes_max,
+            retention_bytes_max: config.limits.retention_bytes_max,
+            publish_messages_max: config.limits.publish_messages_max,
+            hops_max: config.limits.hops,
+            ..Self::default()
+        }
+    }
+}
+
+fn joined(regions: Option<&BTreeSet<RegionId>>) -> String {
+    match regions {
+        None => "all".to_owned(),
+        Some(regions) if regions.is_empty() => "none".to_owned(),
+        Some(regions) => regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", "),
+    }
 }

@@ -4,13 +4,12 @@
 mod process;
 mod troubles;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use antiphon_admin::{
     AuthorityFacts, CallerFacts, EnrolmentFacts, EnrolmentTrouble, RevokedFacts, Settings,
     TrustFacts, VouchedFacts,
 };
-use antiphon_core::RegionId;
 use antiphon_identity::{
     Authority, Credentials, Date, Revocation, TrustBundle, UnixTime,
     vault::{Enrolment, VaultConfig},
@@ -24,43 +23,19 @@ use crate::{
 pub(crate) use process::process;
 pub(super) use troubles::{News, Troubles};
 
+/// Returns the settings for a report. Those of the state machine are listed beside [`Settings`].
 pub(crate) fn settings(config: &Config) -> Settings {
-    let texts = |list: &[antiphon_core::Endpoint]| list.iter().map(ToString::to_string).collect();
-    let (broker, link, limits) = (&config.broker, &config.link, &config.limits);
+    let Config { broker, link, .. } = config;
     Settings {
         servers: broker.common.servers.iter().map(ToString::to_string).collect(),
         monitors: broker.monitors.iter().map(ToString::to_string).collect(),
         broker_tls: broker.tls.is_some(),
-        reply_subject: config.reply_template.clone(),
-        reply_subjects: config.reply_subjects.clone(),
-        collectives: config.export.iter().map(ToString::to_string).collect(),
-        observe: config.observe.iter().flatten().map(ToString::to_string).collect(),
-        federation: config.federation.clone(),
-        seeds: texts(&config.seeds),
-        peers: config.peers.clone(),
-        reach: config.reach,
         dial: link.dial.iter().map(|(name, at)| (name.clone(), at.to_string())).collect(),
-        costs: config.costs.clone(),
         named_regions: config.naming.names.keys().cloned().collect(),
         common_name: config.naming.common_name,
-        transit: config.transit,
-        transit_trust: config.transit_trust.clone(),
-        joined: Some(joined(config.joinable.as_ref())),
-        events: Some(config.events.clone()),
-        queue_bytes_max: limits.queue_bytes_max,
-        retention_bytes_max: limits.retention_bytes_max,
-        publish_messages_max: limits.publish_messages_max,
         intake_bytes_max: config.intake_bytes,
-        hops_max: limits.hops,
         drain_grace: config.drain_grace,
-    }
-}
-
-fn joined(regions: Option<&BTreeSet<RegionId>>) -> String {
-    match regions {
-        None => "all".to_owned(),
-        Some(regions) if regions.is_empty() => "none".to_owned(),
-        Some(regions) => regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", "),
+        ..Settings::from(config.core.clone())
     }
 }
 
