@@ -58,6 +58,6 @@ pub use port::{LinkCommand, LinkEvent, Notary, Via};
 pub use proxy::{LinkProxy, ProxyLogin};
 pub use setup_error::CERTIFICATE_REJECTED;
 pub(crate) use setup_error::SetupError;
-pub use stats::{LinkCounters, LinkStats, Traffic};
+pub use stats::LinkCounters;
 pub use tls::{LinkTls, TlsTransport};
 pub use transport::Transport;

@@ -25,6 +25,9 @@ pub struct LinkTraffic {
     pub batches_out: u64,
     /// Number of frames received.
     pub frames_in: u64,
+    /// The size to which TCP segments are limited, if the line drops larger ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub small_segment_bytes: Option<u32>,
     /// Bytes received per second, averaged over the last ten seconds.
     #[serde(default)]
     pub rate_in: u64,

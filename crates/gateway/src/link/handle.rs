@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use antiphon_admin::LinkTraffic;
 use antiphon_core::{DialTarget, LinkFact, LinkOrder};
 use antiphon_proto::Greeting;
 use tokio::sync::{Semaphore, mpsc};
@@ -18,7 +19,7 @@ use super::{
     port::{LinkCommand, Notary},
     registry::Registry,
     server,
-    stats::{LinkCounters, LinkStats},
+    stats::LinkCounters,
     tasks::LinkTasks,
     tcp_info::Diagnostics,
     transport::{Dialer, Transport},
@@ -144,7 +145,7 @@ impl LinkHandle {
 
     /// Returns the counters of each link that is up.
     #[must_use]
-    pub fn stats(&self) -> Vec<LinkStats> {
+    pub fn stats(&self) -> Vec<LinkTraffic> {
         self.registry.stats()
     }
 

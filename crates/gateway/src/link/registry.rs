@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use antiphon_admin::LinkTraffic;
 use antiphon_core::{Connection, GatewayId, LinkId, RegionId};
 use bytes::Bytes;
 use tokio::sync::{
@@ -17,7 +18,7 @@ use tokio::sync::{
 
 use super::{
     outbox::{ControlItem, DataItem},
-    stats::{LinkCounters, LinkStats, Meter, Traffic},
+    stats::{LinkCounters, Meter},
     stream::WireState,
 };
 
@@ -141,7 +142,7 @@ impl Registry {
         }
     }
 
-    pub(crate) fn stats(&self) -> Vec<LinkStats> {
+    pub(crate) fn stats(&self) -> Vec<LinkTraffic> {
         self.links().iter().map(|(link, entry)| entry.stats(*link)).collect()
     }
 
@@ -175,14 +176,14 @@ impl Registry {
 }
 
 impl Entry {
-    fn stats(&self, link: LinkId) -> LinkStats {
-        let traffic = |wire: &WireState, queued| Traffic {
+    fn stats(&self, link: LinkId) -> LinkTraffic {
+        let traffic = |wire: &WireState, queued: usize| antiphon_admin::Connection {
             bytes_in: wire.bytes_in(),
             bytes_out: wire.bytes_out(),
-            queued,
+            queued: queued as u64,
         };
-        LinkStats {
-            link,
+        LinkTraffic {
+            link: link.0,
             gateway: self.gateway.clone(),
             region: self.region.clone(),
             control: traffic(&self.meter.control, waiting(&self.control)),
@@ -191,6 +192,11 @@ impl Entry {
             batches_out: self.meter.batches_out(),
             frames_in: self.meter.frames_in(),
             small_segment_bytes: self.meter.small_segment_bytes(),
+            // The shell adds these.
+            rate_in: 0,
+            rate_out: 0,
+            certificate_end: None,
+            certificate_life: None,
         }
     }
 }

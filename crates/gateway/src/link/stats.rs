@@ -5,43 +5,9 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use antiphon_core::{GatewayId, LinkFact, LinkId, RegionId};
+use antiphon_core::{LinkFact, LinkId};
 
 use super::{stream::WireState, tcp_info::Diagnostics};
-
-/// The counters of one link that is up.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LinkStats {
-    /// The number of the link.
-    pub link: LinkId,
-    /// The peer.
-    pub gateway: GatewayId,
-    /// The peer's region.
-    pub region: RegionId,
-    /// The control connection.
-    pub control: Traffic,
-    /// The data connection.
-    pub data: Traffic,
-    /// Number of frames sent.
-    pub frames_out: u64,
-    /// Number of batches in which they were sent.
-    pub batches_out: u64,
-    /// Number of frames received.
-    pub frames_in: u64,
-    /// The size to which TCP segments are limited, if the line drops larger ones.
-    pub small_segment_bytes: Option<u32>,
-}
-
-/// The traffic of one connection, TLS included.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Traffic {
-    /// Bytes received.
-    pub bytes_in: u64,
-    /// Bytes sent.
-    pub bytes_out: u64,
-    /// Messages that wait to be written.
-    pub queued: usize,
-}
 
 /// The counters over all links of this process, including those that have ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,8 +7,6 @@ use std::{
 
 use antiphon_admin::LinkTraffic;
 
-use crate::link::LinkStats;
-
 /// Interval between two samples.
 const PERIOD: Duration = Duration::from_secs(2);
 /// Limit for the samples. A rate is the average of the last ten seconds.
@@ -39,14 +37,14 @@ impl Rates {
     }
 
     /// Takes a sample if one is due.
-    pub(super) fn sample(&mut self, now: Duration, links: impl FnOnce() -> Vec<LinkStats>) {
+    pub(super) fn sample(&mut self, now: Duration, links: impl FnOnce() -> Vec<LinkTraffic>) {
         if self.next_deadline() > now {
             return;
         }
-        let counts = |stats: LinkStats| {
+        let counts = |stats: LinkTraffic| {
             let bytes_in = stats.control.bytes_in + stats.data.bytes_in;
             let bytes_out = stats.control.bytes_out + stats.data.bytes_out;
-            (stats.link.0, Counts { bytes_in, bytes_out })
+            (stats.link, Counts { bytes_in, bytes_out })
         };
         if self.samples.len() == SAMPLES_MAX {
             self.samples.pop_front();
@@ -76,25 +74,30 @@ impl Rates {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::link::Traffic;
+    use antiphon_admin::Connection;
 
-    fn stats(bytes: u64) -> LinkStats {
-        LinkStats {
-            link: antiphon_core::LinkId(4),
+    use super::*;
+
+    fn stats(bytes: u64) -> LinkTraffic {
+        LinkTraffic {
+            link: 4,
             gateway: "us-1".parse().unwrap(),
             region: "us".parse().unwrap(),
-            control: Traffic { bytes_in: bytes, bytes_out: 0, queued: 0 },
-            data: Traffic { bytes_in: bytes, bytes_out: 2 * bytes, queued: 0 },
+            control: Connection { bytes_in: bytes, bytes_out: 0, queued: 0 },
+            data: Connection { bytes_in: bytes, bytes_out: 2 * bytes, queued: 0 },
             frames_out: 0,
             batches_out: 0,
             frames_in: 0,
             small_segment_bytes: None,
+            rate_in: 0,
+            rate_out: 0,
+            certificate_end: None,
+            certificate_life: None,
         }
     }
 
     fn rates(rates: &Rates, now: u64, bytes: u64) -> (u64, u64) {
-        let mut traffic = LinkTraffic::from(stats(bytes));
+        let mut traffic = stats(bytes);
         rates.fill(Duration::from_secs(now), &mut traffic);
         (traffic.rate_in, traffic.rate_out)
     }

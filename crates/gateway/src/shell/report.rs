@@ -7,17 +7,14 @@ use std::{
 };
 
 use antiphon_admin::{
-    CertificateFacts, Connection, Daemon, DialFacts, EnrolmentFacts, GossipFacts, LinkTraffic,
-    REPORT_SCHEMA, Report, TroubleFacts,
+    CertificateFacts, Daemon, DialFacts, EnrolmentFacts, GossipFacts, LinkTraffic, REPORT_SCHEMA,
+    Report, TroubleFacts,
 };
-use antiphon_core::{Alarm, Dropped, Gateway, RegionId, RegionPaths};
+use antiphon_core::{Alarm, Dropped, Gateway, LinkId, RegionId, RegionPaths};
 use antiphon_identity::{Date, Lifetime};
 
 use super::{Shell, facts};
-use crate::{
-    link::{LinkStats, Traffic},
-    record::Recorder,
-};
+use crate::record::Recorder;
 
 /// Limit for the kinds of refusals that are counted separately. The kinds are a fixed list, which
 /// is shorter.
@@ -153,12 +150,11 @@ impl Shell {
         facts
     }
 
-    fn traffic(&self, stats: LinkStats, now: Duration) -> LinkTraffic {
-        let shown = self.state.open_links.certificate(stats.link);
-        let certificate_end = shown.map(|certificate| certificate.end);
-        let certificate_life = shown.and_then(|certificate| certificate.length);
-        let traffic = LinkTraffic::from(stats);
-        let mut traffic = LinkTraffic { certificate_end, certificate_life, ..traffic };
+    /// Adds the peer's certificate and the rates to the counters of a link.
+    fn traffic(&self, mut traffic: LinkTraffic, now: Duration) -> LinkTraffic {
+        let certificate = self.state.open_links.certificate(LinkId(traffic.link));
+        traffic.certificate_end = certificate.map(|certificate| certificate.end);
+        traffic.certificate_life = certificate.and_then(|certificate| certificate.length);
         self.state.rates.fill(now, &mut traffic);
         traffic
     }
@@ -191,32 +187,6 @@ impl Shell {
             discarded: read(&status.traffic.discarded),
             restarts: read(&status.restarts),
         }
-    }
-}
-
-impl From<LinkStats> for LinkTraffic {
-    fn from(stats: LinkStats) -> Self {
-        Self {
-            link: stats.link.0,
-            gateway: stats.gateway,
-            region: stats.region,
-            control: stats.control.into(),
-            data: stats.data.into(),
-            frames_out: stats.frames_out,
-            batches_out: stats.batches_out,
-            frames_in: stats.frames_in,
-            rate_in: 0,
-            rate_out: 0,
-            certificate_end: None,
-            certificate_life: None,
-        }
-    }
-}
-
-impl From<Traffic> for Connection {
-    fn from(traffic: Traffic) -> Self {
-        let Traffic { bytes_in, bytes_out, queued } = traffic;
-        Self { bytes_in, bytes_out, queued: queued as u64 }
     }
 }
 

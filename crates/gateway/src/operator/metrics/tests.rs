@@ -104,6 +104,7 @@ fn two_links_to_one_peer_are_one_row() {
             frames_out: 0,
             batches_out: 0,
             frames_in: 0,
+            small_segment_bytes: None,
             rate_in: 0,
             rate_out: 0,
             certificate_end: Some(Duration::from_secs(1_900_000_000)),
