@@ -27,7 +27,9 @@ pub(super) fn read_values(main: &Path, environment: &Environment) -> Result<Valu
     let mut values = Values::default();
     values.read(main, "")?;
     let absolute = environment.folder.join(main);
-    if !environment.get("HOME").is_some_and(|home| absolute.starts_with(home)) {
+    // Containers and cron set `HOME=/` for a user without a home folder, and every file is below it.
+    let home = environment.get("HOME").filter(|home| Path::new(home).parent().is_some());
+    if !home.is_some_and(|home| absolute.starts_with(home)) {
         values.read_plugins(main)?;
     }
     values.read_projects(&environment.folder, &absolute)?;

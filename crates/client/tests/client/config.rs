@@ -162,6 +162,10 @@ fn settings_for_tasks_come_from_the_same_files_as_all_others() {
         TaskSettings::of(&config, environment).unwrap().region
     };
     assert_eq!(region(path.clone(), &environment(&[])).as_deref(), Some("eu"));
+    for none in ["/", "//", ""] {
+        let region = region(path.clone(), &environment(&[("HOME", none)]));
+        assert_eq!(region.as_deref(), Some("eu"), "HOME={none} is no home folder");
+    }
     for home in [folder, folder.parent().unwrap()] {
         let home = environment(&[("HOME", home.to_str().unwrap())]);
         assert_eq!(
