@@ -19,6 +19,8 @@ use crate::{
 /// only with the size of the file.
 pub struct File<'t> {
     path: &'t Path,
+    /// The folder at which relative paths start.
+    pub(crate) folder: PathBuf,
     pub(crate) text: &'t str,
     pub(crate) program: Program,
     root: DeTable<'t>,
@@ -76,7 +78,10 @@ impl<'t> File<'t> {
         }
         let root = root.into_inner();
         let offsets = entries("", &root).iter().map(|entry| (entry.key(), entry.offset)).collect();
-        Ok(Self { path, text, program, root, offsets, notes: RefCell::default() })
+        // Nodes and clients give paths to programs that they run in other folders.
+        let absolute = std::path::absolute(path).ok().filter(|_| program != Program::Gateway);
+        let folder = absolute.as_deref().unwrap_or(path).parent().unwrap_or(Path::new("")).into();
+        Ok(Self { path, folder, text, program, root, offsets, notes: RefCell::default() })
     }
 
     /// Returns the table of the whole file.
@@ -84,13 +89,9 @@ impl<'t> File<'t> {
         Table::new(self, String::new(), Some(&self.root))
     }
 
-    pub(crate) fn folder(&self) -> &Path {
-        self.path.parent().unwrap_or(Path::new(""))
-    }
-
     /// Returns the folder of the file, and those of all paths that were read from it.
     pub fn folders(&self) -> BTreeSet<PathBuf> {
-        self.notes.borrow().folders.iter().cloned().chain([self.folder().into()]).collect()
+        self.notes.borrow().folders.iter().cloned().chain([self.folder.clone()]).collect()
     }
 
     /// Returns the dotted keys that the program asked for, whether they are set or not.

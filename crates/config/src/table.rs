@@ -121,7 +121,7 @@ impl<'f> Table<'f> {
 
     /// Returns the path that the file means: a relative one starts at the file's folder.
     pub fn resolve(&self, path: impl AsRef<Path>) -> PathBuf {
-        let path = self.file.folder().join(path);
+        let path = self.file.folder.join(path);
         self.file.notes.borrow_mut().folders.extend(path.parent().map(Path::to_owned));
         path
     }

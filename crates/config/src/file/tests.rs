@@ -107,3 +107,14 @@ fn a_section_that_is_not_a_table_is_one_problem() {
     assert_eq!(file.root().section("link").text("listen").required(), None);
     assert_eq!(file.findings().problems.len(), 1);
 }
+
+#[test]
+fn paths_of_nodes_and_clients_are_valid_in_every_folder() {
+    let jobs = |program| {
+        let file = File::parse(Path::new("etc/f.toml"), "jobs = 'jobs'", program).unwrap();
+        file.root().path("jobs").or_default()
+    };
+    let absolute = std::env::current_dir().unwrap().join("etc/jobs");
+    assert_eq!([Program::Node, Program::Client].map(jobs), [absolute.as_path(); 2]);
+    assert_eq!(jobs(Program::Gateway), Path::new("etc/jobs"));
+}

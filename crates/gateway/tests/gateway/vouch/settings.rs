@@ -89,3 +89,66 @@ impl Fabric {
 pub(crate) fn check(fabric: &Fabric, settings: &str) -> Result<Arc<Vouching>, Vec<String>> {
     fabric.check(settings).map(|config| config.vouch.expect("it vouches"))
 }
+
+/// A configuration with relative paths in every key that names a file, but those of Vault. `LOGIN`
+/// stands for one way to log in.
+const ALL_FILES: &str = r#"
+fabric = "acme"
+region = "eu"
+export.collectives = ["mcollective"]
+identity.cas = { eu = "ca.pem" }
+policy = { file = "policy.toml", callers = { ca = "us-ca.pem", crl = ["us-revoked.pem"] } }
+audit.file = "audit.log"
+record.folder = "recordings"
+[broker]
+servers = ["tls://localhost:4222"]
+tls = { certificate = "gw.pem", key = "gw-key.pem", ca = "ca.pem" }
+LOGIN
+[link]
+listen = "127.0.0.1:7440"
+advertise = "eu-1.example.net:7440"
+tls = { certificate = "gw.pem", key = "gw-key.pem", ca = "ca.pem" }
+proxy = "http://proxy.example.net:3128"
+proxy_user = "eu"
+proxy_password_file = "gw.seed"
+[admin]
+listen = "unix:admin.sock"
+tls = { certificate = "gw.pem", key = "gw-key.pem", ca = "ca.pem" }
+[vouch]
+certificate = "eu.privileged.mcollective.pem"
+key = "eu.privileged.mcollective-key.pem"
+signer = { token = "gw.jwt", seed = "gw.seed" }
+[[vouch.callers]]
+from = ["us"]
+ca = "us-ca.pem"
+crl = ["us-revoked.pem"]
+callers = ["choria=*"]
+as = "choria={name}.us"
+token = "callers-of-us.jwt"
+"#;
+
+#[test]
+fn relative_paths_start_at_the_file_from_any_folder() {
+    let fabric = Fabric::new();
+    for name in ["ca.pem", "revoked.pem"] {
+        fs::copy(fabric.us.path(name), fabric.eu.path(&format!("us-{name}"))).unwrap();
+    }
+    fs::write(fabric.eu.path("policy.toml"), "[default]\n").unwrap();
+    let absolute = fabric.eu.path("").display().to_string();
+    let depth = std::env::current_dir().unwrap().components().count() - 1;
+    let relative = format!("{}{}", "../".repeat(depth), absolute.trim_start_matches('/'));
+    for login in [
+        "user = 'gw'\npassword_file = 'gw.seed'",
+        "token_file = 'gw.jwt'",
+        "choria = { token = 'gw.jwt', seed = 'gw.seed' }",
+    ] {
+        let text = ALL_FILES.replace("LOGIN", login);
+        let read = |folder: &str| {
+            let config =
+                config::check_text(format!("{folder}gateway.toml").as_ref(), &text).unwrap();
+            format!("{:?}", (&config.folders, config.vouch.as_ref().map(|vouch| vouch.settings())))
+        };
+        let [from, to] = [&relative, &absolute].map(|folder| folder.trim_end_matches('/'));
+        assert_eq!(read(&relative).replace(from, to), read(&absolute), "{login}");
+    }
+}
