@@ -17,6 +17,7 @@ mod file;
 mod lines;
 mod mistake;
 mod problem;
+mod size;
 mod table;
 
 pub use broker::{BrokerSection, TlsFiles};

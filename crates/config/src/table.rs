@@ -18,7 +18,9 @@ use toml::{
     de::{DeTable, DeValue, ValueDeserializer},
 };
 
-use crate::{Field, File, Findings, Program, lines::dotted, mistake::Mistake, readable};
+use crate::{
+    Field, File, Findings, Program, lines::dotted, mistake::Mistake, readable, size::Size,
+};
 
 /// A type that only checks that a value is a table.
 type AnyTable = BTreeMap<String, IgnoredAny>;
@@ -95,6 +97,11 @@ impl<'f> Table<'f> {
         field.try_map(|duration| if duration < shortest { Err(reason) } else { Ok(duration) })
     }
 
+    /// Asks for a number of bytes, or a size such as `128MiB`.
+    pub fn bytes<T: TryFrom<u64>>(&self, name: &str) -> Field<'f, T> {
+        self.get(name).try_map(Size::bytes)
+    }
+
     /// Asks for a path, and resolves it.
     pub fn path(&self, name: &str) -> Field<'f, PathBuf> {
         self.typed::<PathBuf>(name, Some("a string")).map(|path| self.resolve(path))
@@ -169,6 +176,13 @@ impl<'f> Table<'f> {
         texts: &[String],
     ) -> C {
         texts.iter().filter_map(|text| self.keep(name, text.parse())).collect()
+    }
+
+    /// Reports those of these keys that are set, because they belong in another file.
+    pub fn misplaced(&self, names: &[&str], file: &str) {
+        for name in names.iter().filter(|name| self.has(name) && self.ask(name).is_some()) {
+            self.problem(name, format_args!("is unknown here: it belongs in {file}"));
+        }
     }
 
     /// Warns of a setting that is valid but probably not intended.

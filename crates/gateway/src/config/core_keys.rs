@@ -87,7 +87,7 @@ fn hints(table: &Table<'_>, core: &mut Core) {
 
 fn events(table: &Table<'_>, core: &mut Core) {
     table.get("send").assign(&mut core.events.send);
-    table.get("bytes_per_second").positive().assign(&mut core.events.bytes_per_second);
+    table.bytes("bytes_per_second").positive().assign(&mut core.events.bytes_per_second);
     let receive = table.section("receive");
     let kinds = receive.get("kinds").or_default();
     core.events.receive = match regions(&receive, "from") {
@@ -99,10 +99,10 @@ fn events(table: &Table<'_>, core: &mut Core) {
 
 fn limits(table: &Table<'_>, limits: &mut Limits) {
     table.get("hops").positive().assign(&mut limits.hops);
-    table.get("frame_bytes").positive().assign(&mut limits.frame_bytes_max);
-    table.get("queue_bytes").positive().assign(&mut limits.queue_bytes_max);
-    table.get("retention_bytes").positive().assign(&mut limits.retention_bytes_max);
-    table.get("window_bytes").positive().assign(&mut limits.window_bytes);
+    table.bytes("frame_bytes").positive().assign(&mut limits.frame_bytes_max);
+    table.bytes("queue_bytes").positive().assign(&mut limits.queue_bytes_max);
+    table.bytes("retention_bytes").positive().assign(&mut limits.retention_bytes_max);
+    table.bytes("window_bytes").positive().assign(&mut limits.window_bytes);
     table.get("gateways").positive().assign(&mut limits.gateways_max);
     if limits.window_bytes < limits.frame_bytes_max.saturating_add(FRAME_OVERHEAD_MAX) {
         let reason = "must exceed limits.frame_bytes by 2 MiB, so that the largest frame fits";

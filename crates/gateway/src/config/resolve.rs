@@ -45,6 +45,9 @@ pub(super) fn config(path: &Path, text: &str) -> Result<Config, Problems> {
 /// all problems are reported.
 pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let root = file.root();
+    let policy_file = "the policy file, which [policy] file names";
+    root.misplaced(&["default", "accept", "follow_halts"], policy_file);
+    root.section("limits").misplaced(&["caller", "region", "regions"], policy_file);
     let files = Files::new(&root);
     let link = link(&root, &files);
     let identity = identity(&root, link.as_ref(), &files);
@@ -59,7 +62,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let log = log(&root.section("log"));
     let http = root.section("http").text("listen").try_map(address).optional();
     let drain_grace = root.section("drain").duration("grace").or(DRAIN_GRACE_DEFAULT);
-    let intake_bytes = root.section("limits").get("intake_bytes").positive();
+    let intake_bytes = root.section("limits").bytes("intake_bytes").positive();
     let intake_bytes = intake_bytes.or(INTAKE_BYTES_DEFAULT);
     let is_named = identity.fabric.is_some() && identity.region.is_some() && gateway.is_some();
     // An invalid name has been reported. The other keys are still checked, with a name in its place.
@@ -146,7 +149,7 @@ fn record(table: &Table<'_>) -> Option<Record> {
 
 fn disk_bytes(table: &Table<'_>, default: u64) -> u64 {
     let reason = format!("must be at least {DISK_BYTES_MIN}");
-    table.get("bytes_max").check(|bytes| *bytes >= DISK_BYTES_MIN, reason).or(default)
+    table.bytes("bytes_max").check(|bytes| *bytes >= DISK_BYTES_MIN, reason).or(default)
 }
 
 fn log(table: &Table<'_>) -> Log {

@@ -518,3 +518,33 @@ fn a_rule_that_names_callers_requires_keys_that_prove_them() {
     let no_key = format!("{SMALLEST}[policy]\ncallers = {{ issuers = {{ a = \"b\" }} }}\n");
     assert_problem(&self::problems(&authority, &no_key), "policy.callers.issuers: ");
 }
+
+#[test]
+fn sizes_take_units() {
+    let authority = authority();
+    let sizes = "[limits]\nqueue_bytes = '128MiB'\nintake_bytes = '2 GB'\nretention_bytes = 5\n\
+                 [events]\nbytes_per_second = '64kib'\n[audit]\nfile = 'a'\nbytes_max = '1TiB'\n";
+    let config = check_text(&authority, &format!("{SMALLEST}{sizes}")).unwrap();
+    assert_eq!((config.limits.queue_bytes_max, config.limits.retention_bytes_max), (128 << 20, 5));
+    assert_eq!((config.intake_bytes, config.events.bytes_per_second), (2_000_000_000, 64 << 10));
+    assert_eq!(config.audit.unwrap().bytes_max, 1 << 40);
+    for (size, expected) in [
+        ("'1.5GiB'", "\"1.5GiB\" is not a size: write a whole number and one of B, KiB"),
+        ("'128M'", "\"128M\" is not a size"),
+        ("-1", "expected a number of bytes, or a size such as"),
+        ("'0MiB'", "must be more than zero"),
+        ("'99999999999TiB'", "is too large"),
+    ] {
+        let text = format!("{SMALLEST}[limits]\nqueue_bytes = {size}\n");
+        assert_problem(&problems(&authority, &text), &format!("13 limits.queue_bytes: {expected}"));
+    }
+}
+
+#[test]
+fn a_key_of_the_other_file_is_reported_with_that_file() {
+    let text = format!("{SMALLEST}[limits]\ncaller = {{ per_second = 1, burst = 1 }}\n");
+    let [found] = &problems(&authority(), &text)[..] else { panic!("not one problem") };
+    assert!(found.starts_with("13 limits.caller: is unknown here: it belongs in the policy file"));
+    let found = policy_text(Path::new("policy.toml"), "[limits]\nhops = 4\n").unwrap_err();
+    assert!(found.to_string().ends_with("belongs in the gateway's configuration, gateway.toml"));
+}

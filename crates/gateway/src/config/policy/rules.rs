@@ -120,6 +120,16 @@ fn follow(root: &Table<'_>) -> Follow {
 }
 
 fn rates(table: &Table<'_>) -> RateLimits {
+    let of_gateway = [
+        "hops",
+        "frame_bytes",
+        "queue_bytes",
+        "retention_bytes",
+        "window_bytes",
+        "intake_bytes",
+        "gateways",
+    ];
+    table.misplaced(&of_gateway, "the gateway's configuration, gateway.toml");
     let regions: BTreeMap<String, RawRate> = table.get("regions").or_default();
     let regions = regions.into_iter().filter_map(|(name, raw)| {
         let key = format!("regions.{name}");
