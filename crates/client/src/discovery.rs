@@ -4,6 +4,7 @@ mod broadcast;
 mod external;
 mod inventory;
 mod list;
+mod mistake;
 mod puppetdb;
 mod source;
 

@@ -3,6 +3,8 @@
 //! Other libraries convert values while they read. That changes texts that look like numbers: the git
 //! hash `1234e5` becomes 123400000, and the version `1.10` becomes 1.1.
 
+mod typed;
+
 use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput, Tag};

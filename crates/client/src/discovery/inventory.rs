@@ -4,12 +4,13 @@
 use std::path::{Path, PathBuf};
 
 use antiphon_filter::{Matcher, Profile, UnknownValues};
-use antiphon_text::{YamlNode, read_text, yaml_documents};
+use antiphon_text::{read_text, yaml_documents};
 use antiphon_wire::{Collective, Filter};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::Discovered;
+use super::mistake::Mistake;
 use crate::filter::{FilterError, FilterWords};
 
 const SCHEMA: &str = "https://choria.io/schemas/choria/discovery/v1/inventory_file.json";
@@ -160,23 +161,28 @@ impl File {
             .map_err(|source| InventoryError::Read { path: path.to_owned(), source })?
             .content;
         let file = parse(&text).and_then(|file| match validation {
-            Validation::Strict => file.check().map(|()| file),
+            Validation::Strict => {
+                file.check().map(|()| file).map_err(|mistake| mistake.located(&text, 0))
+            }
             Validation::Off => Ok(file),
         });
         file.map_err(|problem| InventoryError::Invalid { path: path.to_owned(), problem })
     }
 
     /// Checks what Choria's schema requires.
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Result<(), Mistake> {
         known("the file", &self.unknown)?;
-        for group in &self.groups {
+        for (index, group) in self.groups.iter().enumerate() {
+            let here = |mistake: Mistake| mistake.at(index).at("groups");
             let place = format!("group {:?}", group.name);
-            known(&place, &group.unknown)?;
-            known(&format!("the filter of {place}"), &group.filter.unknown)?;
+            known(&place, &group.unknown).map_err(here)?;
+            let filter = known(&format!("the filter of {place}"), &group.filter.unknown);
+            filter.map_err(|mistake| here(mistake.at("filter")))?;
         }
-        for node in &self.nodes {
+        for (index, node) in self.nodes.iter().enumerate() {
+            let here = |mistake: Mistake| mistake.at(index).at("nodes");
             let place = format!("node {:?}", node.name);
-            known(&place, &node.unknown)?;
+            known(&place, &node.unknown).map_err(here)?;
             let fields = [
                 ("collectives", node.collectives.is_some()),
                 ("facts", node.facts.as_ref().is_some_and(Value::is_object)),
@@ -184,9 +190,9 @@ impl File {
                 ("agents", node.agents.is_some()),
             ];
             if let Some((missing, _)) = fields.iter().find(|(_, is_there)| !is_there) {
-                return Err(format!(
-                    "{place} has no {missing}; to accept that, add --do novalidate=1"
-                ));
+                let reason =
+                    format!("{place} has no {missing}; to accept that, add --do novalidate=1");
+                return Err(here(reason.into()));
             }
         }
         Ok(())
@@ -217,21 +223,19 @@ impl File {
     }
 }
 
-fn known(place: &str, unknown: &Map<String, Value>) -> Result<(), String> {
+fn known(place: &str, unknown: &Map<String, Value>) -> Result<(), Mistake> {
     match unknown.keys().next() {
-        Some(key) => Err(format!("{place} has an unknown key {key:?}")),
+        Some(key) => Err(Mistake::from(format!("{place} has an unknown key {key:?}")).at(key)),
         None => Ok(()),
     }
 }
 
 fn parse(text: &str) -> Result<File, String> {
-    // Errors of the JSON parser have the line, those of a value do not.
     let file: File = match text.trim_start().starts_with('{') {
         true => serde_json::from_str(text).map_err(|error| error.to_string())?,
         false => {
             let document = yaml_documents(text).next().ok_or("it is empty")?;
-            let value = document.map(YamlNode::into_value).map_err(|error| error.to_string())?;
-            serde_json::from_value(value).map_err(|error| error.to_string())?
+            document.and_then(File::deserialize).map_err(|error| error.to_string())?
         }
     };
     match file.schema == SCHEMA {

@@ -382,3 +382,26 @@ async fn an_external_program_that_fails_is_named_with_what_it_printed() {
     assert_eq!(err, "error: --dm external needs --do command=PROGRAM\n");
     assert!(is(code, 64));
 }
+
+#[tokio::test]
+async fn a_mistake_in_yaml_is_reported_with_its_line() {
+    let files = Files::new();
+    let config = client(&files, "");
+    let inventory = |old, new| ("inventory", INVENTORY.replacen(old, new, 1));
+    let list = |text: &str| ("flatfile", text.to_owned());
+    for ((method, text), problem) in [
+        (
+            inventory("[mcollective, eu]", "[{a: b}]"),
+            "line 8: invalid type: map, expected a string",
+        ),
+        (inventory("name: web1, ", ""), "line 7: missing field `name`"),
+        (inventory("filter: {compound", "filter: {compund"), "unknown key \"compund\" (line 4)"),
+        (inventory("classes: [], ", ""), "add --do novalidate=1 (line 9)"),
+        (list("nodes:\n- n1\n- 7\n"), "7 is not the name of a node (line 3)"),
+        (list("groups:\n- name: a\n  targets:\n  - n1\n  - [n2]\n"), "is not a target (line 5)"),
+    ] {
+        let file = format!("file={}", files.write("fleet.yaml", &text).display());
+        let (_, _, err) = find(&config, &["--dm", method, "--do", &file]).await;
+        assert!(err.contains(problem), "{problem}: {err}");
+    }
+}

@@ -9,6 +9,8 @@ use std::net::Ipv6Addr;
 
 use serde_json::{Map, Value};
 
+use crate::discovery::mistake::Mistake;
+
 type Fields = Map<String, Value>;
 
 /// The transport of a target if nothing else is configured.
@@ -37,20 +39,21 @@ pub(super) fn is_inventory(fields: &Fields) -> bool {
 ///
 /// # Errors
 /// Returns a description of the first target that is a group, or whose host is unknown.
-pub(super) fn hosts(inventory: &Fields) -> Result<Vec<String>, String> {
+pub(super) fn hosts(inventory: &Fields) -> Result<Vec<String>, Mistake> {
     let mut found = Inventory::default();
     found.add_group(inventory, &[])?;
     if let Some(group) = found.listed.iter().find(|listed| found.groups.contains(*listed)) {
         return Err(format!(
             "target {group:?} is the name of a group; OpenBolt does not accept groups as targets: \
              list the targets of the group instead"
-        ));
+        )
+        .into());
     }
     let host = |listed: &&str| {
         let name = found.aliases.get(listed).unwrap_or(listed);
         match found.hosts.get(name) {
             Some(Some(host)) => Ok((*host).to_owned()),
-            Some(None) => Err(format!("target {name:?} has no uri, so its host is unknown")),
+            Some(None) => Err(format!("target {name:?} has no uri, so its host is unknown").into()),
             None => Ok(host_of(name).to_owned()),
         }
     };
@@ -60,26 +63,29 @@ pub(super) fn hosts(inventory: &Fields) -> Result<Vec<String>, String> {
 impl<'v> Inventory<'v> {
     /// Adds the targets of a group and of the groups in it. `around` contains the `config` of the
     /// enclosing groups, starting with the outermost.
-    fn add_group(&mut self, group: &'v Fields, around: &[&'v Value]) -> Result<(), String> {
+    fn add_group(&mut self, group: &'v Fields, around: &[&'v Value]) -> Result<(), Mistake> {
         if group.contains_key("nodes") {
-            return Err("this is an inventory of version 1, which OpenBolt does not read either: \
-                        convert it with `bolt project migrate`"
-                .to_owned());
+            let reason = "this is an inventory of version 1, which OpenBolt does not read either: \
+                          convert it with `bolt project migrate`";
+            return Err(Mistake::from(reason).at("nodes"));
         }
         self.groups.extend(group.get("name").and_then(Value::as_str));
         let config = with_config(group, around);
-        for target in elements(group, "targets")? {
+        let elements = |key| elements(group, key).map_err(|reason| Mistake::from(reason).at(key));
+        for (index, target) in elements("targets")?.iter().enumerate() {
+            let here = |reason: String| Mistake::from(reason).at(index).at("targets");
             match target {
                 Value::String(listed) => self.listed.push(listed),
-                Value::Object(fields) => self.add_target(fields, &config)?,
+                Value::Object(fields) => self.add_target(fields, &config).map_err(here)?,
                 Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => {
-                    return Err(format!("{target} is not a target"));
+                    return Err(here(format!("{target} is not a target")));
                 }
             }
         }
-        for inner in elements(group, "groups")? {
-            let inner = inner.as_object().ok_or_else(|| format!("{inner} is not a group"))?;
-            self.add_group(inner, &config)?;
+        for (index, inner) in elements("groups")?.iter().enumerate() {
+            let inner = inner.as_object().ok_or_else(|| format!("{inner} is not a group").into());
+            let added = inner.and_then(|inner| self.add_group(inner, &config));
+            added.map_err(|mistake| mistake.at(index).at("groups"))?;
         }
         Ok(())
     }
@@ -163,7 +169,7 @@ mod tests {
     fn read(inventory: &Value) -> Result<Vec<String>, String> {
         let fields = inventory.as_object().unwrap();
         assert!(is_inventory(fields));
-        hosts(fields)
+        hosts(fields).map_err(|mistake| mistake.reason)
     }
 
     #[test]

@@ -6,6 +6,7 @@ use antiphon_text::{YamlNode, yaml_documents};
 use serde_json::{Map, Value};
 
 use super::{Names, inventory};
+use crate::discovery::mistake::Mistake;
 
 /// The keys that contain a list, in results of requests, in Choria's inventories and in the output
 /// of other tools.
@@ -21,16 +22,17 @@ const NAMES: [&str; 8] =
 /// Returns a description of the mistake, on one line.
 pub(super) fn names(text: &str) -> Result<Names, String> {
     let mut names = Names::default();
-    for value in documents(text)? {
+    for (index, value) in documents(text)?.into_iter().enumerate() {
+        let located = |mistake: Mistake| mistake.located(text, index);
         match value.as_object().filter(|fields| inventory::is_inventory(fields)) {
             // A target may be in several groups.
             Some(fields) => {
                 let mut seen = BTreeSet::new();
-                let hosts = inventory::hosts(fields)?.into_iter();
+                let hosts = inventory::hosts(fields).map_err(located)?.into_iter();
                 let new = hosts.filter(|host| seen.insert(host.clone()));
                 names.found.extend(new.map(|host| (host, None)));
             }
-            None => add(value, &mut names)?,
+            None => add(value, &mut names).map_err(located)?,
         }
     }
     Ok(names)
@@ -48,22 +50,26 @@ fn documents(text: &str) -> Result<Vec<Value>, String> {
     })
 }
 
-fn add(value: Value, names: &mut Names) -> Result<(), String> {
+fn add(value: Value, names: &mut Names) -> Result<(), Mistake> {
     match value {
         Value::String(name) => names.found.push((name, None)),
-        Value::Array(values) => values.into_iter().try_for_each(|value| add(value, names))?,
+        Value::Array(values) => {
+            for (index, value) in values.into_iter().enumerate() {
+                add(value, names).map_err(|mistake| mistake.at(index))?;
+            }
+        }
         Value::Object(fields) => return add_fields(fields, names),
         Value::Null => {}
         Value::Bool(_) | Value::Number(_) => {
-            return Err(format!("{value} is not the name of a node"));
+            return Err(format!("{value} is not the name of a node").into());
         }
     }
     Ok(())
 }
 
-fn add_fields(mut fields: Map<String, Value>, names: &mut Names) -> Result<(), String> {
-    if let Some(list) = LISTS.iter().find_map(|key| fields.remove(*key)) {
-        return add(list, names);
+fn add_fields(mut fields: Map<String, Value>, names: &mut Names) -> Result<(), Mistake> {
+    if let Some((key, list)) = LISTS.iter().find_map(|key| fields.remove_entry(*key)) {
+        return add(list, names).map_err(|mistake| mistake.at(key));
     }
     match NAMES.iter().find_map(|key| fields.get(*key)?.as_str()) {
         Some(name) if fields.get("statuscode").is_some_and(|code| *code != 0) => {
@@ -72,7 +78,9 @@ fn add_fields(mut fields: Map<String, Value>, names: &mut Names) -> Result<(), S
         Some(name) => names.found.push((name.to_owned(), None)),
         None => {
             let keys: Vec<_> = fields.keys().take(5).map(String::as_str).collect();
-            return Err(format!("no node name in an object with the keys {}", keys.join(", ")));
+            return Err(
+                format!("no node name in an object with the keys {}", keys.join(", ")).into()
+            );
         }
     }
     Ok(())

@@ -1,0 +1,34 @@
+//! Mistakes in a file of nodes that was parsed as JSON or YAML, and their lines.
+
+use std::fmt::Display;
+
+use antiphon_text::yaml_documents;
+
+/// A mistake, and the keys and list indices that lead to it.
+#[derive(Debug)]
+pub(super) struct Mistake {
+    path: Vec<String>,
+    pub(super) reason: String,
+}
+
+impl<T: Into<String>> From<T> for Mistake {
+    fn from(reason: T) -> Self {
+        Self { path: Vec::new(), reason: reason.into() }
+    }
+}
+
+impl Mistake {
+    /// Returns the mistake as seen from the map or list that has its value at `step`.
+    pub(super) fn at(mut self, step: impl Display) -> Self {
+        self.path.insert(0, step.to_string());
+        self
+    }
+
+    /// Returns the reason with its line in a document of the text. JSON is also YAML.
+    pub(super) fn located(self, text: &str, document: usize) -> String {
+        match yaml_documents(text).nth(document) {
+            Some(Ok(root)) => format!("{} (line {})", self.reason, root.line_of(&self.path)),
+            Some(Err(_)) | None => self.reason,
+        }
+    }
+}
