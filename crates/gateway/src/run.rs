@@ -91,6 +91,8 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     let mut signals = Signals::new().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
+    let file = config.file.clone();
+    let at_start = tokio::fs::read(&file).await.ok();
     let watchdog = Watchdog::start();
     let mut notified = false;
     let environment = {
@@ -120,8 +122,14 @@ async fn drive(config: Config) -> anyhow::Result<()> {
         tokio::select! {
             ended = &mut wait => return Ok(ended?),
             () = signals.next() => break,
-            // An error means that the shell has ended, which `wait` reports.
-            _ = hangup.recv() => drop(policies.reload(Purpose::Apply, "SIGHUP").await),
+            _ = hangup.recv() => {
+                // An error means that the shell has ended, which `wait` reports.
+                drop(policies.reload(Purpose::Apply, "SIGHUP").await);
+                if tokio::fs::read(&file).await.ok() != at_start {
+                    let file = file.display();
+                    tracing::warn!(%file, "the configuration has changed: restart the gateway to apply it");
+                }
+            }
         }
     }
     notify(NotifyState::Stopping);

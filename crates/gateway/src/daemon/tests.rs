@@ -393,3 +393,12 @@ async fn the_configured_policy_is_read_again() {
     assert!(!policies.reload(Purpose::Apply, "SIGHUP").await.unwrap().applied);
     assert_eq!(accept_rules(&*fabric.report("eu-1").await), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn reload_without_a_policy_file_leaves_no_fault() {
+    let fabric = Fabric::of(&["eu-1"]).await;
+    let outcome =
+        fabric.gateways["eu-1"].policies().reload(Purpose::Apply, "SIGHUP").await.unwrap();
+    assert!(!outcome.applied && outcome.problems[0].contains("no policy file is configured"));
+    assert_eq!(fabric.report("eu-1").await.daemon.policy.refused, None);
+}

@@ -34,15 +34,17 @@ impl Policies {
     /// # Errors
     /// Returns an error if the shell has ended.
     pub async fn reload(&self, purpose: Purpose, by: &str) -> Result<PolicyOutcome, ShellGone> {
-        let files = Arc::clone(&self.source);
-        let read = off_loop(move || match &files.file {
-            Some(file) => {
-                with_problem_texts(files.read(file)).and_then(|policy| with_callers(&files, policy))
-            }
-            None => Err(vec!["no policy file is configured: set file in [policy]".to_owned()]),
+        // Without a file, no policy was refused, so the report must not show a fault.
+        let Some(file) = self.source.file.clone() else {
+            let problems = vec!["no policy file is configured: set file in [policy]".to_owned()];
+            let schema = OUTCOME_SCHEMA.to_owned();
+            return Ok(PolicyOutcome { schema, problems, ..PolicyOutcome::default() });
+        };
+        let (files, name) = (Arc::clone(&self.source), file.display().to_string());
+        let read = off_loop(move || {
+            with_problem_texts(files.read(&file)).and_then(|policy| with_callers(&files, policy))
         });
-        let name = self.source.file.as_ref().map(|file| file.display().to_string());
-        self.order(read.await, name.unwrap_or_default(), purpose, by).await
+        self.order(read.await, name, purpose, by).await
     }
 
     /// Reads a policy from a text; `name` is its file name, for messages.
