@@ -105,10 +105,9 @@ impl Client {
     async fn open(&self, url: &Uri, deadline: Deadline) -> Result<Connection, Error> {
         let server = Server::of(url, self.tls.as_ref())?;
         let proxy = self.proxies.as_ref().and_then(|proxies| proxies.for_url(url));
-        let stream = match proxy {
-            Some(proxy) => proxy.connect(&server, self.tls.as_ref(), deadline).await?,
-            None => server.connect(deadline).await?,
-        };
-        Connection::over(stream).await
+        match proxy {
+            Some(proxy) => proxy.open(&server, self.tls.as_ref(), deadline).await,
+            None => Connection::over(server.connect(deadline).await?).await,
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use http::header::{Entry, HOST, HeaderValue, USER_AGENT};
+use http::header::{Entry, HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use http::{Request, Response, Uri};
 use http_body_util::Full;
 use hyper::client::conn::http1::{self, SendRequest};
@@ -12,6 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::body::Body;
 use crate::error::Error;
+use crate::proxy::Proxy;
 use crate::stream::Stream;
 use crate::time::{Deadline, TimeLimit};
 
@@ -25,6 +26,8 @@ pub struct Connection {
     sender: SendRequest<Full<Bytes>>,
     /// The task that drives the connection.
     driver: Arc<AbortOnDropHandle<()>>,
+    /// The proxy at the other end, if that forwards the requests to the server.
+    proxy: Option<Proxy>,
 }
 
 impl Connection {
@@ -32,7 +35,11 @@ impl Connection {
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // The request that is under way gets the error.
         let driver = tokio::spawn(async { connection.await.unwrap_or_default() });
-        Ok(Self { sender, driver: Arc::new(AbortOnDropHandle::new(driver)) })
+        Ok(Self { sender, driver: Arc::new(AbortOnDropHandle::new(driver)), proxy: None })
+    }
+
+    pub(crate) fn forwarded_by(self, proxy: Proxy) -> Self {
+        Self { proxy: Some(proxy), ..self }
     }
 
     /// Sends a request, and returns the answer whatever its status is. The answer to the previous
@@ -54,7 +61,7 @@ impl Connection {
         limit: TimeLimit,
         deadline: Deadline,
     ) -> Result<Response<Body>, Error> {
-        let request = prepared(request)?;
+        let request = prepared(request, self.proxy.as_ref())?;
         let answer = async {
             self.sender.ready().await?;
             Ok(self.sender.send_request(request).await?)
@@ -64,17 +71,21 @@ impl Connection {
     }
 }
 
-/// Moves the server from the URL to a header, as HTTP/1.1 requires.
-fn prepared(request: Request<Bytes>) -> Result<Request<Full<Bytes>>, Error> {
+/// Moves the server from the URL to a header, as HTTP/1.1 requires. A proxy needs it in both.
+fn prepared(request: Request<Bytes>, proxy: Option<&Proxy>) -> Result<Request<Full<Bytes>>, Error> {
     let (mut head, body) = request.into_parts();
-    let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
-    let path = path.parse::<Uri>().map_err(http::Error::from)?;
-    let url = std::mem::replace(&mut head.uri, path);
+    let url = std::mem::take(&mut head.uri);
+    let authority = url.authority().map_or("", |authority| authority.as_str());
+    // A user and password before the host are not sent.
+    let host = authority.rsplit('@').next().unwrap_or_default();
+    let path = url.path_and_query().map_or("/", |path| path.as_str());
+    let target = proxy.map_or_else(|| path.to_owned(), |_| format!("http://{host}{path}"));
+    head.uri = target.parse::<Uri>().map_err(http::Error::from)?;
     if let Entry::Vacant(entry) = head.headers.entry(HOST) {
-        let authority = url.authority().map_or("", |authority| authority.as_str());
-        // A user and password before the host are not part of the header.
-        let host = authority.rsplit('@').next().unwrap_or_default();
         entry.insert(HeaderValue::from_str(host).map_err(http::Error::from)?);
+    }
+    if let Some(login) = proxy.and_then(|proxy| proxy.login.clone()) {
+        head.headers.insert(PROXY_AUTHORIZATION, login);
     }
     head.headers.entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
     Ok(Request::from_parts(head, Full::new(body)))

@@ -15,14 +15,10 @@ use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::connection::Connection;
 use crate::error::Error;
 use crate::stream::{Server, Stream};
 use crate::time::Deadline;
-
-/// The environment variables that can name a proxy. The first one with an HTTP proxy counts, for all
-/// URLs.
-const VARIABLES: [&str; 6] =
-    ["ALL_PROXY", "all_proxy", "HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"];
 
 /// The proxies that the environment names.
 pub(crate) struct Proxies(Matcher);
@@ -32,18 +28,27 @@ impl Proxies {
         Self::of(|name| std::env::var(name).ok())
     }
 
-    /// Reads the variables through a function.
+    /// Reads the variables through a function. As in curl, the variable for the scheme of a URL comes
+    /// before `all_proxy`, and a name in lower case before the same in upper case.
     pub(crate) fn of(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let mut values = VARIABLES.iter().filter_map(|name| variable(name));
-        let proxy = values.find(|value| is_http(value)).unwrap_or_default();
-        let exceptions = variable("NO_PROXY").or_else(|| variable("no_proxy")).unwrap_or_default();
-        Self::new(&proxy, &exceptions)
+        let values =
+            |name: &str| [variable(name), variable(&name.to_uppercase())].into_iter().flatten();
+        let proxy = |name| values(name).chain(values("all_proxy")).find(|value| is_http(value));
+        let [http, https] =
+            ["http_proxy", "https_proxy"].map(|name| proxy(name).unwrap_or_default());
+        let exceptions = values("no_proxy").find(|value| !value.is_empty()).unwrap_or_default();
+        Self::new(&http, &https, &exceptions)
     }
 
-    /// Uses one proxy for all servers but those in `exceptions`, which has the form of `NO_PROXY`.
-    fn new(proxy: &str, exceptions: &str) -> Self {
+    /// Uses a proxy for each scheme, but not for the servers in `exceptions`, which has the form of
+    /// `no_proxy`.
+    fn new(http: &str, https: &str, exceptions: &str) -> Self {
+        // The library applies `*` only to names, not to addresses.
+        if exceptions.split(',').any(|exception| exception.trim() == "*") {
+            return Self(Matcher::builder().build());
+        }
         // The library knows `.example.net`, but not `*.example.net`.
-        Self(Matcher::builder().all(proxy).no(exceptions.replace("*.", ".")).build())
+        Self(Matcher::builder().http(http).https(https).no(exceptions.replace("*.", ".")).build())
     }
 
     /// Returns the proxy for a URL. `None` if the server is reached directly.
@@ -72,7 +77,7 @@ impl HttpProxy {
     /// begin with a dot, addresses and networks.
     #[must_use]
     pub fn new(url: Uri, exceptions: &[String]) -> Self {
-        let proxies = Proxies::new(&url.to_string(), &exceptions.join(","));
+        let proxies = Proxies::new("", &url.to_string(), &exceptions.join(","));
         Self { url, proxies: Arc::new(proxies) }
     }
 
@@ -117,12 +122,30 @@ fn basic_login((user, password): (&str, &str)) -> Result<HeaderValue, Error> {
 }
 
 /// An HTTP proxy, and the login for it.
+#[derive(Debug)]
 pub(crate) struct Proxy {
-    url: Uri,
-    login: Option<HeaderValue>,
+    pub(crate) url: Uri,
+    pub(crate) login: Option<HeaderValue>,
 }
 
 impl Proxy {
+    /// Opens a connection for requests to a server. The proxy forwards plain HTTP itself, because
+    /// most proxies allow tunnels only to port 443.
+    pub(crate) async fn open(
+        self,
+        server: &Server,
+        tls: Option<&Arc<ClientConfig>>,
+        deadline: Deadline,
+    ) -> Result<Connection, Error> {
+        if server.tls.is_some() {
+            return Connection::over(self.connect(server, tls, deadline).await?).await;
+        }
+        let proxy = Server::of(&self.url, tls)?;
+        let failed = |error| Error::new(format!("proxy {}: {error}", proxy.authority()));
+        let stream = proxy.connect(deadline).await.map_err(failed)?;
+        Ok(Connection::over(stream).await?.forwarded_by(self))
+    }
+
     /// Connects to a server through the proxy. `tls` contains the TLS settings for the proxy itself.
     pub(crate) async fn connect(
         &self,

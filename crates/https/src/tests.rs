@@ -102,6 +102,42 @@ async fn a_proxy_connects_us_to_the_server() {
     assert_eq!(error, "connection refused");
 }
 
+#[tokio::test]
+async fn proxy_gets_plain_http_without_a_tunnel() {
+    let (proxy, server) = (Running::echoing().await, Running::closing().await);
+    let address = format!("http://a:b@{}", proxy.address);
+    let proxies = Proxies::of(|name| (name == "http_proxy").then(|| address.clone()));
+    let request = get(&format!("http://me:secret@{}/hook?x=1", server.address));
+    let head = text(Client::new(None).through(proxies).send(request, LIMIT).await.unwrap()).await;
+    assert!(
+        head.starts_with(&format!("GET http://{}/hook?x=1 HTTP/1.1", server.address)),
+        "{head}"
+    );
+    assert!(head.contains("proxy-authorization: Basic YTpi"), "{head}");
+}
+
+#[test]
+fn proxy_is_chosen_as_by_curl() {
+    for (variables, url, expected) in [
+        ("https_proxy=s:1", "http://a.test", None),
+        ("http_proxy=h:1", "https://a.test", None),
+        ("http_proxy=h:1 https_proxy=s:1 all_proxy=all:1", "http://a.test", Some("h:1")),
+        ("HTTPS_PROXY=upper:1 https_proxy=s:1 ALL_PROXY=all:1", "https://a.test", Some("s:1")),
+        ("https_proxy= ALL_PROXY=all:1", "https://a.test", Some("all:1")),
+        ("all_proxy=all:1 no_proxy=*", "http://192.0.2.1", None),
+        ("all_proxy=all:1 no_proxy=*", "https://[2001:db8::1]", None),
+        ("all_proxy=all:1 no_proxy=b.test NO_PROXY=a.test", "http://a.test", Some("all:1")),
+    ] {
+        let proxies = Proxies::of(|name| {
+            let mut pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
+            pairs.find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
+        });
+        let proxy = proxies.for_url(&url.parse().unwrap());
+        let found = proxy.as_ref().and_then(|proxy| proxy.url.authority());
+        assert_eq!(found.map(|found| found.as_str()), expected, "{variables} {url}");
+    }
+}
+
 /// Opens a connection to a server that sends these parts after the request, each after a second.
 async fn slow(
     parts: &'static [&'static str],

@@ -70,6 +70,19 @@ impl Running {
         .await
     }
 
+    /// Answers each request with its head.
+    pub(super) async fn echoing() -> Self {
+        Self::start(|mut client| async move {
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(client.read_u8().await.unwrap());
+            }
+            let status = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", head.len());
+            client.write_all(&[status.into_bytes(), head].concat()).await.unwrap();
+        })
+        .await
+    }
+
     /// Connects clients to the servers that they name with `CONNECT`.
     pub(super) async fn proxy() -> Self {
         Self::start(|mut client| async move {
