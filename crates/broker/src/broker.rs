@@ -47,7 +47,10 @@ pub fn connect(config: BrokerConfig, shutdown: CancellationToken) -> Result<Brok
     let (event_sender, events) = mpsc::channel(config.queue_len_max);
     let budget = MemoryBudget::new(config.memory_bytes_max);
     let stats = Arc::new(Stats::default());
-    let servers = Servers::new(config.servers.clone(), config.discover, config.first);
+    let mut servers = Servers::new(config.servers.clone(), config.discover, config.first);
+    if config.spread {
+        servers.shuffle();
+    }
     let state = AdapterState::new(servers, stats.clone());
     let port = PortEnd::new(command_receiver, event_sender, state, shutdown);
     let task = tokio::spawn(Driver::new(config, port, budget.clone()).run());

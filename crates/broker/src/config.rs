@@ -1,6 +1,11 @@
 //! Configuration of a broker connection.
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    hash::{BuildHasher, RandomState},
+    sync::Arc,
+    time::Duration,
+};
 
 use rustls::ClientConfig;
 use tokio::sync::watch;
@@ -55,6 +60,9 @@ pub struct BrokerConfig {
     /// first if a name has several. Both wrap around. Redundant clients use different numbers, so
     /// that they do not lose the same server at once.
     pub first: usize,
+    /// If true, this is one of many clients with the same settings. It then tries the servers in an
+    /// order of its own, and leaves one that is about to stop after a random pause.
+    pub spread: bool,
     /// The time limit for connecting to one address of a server, and again for the log-in.
     pub connect_timeout: Duration,
     /// If true, our subscriptions also receive our own messages, as in Choria's clients.
@@ -85,6 +93,7 @@ impl BrokerConfig {
             memory_bytes_max: MEMORY_BYTES_DEFAULT,
             queue_len_max: QUEUE_LEN_DEFAULT,
             first: 0,
+            spread: false,
             connect_timeout: CONNECT_TIMEOUT_DEFAULT,
             echo: true,
             ping_interval: PING_INTERVAL_DEFAULT,
@@ -93,6 +102,14 @@ impl BrokerConfig {
             discover: true,
             limits_interval: None,
         }
+    }
+
+    /// Sets `spread`, and starts with a random one of the addresses of a name.
+    #[must_use]
+    pub fn spread(self) -> Self {
+        let first =
+            usize::try_from(RandomState::new().hash_one(&self.name) >> 48).unwrap_or_default();
+        Self { spread: true, first, ..self }
     }
 
     /// Checks everything that can be checked without a connection.

@@ -3,6 +3,8 @@
 
 mod url;
 
+use std::hash::{BuildHasher, RandomState};
+
 pub(crate) use url::Scheme;
 pub use url::{ServerUrl, ServerUrlError};
 
@@ -35,6 +37,8 @@ pub(crate) struct Servers {
     first: usize,
     /// The last one that was tried.
     last: Option<ServerUrl>,
+    /// The key of this client's own order of servers; `None`: they keep the order of their lists.
+    order: Option<RandomState>,
 }
 
 impl Servers {
@@ -42,7 +46,14 @@ impl Servers {
     /// advertises others.
     pub(crate) fn new(configured: Vec<ServerUrl>, discover: bool, first: usize) -> Self {
         let configured = configured.into_iter().map(Server::configured).collect();
-        Self { configured, discovered: Vec::new(), discover, first, last: None }
+        Self { configured, discovered: Vec::new(), discover, first, last: None, order: None }
+    }
+
+    /// Tries the servers in a random order, which stays the same when the cluster advertises them
+    /// again. So the clients of a server that stops do not all move to the same one.
+    pub(crate) fn shuffle(&mut self) {
+        let order = self.order.insert(RandomState::new());
+        self.configured.sort_by_cached_key(|server| order.hash_one(server.url.to_string()));
     }
 
     /// Replaces the configured servers by those from DNS. Discovered servers stay.
@@ -89,6 +100,9 @@ impl Servers {
                 discovered.push(server);
             }
         }
+        if let Some(order) = &self.order {
+            discovered.sort_by_cached_key(|server| order.hash_one(server.url.to_string()));
+        }
         self.discovered = discovered;
     }
 
@@ -118,6 +132,19 @@ mod tests {
 
     fn turns(servers: &mut Servers, count: usize) -> Vec<String> {
         (0..count).map(|_| servers.take_turn().unwrap().url.to_string()).collect()
+    }
+
+    #[test]
+    fn shuffled_clients_spread_over_servers_and_over_their_successors() {
+        let mut orders = std::collections::BTreeSet::new();
+        for _ in 0..1000 {
+            let mut servers = servers(&["a:1", "b:1", "c:1"]);
+            servers.shuffle();
+            let sender = servers.all().next().unwrap().clone();
+            servers.learn(&sender, &["d:1".to_owned(), "e:1".to_owned()]);
+            orders.insert(turns(&mut servers, 5));
+        }
+        assert_eq!(orders.len(), 6 * 2, "every order of the configured and the discovered servers");
     }
 
     #[test]

@@ -81,7 +81,7 @@ fn broker_config(profile: &Profile, signer: &Signer) -> Result<BrokerConfig, Con
         None => None,
     };
     let tls = tls.map(|config| TlsOptions::fixed(Arc::new(config)));
-    let mut broker = section.connection(signer.caller().as_str(), tls);
+    let mut broker = section.connection(signer.caller().as_str(), tls).spread();
     broker.srv = config.srv.clone();
     broker.connect_timeout = config.connect_timeout;
     Ok(broker)

@@ -50,6 +50,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Pause between attempts to find another server, when ours is about to stop. It has announced that
 /// about ten seconds before (nats-server's `lame_duck_grace_period`).
 const LEAVE_PAUSE: Duration = Duration::from_millis(250);
+/// Longest pause before one of many clients leaves such a server. It leaves time for further
+/// attempts, also within the five seconds that our Helm chart sets.
+const LEAVE_SPREAD: Duration = Duration::from_secs(3);
 /// The most bytes of messages that may arrive before the server has confirmed our subscriptions.
 /// Beyond it, the adapter no longer waits for the confirmation.
 const EARLY_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -195,13 +198,23 @@ impl Handover {
                 (Toward::Same(address), pause)
             }
             Purpose::Limits => (Toward::Same(address), Duration::ZERO),
-            Purpose::LameDuck => (Toward::Other(address), LEAVE_PAUSE),
+            Purpose::LameDuck => (Toward::Other(address), self.leave_pause()),
         };
         self.purpose = purpose;
         self.state = State::Dialling(Box::pin(async move {
             sleep(pause).await;
             dial(server, toward, &config).await
         }));
+    }
+
+    /// Returns the pause before the next attempt to leave a server that is about to stop. It tells all
+    /// its clients at the same moment, so the first attempts of many are spread.
+    fn leave_pause(&self) -> Duration {
+        if !self.config.spread || self.purpose == Purpose::LameDuck {
+            return LEAVE_PAUSE;
+        }
+        // `jittered` returns between half and all of a time.
+        (jittered(LEAVE_SPREAD) * 2).saturating_sub(LEAVE_SPREAD)
     }
 
     /// Subscribes the new connection to everything that the current one is subscribed to.
@@ -322,6 +335,17 @@ mod tests {
             assert!((publishes_for..publishes_for + STEP * 2).contains(&after), "{after:?}");
             assert!(handover.take_successor().is_some());
         }
+    }
+
+    #[test]
+    fn lame_duck_is_left_at_different_times_by_many_clients() {
+        let config = BrokerConfig::new(vec!["a:1".parse().unwrap()], "test");
+        assert_eq!(Handover::new(config.clone(), None).leave_pause(), LEAVE_PAUSE);
+        let mut handover = Handover::new(config.spread(), None);
+        let seconds = (0..1000).map(|_| handover.leave_pause().as_secs().min(2));
+        assert_eq!(seconds.collect::<std::collections::BTreeSet<_>>(), [0, 1, 2].into());
+        handover.purpose = Purpose::LameDuck;
+        assert_eq!(handover.leave_pause(), LEAVE_PAUSE, "further attempts follow quickly");
     }
 
     /// The time after which the pump cancels `next_event` for other work.

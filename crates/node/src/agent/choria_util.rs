@@ -90,7 +90,7 @@ impl<'a> ClientOptions<'a> {
         let broker = &node.config.broker;
         Self {
             servers: broker.common.servers.iter().map(ToString::to_string).collect(),
-            dont_randomize_servers: true,
+            dont_randomize_servers: false,
             name: node.identity(),
             pedantic: false,
             secure: broker.tls.is_some(),

@@ -23,7 +23,7 @@ pub(super) fn open(
     let wrong = |detail: String| StartError::Broker { identity: name.to_owned(), detail };
     let tls = settings.tls.as_ref().map(Renewal::new).transpose().map_err(wrong)?;
     let (renewal, tls) = tls.unzip();
-    let mut broker = settings.common.connection(name, tls);
+    let mut broker = settings.common.connection(name, tls).spread();
     broker.srv = settings.srv.clone();
     broker.connect_timeout = settings.connect_timeout;
     broker.queue_len_max = QUEUE_LEN;
