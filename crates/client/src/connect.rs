@@ -7,7 +7,7 @@ use antiphon_broker::{
     Auth, AuthError, BrokerConfig, ConfigError, Secret, ServerUrl, ServerUrlError, TlsOptions,
 };
 use antiphon_config::BrokerSection;
-use antiphon_identity::tls::{BrokerTls, UnknownCurves, broker_client_config};
+use antiphon_identity::tls::{UnknownCurves, broker_client_config};
 use antiphon_identity::{Credentials, CredentialsError, TrustBundle};
 use rustls::ClientConfig;
 use tokio_util::sync::CancellationToken;
@@ -73,10 +73,15 @@ fn broker_config(profile: &Profile, signer: &Signer) -> Result<BrokerConfig, Con
     let config = &profile.config;
     let servers: Result<Vec<ServerUrl>, _> =
         config.brokers.iter().map(|server| server.parse()).collect();
-    let handshake_first = profile.handshake_first;
-    let section = BrokerSection { servers: servers?, handshake_first, auth: auth(profile) };
+    let Profile { handshake_first, legacy_certificates, .. } = *profile;
+    let section = BrokerSection {
+        servers: servers?,
+        handshake_first,
+        legacy_certificates,
+        auth: auth(profile),
+    };
     let tls = match &config.tls {
-        Some(files) => Some(tls_config(files, &profile.tls)?),
+        Some(files) => Some(tls_config(files, profile)?),
         None if profile.anonymous_tls => Some(profile.tls.client_config(None, None)?),
         None => None,
     };
@@ -128,9 +133,9 @@ pub(crate) fn client_tls(files: &TlsFiles) -> Result<ClientConfig, CredentialsEr
     Ok(broker_client_config(&trust, own.as_ref()))
 }
 
-fn tls_config(files: &TlsFiles, rules: &BrokerTls) -> Result<ClientConfig, ConnectError> {
+fn tls_config(files: &TlsFiles, profile: &Profile) -> Result<ClientConfig, ConnectError> {
     let (trust, own) = read_tls(files)?;
-    Ok(rules.client_config(Some(&trust), own.as_ref())?)
+    Ok(profile.tls.client_config_with(Some(&trust), own.as_ref(), profile.legacy_certificates)?)
 }
 
 /// Reads the CA certificates, and the client's own certificate if there is one.

@@ -13,6 +13,8 @@ pub struct BrokerSection {
     pub servers: Vec<ServerUrl>,
     /// True if the servers expect TLS before they send anything (`handshake_first` of nats-server).
     pub handshake_first: bool,
+    /// True if a server's certificate without alternative names is accepted by its Common Name.
+    pub legacy_certificates: bool,
     /// The log-in besides a certificate. Secrets stay in their files until a connection needs them.
     pub auth: Auth,
 }
@@ -38,6 +40,7 @@ impl BrokerSection {
         Self {
             servers: servers.try_each(|text| server(&text)).required().unwrap_or_default(),
             handshake_first: table.flag("handshake_first").or(false),
+            legacy_certificates: table.flag("legacy_certificates").or(false),
             auth: auth(table).unwrap_or(Auth::Anonymous),
         }
     }

@@ -5,10 +5,11 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
 use antiphon_broker::{Broker, ConfigError, MonitorUrl, Monitors, TlsOptions};
+use antiphon_config::BrokerSection;
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
     Credentials, CredentialsError, NamesError,
-    tls::broker_client_config,
+    tls::BrokerTls,
     vault::{Keeper, VaultError},
 };
 use ring::rand::{SecureRandom, SystemRandom};
@@ -146,7 +147,7 @@ pub(crate) fn monitor_tls(
     own: &OwnCertificates,
 ) -> Result<Option<TlsOptions>, EnvironmentError> {
     let tls = config.broker.tls.as_ref().filter(|_| wants_tls(config));
-    tls.map(|tls| broker_tls(Use::Monitor, tls, own)).transpose()
+    tls.map(|tls| broker_tls(Use::Monitor, tls, &config.broker.common, own)).transpose()
 }
 
 fn wants_tls(config: &Config) -> bool {
@@ -161,7 +162,11 @@ pub(crate) fn broker(
     echo: bool,
 ) -> Result<Broker, EnvironmentError> {
     let name = format!("antiphon {} {}", config.region, config.gateway);
-    let tls = config.broker.tls.as_ref().map(|tls| broker_tls(Use::Broker, tls, own));
+    let tls = config
+        .broker
+        .tls
+        .as_ref()
+        .map(|tls| broker_tls(Use::Broker, tls, &config.broker.common, own));
     let mut options = config.broker.common.connection(&name, tls.transpose()?);
     options.first = first_server(config.gateway.as_str());
     options.echo = echo;
@@ -178,9 +183,14 @@ pub(crate) fn broker(
 fn broker_tls(
     of: Use,
     tls: &TlsFiles,
+    section: &BrokerSection,
     own: &OwnCertificates,
 ) -> Result<TlsOptions, EnvironmentError> {
-    let client = |own: &Credentials| Arc::new(broker_client_config(own.trust(), Some(own)));
+    let legacy = section.legacy_certificates;
+    let client = move |own: &Credentials| {
+        let config = BrokerTls::default().client_config_with(Some(own.trust()), Some(own), legacy);
+        Arc::new(config.expect("all supported curves are allowed"))
+    };
     let first = tls.credentials()?;
     let (renewed, latest) = watch::channel(client(&first.credentials));
     let mut files = Files::new((of, tls.files.clone()), &first, own.clone(), Box::new(|_| Ok(())));

@@ -22,6 +22,7 @@ use crate::trust::TrustBundle;
 use verifier::LinkVerifier;
 
 mod broker;
+mod legacy;
 mod verifier;
 
 pub use broker::{BrokerTls, UnknownCurves};

@@ -73,6 +73,10 @@ impl Reader<'_> {
                 curves: settings.list("plugin.security.ecc_curves"),
             },
             handshake_first: settings.boolean("plugin.antiphon.handshake_first", false),
+            // Choria's provider `puppet` always allows them.
+            legacy_certificates: settings
+                .boolean("plugin.security.support_legacy_certificates", false)
+                || settings.text("plugin.security.provider").is_none_or(|name| name == "puppet"),
             require_filter: settings.boolean("plugin.choria.require_client_filter", false),
             colour: settings.boolean("color", true),
             sources: SourceSettings::of_choria(settings, config.tls.as_ref(), self.environment),

@@ -29,6 +29,8 @@ pub struct Profile {
     pub tls: BrokerTls,
     /// True if the broker expects TLS before it sends anything (`handshake_first` of nats-server).
     pub handshake_first: bool,
+    /// True if a broker's certificate without alternative names is accepted by its Common Name.
+    pub legacy_certificates: bool,
     /// True if every request to all nodes needs a filter.
     pub require_filter: bool,
     /// True if the output may be coloured.
@@ -48,6 +50,7 @@ impl From<Config> for Profile {
             anonymous_tls: false,
             tls: BrokerTls::default(),
             handshake_first: false,
+            legacy_certificates: false,
             require_filter: false,
             colour: true,
             sources: SourceSettings::default(),
@@ -104,6 +107,7 @@ impl Profile {
     pub(super) fn into_config(self) -> Result<Config, ConfigError> {
         let plain = Self {
             colour: self.colour,
+            legacy_certificates: self.legacy_certificates,
             sources: self.sources.clone(),
             ignored_lines: self.ignored_lines.clone(),
             ..Self::from(self.config.clone())

@@ -75,9 +75,10 @@ fn profile(root: &Table<'_>, path: &Path, environment: &Environment) -> Option<P
     }
     let [broker, signing] = ["broker", "security"]
         .map(|key| root.table(key).required().unwrap_or_else(|| root.section(key)));
-    let BrokerSection { servers, handshake_first, auth } = BrokerSection::read(&broker, |text| {
-        server_url(text).map_err(|problem| format!("broker.servers: {problem}"))
-    });
+    let BrokerSection { servers, handshake_first, legacy_certificates, auth } =
+        BrokerSection::read(&broker, |text| {
+            server_url(text).map_err(|problem| format!("broker.servers: {problem}"))
+        });
     let (security, signing_tls) = security(&signing).unzip();
     let tls = tls(&broker, signing_tls);
     let discovery = root.section("discovery");
@@ -107,7 +108,14 @@ fn profile(root: &Table<'_>, path: &Path, environment: &Environment) -> Option<P
         security: security?,
     };
     let credentials = broker.path("credentials").optional();
-    Some(Profile { credentials, require_filter, handshake_first, sources, ..Profile::from(config) })
+    Some(Profile {
+        credentials,
+        require_filter,
+        handshake_first,
+        legacy_certificates,
+        sources,
+        ..Profile::from(config)
+    })
 }
 
 /// Returns the files of `broker.tls`, otherwise those that sign requests. Plain TCP requires

@@ -285,3 +285,19 @@ fn files_that_are_no_configuration_are_refused_with_the_reason() {
         "cannot read /nonexistent/client.conf: No such file or directory (os error 2)"
     );
 }
+
+#[test]
+fn legacy_certificates_follow_the_provider_and_the_key() {
+    let files = Files::new();
+    for (lines, expected) in [
+        ("", false),
+        ("plugin.security.support_legacy_certificates = true", true),
+        ("plugin.security.provider = puppet", true),
+    ] {
+        let source = Source::File(files.write("client.conf", &format!("{CHORIA}\n{lines}\n")));
+        let profile =
+            antiphon_client::config::Profile::load(&source, &[], &environment(&[])).unwrap();
+        assert_eq!(profile.legacy_certificates, expected, "{lines}");
+        load(&source, &[], &environment(&[])).expect("Config::load still reads such a file");
+    }
+}

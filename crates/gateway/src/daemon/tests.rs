@@ -104,7 +104,12 @@ impl Fabric {
                 ..core
             },
             broker: crate::config::Broker {
-                common: BrokerSection { servers: Vec::new(), handshake_first: false, auth },
+                common: BrokerSection {
+                    servers: Vec::new(),
+                    handshake_first: false,
+                    legacy_certificates: false,
+                    auth,
+                },
                 tls: None,
                 monitors: Vec::new(),
             },

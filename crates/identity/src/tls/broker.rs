@@ -14,7 +14,9 @@ use rustls::{
     ClientConfig, DigitallySignedStruct, Error, NamedGroup, ProtocolVersion, SignatureScheme,
 };
 
+use super::legacy::LegacyVerifier;
 use super::{BUNDLE_NOT_EMPTY, RING_SPEAKS_TLS, provider};
+use crate::CommonName;
 use crate::credentials::Credentials;
 use crate::trust::TrustBundle;
 
@@ -56,6 +58,31 @@ impl BrokerTls {
         trust: Option<&TrustBundle>,
         own: Option<&Credentials>,
     ) -> Result<ClientConfig, UnknownCurves> {
+        self.config(trust, own, |usual| usual)
+    }
+
+    /// Returns the configuration like [`BrokerTls::client_config`], with a rule for a broker whose
+    /// certificate has no alternative names.
+    ///
+    /// # Errors
+    /// Returns an error if none of the configured curves is supported.
+    pub fn client_config_with(
+        &self,
+        trust: Option<&TrustBundle>,
+        own: Option<&Credentials>,
+        legacy_certificates: bool,
+    ) -> Result<ClientConfig, UnknownCurves> {
+        let common_name =
+            if legacy_certificates { CommonName::LastResort } else { CommonName::Ignored };
+        self.config(trust, own, |usual| Arc::new(LegacyVerifier { usual, common_name }))
+    }
+
+    fn config(
+        &self,
+        trust: Option<&TrustBundle>,
+        own: Option<&Credentials>,
+        wrap: impl FnOnce(Arc<dyn ServerCertVerifier>) -> Arc<dyn ServerCertVerifier>,
+    ) -> Result<ClientConfig, UnknownCurves> {
         let provider = self.provider()?;
         let verifier: Arc<dyn ServerCertVerifier> = match trust {
             Some(trust) => {
@@ -72,7 +99,7 @@ impl BrokerTls {
             .with_safe_default_protocol_versions()
             .expect(RING_SPEAKS_TLS)
             .dangerous()
-            .with_custom_certificate_verifier(verifier);
+            .with_custom_certificate_verifier(wrap(verifier));
         let mut config = match own {
             Some(own) => {
                 builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.certified())))

@@ -153,3 +153,30 @@ fn tls_1_2_server(ca: &Authority, issued: &Issued) -> ServerConfig {
 fn pem_certificate(pem: &[u8]) -> CertificateDer<'static> {
     CertificateDer::from_pem_slice(pem).unwrap()
 }
+
+#[test]
+fn legacy_certificate_of_a_broker_needs_the_setting_that_the_error_names() {
+    const HOST: &str = "broker.example.net";
+    let ca = Authority::new("ca");
+    let own = ca.issue(&Subject::dns("n1.example.net")).credentials();
+    let refusal = |issuer: &Authority, subject: &Subject, legacy| {
+        let client = antiphon_identity::tls::BrokerTls::default().client_config_with(
+            Some(&ca.bundle()),
+            Some(&own),
+            legacy,
+        );
+        let server = tls_1_2_server(&ca, &issuer.issue(subject));
+        let done = handshake(Arc::new(client.unwrap()), Arc::new(server), HOST);
+        done.client_error.map(|error| error.to_string())
+    };
+    let old = Subject::common_name(HOST);
+    assert_eq!(refusal(&ca, &old, true), None);
+    assert!(refusal(&ca, &old, false).unwrap().contains("set legacy_certificates = true"));
+    assert!(refusal(&Authority::new("other"), &old, true).is_some(), "another CA");
+    for other in [
+        Subject::common_name("n1.example.net"),
+        Subject::common_name(HOST).and_dns("n1.example.net"),
+    ] {
+        assert!(refusal(&ca, &other, true).unwrap().contains("not valid for"));
+    }
+}

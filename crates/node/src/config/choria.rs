@@ -77,7 +77,8 @@ fn read(keys: &Keys, path: &Path, problems: &mut Problems) -> Option<NodeConfig>
     let connect_timeout =
         keys.duration("plugin.choria.network.connect_timeout", CONNECT_TIMEOUT_DEFAULT, problems);
     let handshake_first = keys.flag("plugin.antiphon.handshake_first", false, problems);
-    let common = BrokerSection { servers, handshake_first, auth: auth(keys) };
+    let legacy_certificates = security::legacy_certificates(keys, problems);
+    let common = BrokerSection { servers, handshake_first, legacy_certificates, auth: auth(keys) };
     let tls = Some(tls?);
     let config = NodeConfig {
         source: path.to_owned(),

@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use antiphon_broker::TlsOptions;
 use antiphon_errors::with_sources;
-use antiphon_identity::tls::{self, BrokerTls};
+use antiphon_identity::tls::BrokerTls;
 use antiphon_identity::{Credentials, TrustBundle};
 use rustls::ClientConfig;
 use tokio::sync::watch;
@@ -25,6 +25,7 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// A watcher for the certificate files of one connection.
 pub(super) struct Renewal {
     files: TlsFiles,
+    legacy_certificates: bool,
     seen: Vec<Option<SystemTime>>,
     config: watch::Sender<Arc<ClientConfig>>,
 }
@@ -35,10 +36,16 @@ impl Renewal {
     ///
     /// # Errors
     /// Returns a description of the problem if a file cannot be used.
-    pub(super) fn new(files: &TlsFiles) -> Result<(Self, TlsOptions), String> {
+    pub(super) fn new(
+        files: &TlsFiles,
+        legacy_certificates: bool,
+    ) -> Result<(Self, TlsOptions), String> {
         let seen = times(files);
-        let (config, latest) = watch::channel(load(files)?);
-        Ok((Self { files: files.clone(), seen, config }, TlsOptions::renewed(latest)))
+        let (config, latest) = watch::channel(load(files, legacy_certificates)?);
+        Ok((
+            Self { files: files.clone(), legacy_certificates, seen, config },
+            TlsOptions::renewed(latest),
+        ))
     }
 
     /// Checks the files periodically until `stop`. Files that cannot be used are logged, and the
@@ -63,7 +70,7 @@ impl Renewal {
             return self;
         }
         let ca = self.files.ca.as_deref().unwrap_or(Path::new("none")).display();
-        match load(&self.files) {
+        match load(&self.files, self.legacy_certificates) {
             Ok(config) => {
                 info!(%ca, "certificates were renewed");
                 self.config.send_replace(config);
@@ -83,7 +90,7 @@ fn times(files: &TlsFiles) -> Vec<Option<SystemTime>> {
     all.into_iter().flatten().map(time).collect()
 }
 
-fn load(files: &TlsFiles) -> Result<Arc<ClientConfig>, String> {
+fn load(files: &TlsFiles, legacy_certificates: bool) -> Result<Arc<ClientConfig>, String> {
     let Some(ca) = &files.ca else {
         warn!("no CA is configured: the broker's certificate is not verified");
         let config = BrokerTls::default().client_config(None, None);
@@ -96,7 +103,9 @@ fn load(files: &TlsFiles) -> Result<Arc<ClientConfig>, String> {
         _ => None,
     };
     let trust = TrustBundle::from_file(ca).map_err(|error| with_sources(&error))?;
-    Ok(Arc::new(tls::broker_client_config(&trust, own.as_ref())))
+    let config =
+        BrokerTls::default().client_config_with(Some(&trust), own.as_ref(), legacy_certificates);
+    config.map(Arc::new).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -122,7 +131,7 @@ mod tests {
     fn renewed_files_are_used_and_broken_ones_are_not() {
         let folder = tempfile::tempdir().unwrap();
         let files = issue(folder.path());
-        let (mut renewal, _options) = Renewal::new(&files).unwrap();
+        let (mut renewal, _options) = Renewal::new(&files, false).unwrap();
         let latest = renewal.config.subscribe();
         let first = latest.borrow().clone();
         let later = |seconds| SystemTime::now() + Duration::from_secs(seconds);

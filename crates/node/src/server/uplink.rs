@@ -21,7 +21,8 @@ pub(super) fn open(
     name: &str,
 ) -> Result<(Broker, Option<Renewal>), StartError> {
     let wrong = |detail: String| StartError::Broker { identity: name.to_owned(), detail };
-    let tls = settings.tls.as_ref().map(Renewal::new).transpose().map_err(wrong)?;
+    let watch = |files| Renewal::new(files, settings.common.legacy_certificates);
+    let tls = settings.tls.as_ref().map(watch).transpose().map_err(wrong)?;
     let (renewal, tls) = tls.unzip();
     let mut broker = settings.common.connection(name, tls).spread();
     broker.srv = settings.srv.clone();

@@ -213,7 +213,7 @@ const KEYS: &[Key] = &[
             "for a node with a token, use plugin.security.provider = choria",
         ),
     ),
-    key("plugin.security.support_legacy_certificates", Ignored, Ignored),
+    key("plugin.security.support_legacy_certificates", Honoured, Honoured),
     key("plugin.yaml", Ignored, Honoured),
     key("registerinterval", Ignored, Honoured),
     key("registration", Ignored, Honoured),

@@ -18,6 +18,13 @@ fn provider(keys: &Keys) -> &str {
     keys.text("plugin.security.provider").unwrap_or("puppet")
 }
 
+/// Returns true if the broker's certificate may have only a Common Name. Choria's provider `puppet`
+/// always allows that.
+pub(super) fn legacy_certificates(keys: &Keys, problems: &mut Problems) -> bool {
+    keys.flag("plugin.security.support_legacy_certificates", false, problems)
+        || provider(keys) == "puppet"
+}
+
 /// Returns the certificate files for the broker connection. In v1, their CA is also used for
 /// callers.
 pub(super) fn tls(keys: &Keys, identity: &str, problems: &mut Problems) -> Option<TlsFiles> {
