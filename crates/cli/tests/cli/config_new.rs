@@ -206,3 +206,38 @@ fn what_no_gateway_would_start_with_is_not_written_and_a_file_is_not_replaced_un
     assert!(new(&machine, &format!("{words} --force")).status.success());
     assert_eq!(read(&machine, "gateway.toml").region.as_str(), "eu");
 }
+
+const PUPPET_SERVER: &str = "--force --certificate gw.pem --key gw-key.pem --ca ca.pem --fabric acme \
+                             --region eu --gateway eu-1 --broker broker.example.net:4222";
+
+#[test]
+fn puppet_server_is_named_without_the_names_that_all_servers_have() {
+    let machine = Machine::new();
+    machine.issue_to_puppet_server("gw", "master.eu.example.net");
+    let written = new(&machine, PUPPET_SERVER);
+    assert!(written.status.success(), "{}", said(&written));
+    let config = read(&machine, "gateway.toml");
+    assert_eq!(config.naming.names["eu"], ["master.eu.example.net"]);
+    assert_eq!(config.link.advertise.to_string(), "master.eu.example.net:7440");
+}
+
+#[test]
+fn addresses_that_cannot_work_are_refused_or_explained() {
+    let machine = Machine::new();
+    machine.issue_to_puppet_server("gw", "master.eu.example.net");
+    let with = |flags: &str| new(&machine, &format!("{PUPPET_SERVER} {flags}"));
+    for flags in ["--advertise 0.0.0.0:7440", "--advertise [::]:7440", "--seed 224.0.0.1:7440"] {
+        let refused = with(flags);
+        assert!(
+            !refused.status.success() && said(&refused).contains("no gateway can dial"),
+            "{flags}"
+        );
+    }
+    let local = with("--advertise localhost:7440 --seed us-1.example.net:7440");
+    assert!(said(&local).contains("Only this host can dial localhost:7440"), "{}", said(&local));
+    for (link, http) in [(443, 7442), (65535, 7442), (4220, 7442), (8220, 7442), (7450, 7452)] {
+        let written = with(&format!("--advertise eu-1.example.net:{link}"));
+        assert_eq!(said(&written).contains("CAP_NET_BIND_SERVICE"), link == 443);
+        assert_eq!(read(&machine, "gateway.toml").http.unwrap().port(), http, "{link}");
+    }
+}

@@ -19,4 +19,10 @@ impl Machine {
     pub(crate) fn issue(&self, name: &str, dns: &str, uri: Option<&str>) {
         self.0.write(name, &uri.into_iter().fold(Subject::dns(dns), Subject::and_uri));
     }
+
+    /// Issues a certificate as `puppetserver ca setup` does for the server itself.
+    pub(crate) fn issue_to_puppet_server(&self, name: &str, host: &str) {
+        let names = ["puppet", "puppet.example.net", host].into_iter();
+        self.0.write(name, &names.fold(Subject::common_name(host), Subject::and_dns));
+    }
 }

@@ -126,7 +126,7 @@ pub(super) fn run(mut args: Args) -> Result<Exit, Failure> {
             return Ok(Exit::Usage);
         }
     };
-    if let Some(warning) = answers.short_name() {
+    for warning in answers.warnings() {
         message(warning);
     }
     if to_stdout {

@@ -30,6 +30,12 @@ const HTTP_PORT_OFFSET: u16 = 2;
 /// The monitoring port of nats-server in the examples of its documentation.
 const MONITOR_PORT: u16 = 8222;
 
+/// The first port that a process without privileges may listen on.
+const UNPRIVILEGED_PORT_MIN: u16 = 1024;
+/// The name that `puppetserver ca setup` adds to the certificate of every server, also with its
+/// domain.
+const PUPPET: &str = "puppet";
+
 /// All values of the new file.
 pub(super) struct Answers {
     /// The folder of the new file. Relative paths in the file start here.
@@ -91,6 +97,8 @@ impl Answers {
             let question = "Gateway of another region (host:port, empty for none)";
             seeds.extend(prompt.may_want::<Endpoint>(question));
         }
+        args.advertise.iter().try_for_each(|address| check_dialable("--advertise", address))?;
+        seeds.iter().try_for_each(|seed| check_dialable("--seed", seed))?;
         let missing = || prompt.missing();
         let gateway = gateway.ok_or_else(missing)?;
         let region = region.ok_or_else(missing)?;
@@ -147,31 +155,66 @@ impl Answers {
     /// Returns the address for metrics and health, which is only reachable from this host.
     pub(super) fn http(&self) -> SocketAddr {
         let host = self.loopback().unwrap_or_else(loopback);
-        let port = self.advertise.port();
-        let port = port.checked_add(HTTP_PORT_OFFSET).unwrap_or(port - HTTP_PORT_OFFSET);
+        // Several gateways on one host differ in their port for links. A port such as 443 is chosen
+        // for a firewall instead, and its neighbours belong to other services.
+        let link = self.advertise.port();
+        let is_free = |port: &u16| {
+            link >= UNPRIVILEGED_PORT_MIN
+                && *port != MONITOR_PORT
+                && self.broker.iter().all(|server| server.port() != *port)
+        };
+        let port = link.checked_add(HTTP_PORT_OFFSET).filter(is_free);
+        let port = port.unwrap_or(LINK_PORT + HTTP_PORT_OFFSET);
         SocketAddr::new(host, port)
     }
 
-    /// Returns a warning if the advertised host is a name without a domain.
-    pub(super) fn short_name(&self) -> Option<String> {
-        let host = self.advertise.host();
-        let is_short = !host.contains(['.', ':']) && self.loopback().is_none();
-        is_short.then(|| {
-            format!(
-                "Other gateways dial {}. Where this name is unknown, set --advertise",
-                self.advertise
-            )
-        })
+    /// Returns the reasons why other gateways may be unable to dial the advertised address.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let address = &self.advertise;
+        let is_local = self.loopback().is_some();
+        let mut warnings = Vec::new();
+        if !address.host().contains(['.', ':']) && !is_local {
+            warnings.push(format!(
+                "Other gateways dial {address}. Where this name is unknown, set --advertise"
+            ));
+        }
+        if let Some(seed) = self.seeds.iter().find(|seed| is_local && loopback_of(seed).is_none()) {
+            warnings.push(format!(
+                "Only this host can dial {address}, but {seed} is on another one: set --advertise"
+            ));
+        }
+        if address.port() < UNPRIVILEGED_PORT_MIN {
+            let port = address.port();
+            warnings.push(format!(
+                "Listening on port {port} needs root or CAP_NET_BIND_SERVICE. If the port is forwarded to another one, change listen in [link]"
+            ));
+        }
+        warnings
     }
 
     /// Returns the advertised host if it is a loopback address. Several gateways on one host have
     /// one such address each.
     fn loopback(&self) -> Option<IpAddr> {
-        match self.advertise.host() {
-            "localhost" => Some(loopback()),
-            host => host.parse().ok().filter(IpAddr::is_loopback),
-        }
+        loopback_of(&self.advertise)
     }
+}
+
+fn loopback_of(address: &Endpoint) -> Option<IpAddr> {
+    match address.host() {
+        "localhost" => Some(loopback()),
+        host => host.parse().ok().filter(IpAddr::is_loopback),
+    }
+}
+
+/// Rejects an address that names no single host, such as `0.0.0.0`.
+fn check_dialable(flag: &str, address: &Endpoint) -> Result<(), Failure> {
+    let is_no_host =
+        |ip: IpAddr| ip.is_unspecified() || ip.is_multicast() || ip == Ipv4Addr::BROADCAST;
+    if address.host().parse().is_ok_and(is_no_host) {
+        let advice = "use the name or address at which other hosts reach the gateway";
+        return Err(Failure::usage(anyhow!("{flag}: no gateway can dial {address}: {advice}")));
+    }
+    Ok(())
 }
 
 /// The identity in a certificate: fabric, region and gateway, or else its DNS names.
@@ -193,9 +236,19 @@ impl CertificateIdentity {
         let read = Inspected::from_file(certificate).unwrap_or_default();
         let Some(first) = read.into_iter().next() else { return Self::default() };
         let uri = first.leaf.uris.iter().find_map(|uri| uri.strip_prefix("antiphon://"));
-        let hosts = first.leaf.dns_names;
+        let mut hosts = first.leaf.dns_names;
+        // A Puppet Server's certificate has further names, such as `puppet`, which the servers of
+        // other regions have too. Gateways refuse a certificate that matches two regions.
+        let is_subject = |host: &String| first.leaf.common_names.contains(host);
+        hosts.sort_by_key(|host| !is_subject(host));
         let Some(uri) = uri else {
-            return Self { names: hosts.clone(), hosts, ..Self::default() };
+            let mut names = hosts.clone();
+            if hosts.iter().any(|host| is_subject(host) && host != PUPPET) {
+                names.retain(|name| is_subject(name) || name.split('.').next() != Some(PUPPET));
+            } else if hosts.len() > 1 {
+                names.retain(|name| name != PUPPET);
+            }
+            return Self { names, hosts, ..Self::default() };
         };
         let mut parts = uri.split('/');
         let mut next = || parts.next().unwrap_or_default();
