@@ -9,6 +9,7 @@ use std::{
     },
 };
 
+use antiphon_core::Connection;
 use antiphon_identity::PeerIdentity;
 use antiphon_proto::{
     Greeting, Token,
@@ -62,7 +63,7 @@ impl Link for Acceptor {
         &self,
         request: Request<Streaming<ControlMessage>>,
     ) -> Result<Response<Self::ControlStream>, Status> {
-        self.take()?;
+        self.take(Connection::Control)?;
         let mut inbound = request.into_inner();
         let Some(ControlMessage { body: Some(control_message::Body::Hello(hello)) }) =
             inbound.message().await?
@@ -83,7 +84,7 @@ impl Link for Acceptor {
         &self,
         request: Request<Streaming<DataMessage>>,
     ) -> Result<Response<Self::DataStream>, Status> {
-        self.take()?;
+        self.take(Connection::Data)?;
         let mut inbound = request.into_inner();
         let Some(DataMessage { body: Some(data_message::Body::Hello(hello)) }) =
             inbound.message().await?
@@ -102,10 +103,12 @@ impl Link for Acceptor {
 }
 
 impl Acceptor {
-    fn take(&self) -> Result<(), Status> {
+    /// Takes the connection for its only call.
+    fn take(&self, connection: Connection) -> Result<(), Status> {
         if self.used.swap(true, Ordering::Relaxed) {
             return Err(Status::failed_precondition("only one call per connection is allowed"));
         }
+        self.wire.socket.tune_for(connection);
         Ok(())
     }
 
@@ -117,7 +120,8 @@ impl Acceptor {
         inbound: Streaming<ControlMessage>,
     ) -> Result<ControlOutbox, SetupError> {
         let context = &self.context;
-        let padding = if hello.padding.is_empty() { Bytes::new() } else { self.wire.padding() };
+        let padding =
+            if hello.padding.is_empty() { Bytes::new() } else { self.wire.socket.padding() };
         let peer = accept_hello(&context.own, hello, &self.peer)?;
         let (queue, control_queue) = mpsc::channel(context.config.control_queue_max);
         let (data, data_queue) = mpsc::channel(context.config.data_queue_max);

@@ -2,7 +2,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use antiphon_core::{DialTarget, Endpoint};
+use antiphon_core::{Connection, DialTarget, Endpoint};
 use antiphon_proto::{
     Greeting, Token,
     v1::{self, ControlMessage, DataMessage, control_message, data_message},
@@ -201,12 +201,13 @@ impl Dial {
         connection: Authenticated,
     ) -> Result<GreetedConnection, SetupError> {
         let Authenticated { io, wire, peer: identity, certificates, .. } = connection;
+        wire.socket.tune_for(Connection::Control);
         let stop = context.tasks.stop_token();
         let stop_on_drop = stop.clone().drop_guard();
         let bytes_max = context.config.message_bytes_max;
         let mut client = http2::connect(io, bytes_max, &context.tasks, stop).await?;
         let (queue, waiting) = mpsc::channel(context.config.control_queue_max);
-        let hello = v1::Hello { padding: wire.padding(), ..(&context.own).into() };
+        let hello = v1::Hello { padding: wire.socket.padding(), ..(&context.own).into() };
         let hello = control_message::Body::Hello(hello);
         let call = client.control(ControlOutbox::new(hello, waiting, Arc::clone(&context.notary)));
         let (answer, inbound) = first(call, &wire).await?;
@@ -236,6 +237,7 @@ async fn data(
     queue: mpsc::Receiver<DataItem>,
 ) -> Result<DataSide, SetupError> {
     let Authenticated { io, wire, certificates, .. } = connection;
+    wire.socket.tune_for(Connection::Data);
     let stop = context.tasks.stop_token();
     let stop_on_drop = stop.clone().drop_guard();
     let bytes_max = context.config.message_bytes_max;

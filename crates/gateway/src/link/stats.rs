@@ -67,8 +67,8 @@ impl Meter {
 
     /// Returns TCP's counts for both connections, or `None` if the system does not report them.
     pub(crate) fn segments(&self, link: LinkId, diagnostics: &Diagnostics) -> Option<LinkFact> {
-        let control = diagnostics.read(self.control.ends?)?;
-        let data = diagnostics.read(self.data.ends?)?;
+        let control = diagnostics.read(self.control.socket.ends?)?;
+        let data = diagnostics.read(self.data.socket.ends?)?;
         let sent = u64::from(control.sent) + u64::from(data.sent);
         let repeated = u64::from(control.repeated) + u64::from(data.repeated);
         Some(LinkFact::Segments { link, sent, repeated })

@@ -12,18 +12,15 @@ use std::{
 };
 
 use antiphon_core::setup_stall;
-use bytes::Bytes;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     time::{Instant, timeout},
 };
 
-use super::{setup_error::SetupError, tcp_info::Ends};
+use super::{setup_error::SetupError, socket::LinkSocket};
 
 /// Interval at which a setup is checked for progress.
 const PROGRESS_PERIOD: Duration = Duration::from_millis(500);
-/// The longest padding of a hello: the segment of a jumbo frame.
-static PADDING: [u8; 9000] = [0; 9000];
 
 /// A connection of any kind.
 pub(crate) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -40,26 +37,17 @@ pub(crate) enum Side {
 /// The line, the byte counts and the failure of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct WireState {
-    /// The ends of the socket; `None` through a proxy and in a simulated network.
-    pub(crate) ends: Option<Ends>,
+    pub(crate) socket: LinkSocket,
     /// The round trip when the connection was opened.
     rtt: Duration,
-    /// The size of a full TCP segment; 0 if it is unknown.
-    segment_bytes: u32,
     bytes_in: AtomicU64,
     bytes_out: AtomicU64,
     failure: OnceLock<SetupError>,
 }
 
 impl WireState {
-    pub(crate) fn of_socket(ends: Option<Ends>, rtt: Duration, segment_bytes: u32) -> Self {
-        Self { ends, rtt, segment_bytes, ..Self::default() }
-    }
-
-    /// Returns bytes that fill one segment.
-    pub(crate) fn padding(&self) -> Bytes {
-        let length = usize::try_from(self.segment_bytes).unwrap_or(usize::MAX);
-        Bytes::from_static(PADDING.get(..length).unwrap_or(&PADDING))
+    pub(crate) fn new(socket: LinkSocket, rtt: Duration) -> Self {
+        Self { socket, rtt, ..Self::default() }
     }
 
     /// Runs a step of a setup for as long as bytes keep arriving. The accepting side waits twice as

@@ -23,7 +23,7 @@ use super::{
     port::Via,
     proxy::LinkProxy,
     setup_error::SetupError,
-    socket,
+    socket::{self, LinkSocket},
     stream::{ByteStream, CountingStream, ErrorRecordingStream, Side, WireState},
     transport::{Authenticated, Destination},
 };
@@ -143,7 +143,7 @@ impl Dialer {
             // The proxy needs as much time to connect as this gateway would.
             let stream = proxy.connect(endpoint, 2 * self.connect_timeout).await.map_err(failed)?;
             // The line behind a proxy is unknown, but the proxy's connection has crossed it once.
-            let wire = WireState::of_socket(None, started.elapsed(), 0);
+            let wire = WireState::new(LinkSocket::default(), started.elapsed());
             return self.authenticate(endpoint, stream, wire).await;
         }
         let limit = self.connect_timeout;
