@@ -152,7 +152,7 @@ pub enum Event {
         topic: String,
         /// Details of the question.
         body: Bytes,
-        /// The time to wait for the answer, at most 30 s.
+        /// The time to wait for the answer, at most 30 s. A slow link adds up to 4 s.
         #[serde(rename = "patience")]
         timeout: Duration,
     },

@@ -13,7 +13,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{
-    Action, Connection, Gateway, GatewayId, LinkId, LinkOrder, Periods,
+    Action, Connection, Gateway, GatewayId, LinkId, LinkOrder, Periods, Route,
     gateway::fabric::{
         line::{Line, Segments},
         links::close,
@@ -22,6 +22,12 @@ use crate::{
 
 /// Limit on the unanswered pings that are remembered. Further ones are sent, but not measured.
 const PINGS_MAX: usize = 64;
+
+/// Round trips that an operator's question may need: its answer fills several packets.
+const QUESTION_TRIPS: u64 = 3;
+/// Limit on the time that a question gets for them, in seconds. Commands wait 5 s longer than their
+/// timeout.
+const TRAVEL_SECONDS_MAX: u64 = 4;
 
 /// The signs of life of one link.
 #[derive(Debug)]
@@ -104,6 +110,15 @@ impl Gateway {
     #[must_use]
     pub fn is_suspect(&self, gateway: &GatewayId) -> bool {
         self.peers.get(gateway).is_some_and(|peer| peer.is_suspect())
+    }
+
+    /// Returns the time that an operator's question gets in addition to its timeout, because the
+    /// first link of its route is slow. It is in whole seconds, so a near gateway gets none.
+    pub(crate) fn travel_time(&self, route: Option<&Route>) -> Duration {
+        let peers = route.into_iter().flat_map(|route| &route.next_hops);
+        let rtt = peers.filter_map(|peer| self.peers.get(peer)?.line.rtt()).max();
+        let millis = u64::try_from(rtt.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
+        Duration::from_secs((millis.saturating_mul(QUESTION_TRIPS) / 1000).min(TRAVEL_SECONDS_MAX))
     }
 
     pub(crate) fn on_heard(&mut self, link: LinkId, connection: Connection) {

@@ -113,7 +113,9 @@ impl Gateway {
         } else if !self.send_towards(&question.to.clone(), Control::Question(question.clone())) {
             return self.actions.push(ended(ticket, Err(AskFailure::NoRoute)));
         }
-        let deadline = self.now.mono + timeout.min(PATIENCE_MAX);
+        let table = self.fabric.routes.peek(&self.me.region);
+        let travel = self.travel_time(table.and_then(|table| table.gateway(&to)));
+        let deadline = self.now.mono + timeout.min(PATIENCE_MAX) + travel;
         let open = OpenQuestion { ticket, question, deadline, parts: Vec::new(), refusal: None };
         self.questions.open.insert(number, open);
     }

@@ -184,7 +184,12 @@ fn distant_link_is_measured_and_allowed_a_longer_silence() {
 
     let link = link_to_us(&bench);
     assert_eq!((link.rtt, link.cost), (Some(Duration::from_secs(4)), 4000));
-    pass(&mut bench, 5, &[]);
+    let (to, topic) = ("us-1".parse().unwrap(), "report".to_owned());
+    let timeout = Duration::from_secs(2);
+    bench.handle(Event::Ask { ticket: 1, to, topic, body: Bytes::new(), timeout });
+    let actions = pass(&mut bench, 5, &[]);
+    let timed_out = actions.iter().any(|action| matches!(action, Action::Answered { .. }));
+    assert!(!timed_out, "a question gets time for the round trip");
     assert!(!link_to_us(&bench).suspect);
     pass(&mut bench, 1, &[]);
     assert!(link_to_us(&bench).suspect);
