@@ -5,6 +5,7 @@
 //! alarms.
 
 mod find;
+mod line;
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use antiphon_identity::ExpiryStage;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-pub use self::find::usable_gateways;
+pub use self::{find::usable_gateways, line::LineFault};
 use crate::Use;
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
@@ -37,6 +38,8 @@ pub enum Fault<'a> {
     RevocationListExpired { issuer: &'a str, late: Duration },
     /// These links are not up.
     LinksDown(Vec<&'a LinkView>),
+    /// The network between the gateway and this peer has a fault.
+    BadLine { peer: &'a GatewayId, fault: LineFault },
     /// The gateway's own queues could not take this number of commands, which is a bug.
     Overflows(u64),
     /// This number of messages was dropped on the way between regions in the last minute.
@@ -47,7 +50,7 @@ pub enum Fault<'a> {
     NotAudited { lasted: Duration, reason: &'a str },
     /// The gateway knows no other region.
     NoOtherRegion,
-    /// There is no route to this region.
+    /// There is no route to this region, or only one over a suspect link.
     NoRoute(&'a RegionView),
     /// Not all known gateways of another region can publish there.
     GatewaysMissing { region: &'a RegionId, usable: u64, known: u64 },
@@ -97,6 +100,7 @@ impl Fault<'_> {
             | Self::CertificateUnused { .. }
             | Self::RevocationListExpired { .. }
             | Self::LinksDown(_)
+            | Self::BadLine { .. }
             | Self::Overflows(_)
             | Self::RecentLosses(_)
             | Self::PolicyRefused(_)
@@ -130,6 +134,7 @@ impl Fault<'_> {
             | Self::NotRenewed { .. }
             | Self::RevocationListExpired { .. }
             | Self::LinksDown(_)
+            | Self::BadLine { .. }
             | Self::Overflows(_)
             | Self::RecentLosses(_)
             | Self::PolicyRefused(_)

@@ -16,7 +16,7 @@ mod topic;
 
 pub use answer::{Answer, Reply};
 pub use client::{Address, AddressError, AdminError, Client};
-pub use fault::{Fault, Severity, usable_gateways};
+pub use fault::{Fault, LineFault, Severity, usable_gateways};
 pub use report::*;
 pub use rights::{Right, Rights};
 pub use topic::*;

@@ -253,6 +253,24 @@ fn some(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
+/// Returns a cost for people. That of a suspect link is too large to mean anything.
+fn cost_text(cost: impl Into<u64>) -> String {
+    let cost = cost.into();
+    if cost >= u64::from(antiphon_core::SUSPECT_COST) {
+        "suspect".to_owned()
+    } else {
+        cost.to_string()
+    }
+}
+
+/// Returns the cost and the next hops of the route to a region.
+fn region_route_cells(region: &antiphon_core::RegionView) -> [Cell; 2] {
+    if region.suspect {
+        return ["-".into(), Cell::from("does not answer").tone(Tone::Problem)];
+    }
+    route_cells(region.route.as_ref())
+}
+
 /// Returns the cells for a route's cost and next hops.
 fn route_cells(route: Option<&Route>) -> [Cell; 2] {
     match route {

@@ -80,6 +80,15 @@ pub fn rate(bytes: u64) -> String {
     format!("{}/s", text.replace('K', "k"))
 }
 
+/// Formats a share that is given in thousandths: `0%`, `2.5%`, `10%`.
+#[must_use]
+pub fn permille(share: u32) -> String {
+    match (share / 10, share % 10) {
+        (whole @ ..10, tenths @ 1..) => format!("{whole}.{tenths}%"),
+        (whole, _) => format!("{whole}%"),
+    }
+}
+
 /// Formats a count with its noun: `1 link`, `3 links`.
 #[must_use]
 pub fn count(count: u64, noun: &str) -> String {

@@ -27,6 +27,7 @@ impl Report {
         faults.extend(self.expiry(Use::Link, daemon.certificate.lifetime()));
         let down: Vec<_> = core.links.iter().filter(|link| link.state != "up").collect();
         faults.extend((!down.is_empty()).then_some(Fault::LinksDown(down)));
+        faults.extend(self.line_faults().map(|(peer, fault)| Fault::BadLine { peer, fault }));
         let overflows = daemon.link_overflows.saturating_add(daemon.broker.overflows);
         faults.extend((overflows > 0).then_some(Fault::Overflows(overflows)));
         let losses = self.recent_losses();

@@ -120,7 +120,10 @@ impl Evidence {
     }
 
     /// Returns the selected faults as `antiphon status` describes them, after their gateway's name.
-    pub(super) fn findings(&self, select: fn(&Fault<'_>) -> bool) -> impl Iterator<Item = Finding> {
+    pub(super) fn findings(
+        &self,
+        select: impl Fn(&Fault<'_>) -> bool,
+    ) -> impl Iterator<Item = Finding> {
         self.faults().filter(move |(_, fault)| select(fault)).map(|(report, fault)| {
             let Finding { severity, text, .. } = Finding::of(&fault);
             Finding::new(severity, format!("{}: {text}", report.core.gateway))

@@ -327,6 +327,8 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
         let lately = report.daemon.troubles.refusals.iter();
         lately
             .filter(|refusal| is_recent(report, refusal.last, LAST_HOUR))
+            // A setup that took too long shows a bad line, not a bad certificate.
+            .filter(|refusal| !refusal.kind.ends_with("-timeout"))
             .map(move |refusal| (report, refusal))
     });
     let findings = all.filter(|(_, refusal)| of(&refusal.place)).map(|(report, refusal)| {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::{DialFacts, Report};
+use antiphon_admin::{DialFacts, Fault, LineFault, Report};
 use antiphon_core::{Alarm, GatewayId, MemberView, RegionId};
 use antiphon_gateway::link::CERTIFICATE_REJECTED;
 
@@ -30,8 +30,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "LINK-001",
         title: "Every link is up",
-        meaning: "A link was lost, and the other gateway had not announced that it would leave. \
-                  Messages take another route if there is one.",
+        meaning: "A link was lost or does not answer, and the other gateway had not announced that \
+                  it would leave. Messages take another route if there is one.",
         next: Advice::run_and("antiphon links", " ", "shows the reason in NOTES"),
         test: Test::Running(down),
     },
@@ -54,8 +54,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "LINK-004",
         title: "No link flaps",
-        meaning: "A link was lost several times within a minute. Routes change every time. A link \
-                  that flaps is used only as a last resort until it has been stable for a while.",
+        meaning: "A link was lost or fell silent several times within a minute. Routes change every \
+                  time. They avoid a link that flaps until it has been stable for a while.",
         next: Advice::run_and(
             "antiphon links",
             " ",
@@ -132,9 +132,47 @@ pub(super) const CHECKS: &[Check] = &[
         code: "LINK-011",
         title: "Control messages do not wait",
         meaning: "Pings, acknowledgements and adverts wait to be sent over a link. When they wait \
-                  longer than the link's timeout, the link counts as lost.",
+                  longer than the link's timeout, the link becomes suspect.",
         next: Advice::hint("look for packet loss or a saturated line between the two gateways"),
         test: Test::Running(control_waits),
+    },
+    Check {
+        code: "LINK-012",
+        title: "No line loses packets",
+        meaning: "TCP had to repeat at least 2% of the packets to a gateway in the last 30 s, and \
+                  each loss delays messages. Routes avoid the link if there is a better one.",
+        next: Advice::hint("run mtr between the two hosts to find where packets are lost"),
+        test: Test::Running(|evidence| {
+            bad_lines(evidence, |fault| matches!(fault, LineFault::Lossy { .. }))
+        }),
+    },
+    Check {
+        code: "LINK-013",
+        title: "No queue in the network is full",
+        meaning: "Every recent ping took at least half a second longer than the best of the last \
+                  half hour. Usually, other traffic fills the line, and packets wait in a router. \
+                  The path may also have become longer.",
+        next: Advice::hint(
+            "look for large transfers on that line; use fair queueing (fq_codel) on its router, or \
+             give the link port priority",
+        ),
+        test: Test::Running(|evidence| {
+            bad_lines(evidence, |fault| matches!(fault, LineFault::FullQueue { .. }))
+        }),
+    },
+    Check {
+        code: "LINK-014",
+        title: "Large packets pass",
+        meaning: "A link can be opened only with small packets: the line drops large ones without \
+                  notice (an MTU black hole), as some VPNs do. The link works, but each new one \
+                  may take 10 s longer.",
+        next: Advice::hint(
+            "let ICMP \"fragmentation needed\" pass, clamp the MSS on the VPN, or lower the MTU of \
+             both hosts",
+        ),
+        test: Test::Running(|evidence| {
+            bad_lines(evidence, |fault| matches!(fault, LineFault::DropsLargePackets { .. }))
+        }),
     },
 ];
 
@@ -153,6 +191,11 @@ fn down(evidence: &Evidence) -> Outcome {
     let findings = down.map(|(report, link)| {
         let (from, to) = (&report.core.gateway, &link.gateway);
         let since = human::span(link.since);
+        if link.suspect {
+            let why = human::reason(&link.reason);
+            return Finding::problem(format!("{from} - {to} has been suspect for {since}: {why}"))
+                .next("check the line between the two gateways, and that both are running");
+        }
         // The latest attempt to restore the link shows the cause better than how it was lost.
         let mut dials = report.daemon.troubles.dials.iter();
         let dial = dials.find(|dial| dial.gateway.as_ref() == Some(to));
@@ -207,7 +250,14 @@ fn flapping(evidence: &Evidence) -> Outcome {
             (false, _) => None,
         }
     });
-    Outcome::of(findings, "none")
+    let silent = bad_lines(evidence, |fault| matches!(fault, LineFault::FallsSilent { .. }));
+    Outcome::of(findings.chain(silent.findings), "none")
+}
+
+fn bad_lines(evidence: &Evidence, select: fn(LineFault) -> bool) -> Outcome {
+    let selected =
+        |fault: &Fault<'_>| matches!(fault, Fault::BadLine { fault, .. } if select(*fault));
+    Outcome::of(evidence.findings(selected), "none")
 }
 
 fn misbehaving(evidence: &Evidence) -> Outcome {

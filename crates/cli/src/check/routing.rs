@@ -116,7 +116,11 @@ fn reach(evidence: &Evidence) -> Outcome {
     for (report, region) in lost {
         let (us, ours, them) = (&report.core.gateway, &report.core.region, &region.region);
         if !closed.contains(ours) || !closed.contains(them) {
-            let text = format!("{us} has no route to region {them}");
+            let text = if region.suspect {
+                format!("region {them} does not answer {us}")
+            } else {
+                format!("{us} has no route to region {them}")
+            };
             let routes = CommandLine::new("antiphon routes").value(them);
             let next = Advice::run_line(routes, ", ", "antiphon links");
             findings.push(Finding::problem(text).next(next));

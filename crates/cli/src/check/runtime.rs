@@ -120,8 +120,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-009",
         title: "Gateways answer quickly",
-        meaning: "A gateway took more than a second to answer: the gateway or its host is \
-                  overloaded.",
+        meaning: "A gateway took more than a second to answer, besides the time on the network: the \
+                  gateway or its host is overloaded.",
         next: Advice::hint("look at the load of that host, and run antiphon status there"),
         test: Test::Running(slow_answers),
     },
@@ -324,7 +324,10 @@ fn jumps(evidence: &Evidence) -> Outcome {
 
 fn slow_answers(evidence: &Evidence) -> Outcome {
     let slow = evidence.asked.iter().filter_map(|asked| {
-        let took = asked.took.filter(|took| *took > SLOW)?;
+        // An answer needs a few round trips, which are not the gateway's fault.
+        let trips = asked.report.core.links.iter().filter_map(|link| link.rtt);
+        let travel = trips.max().unwrap_or_default().saturating_mul(3);
+        let took = asked.took.filter(|took| took.saturating_sub(travel) > SLOW)?;
         Some((&asked.report.core.gateway, took))
     });
     let findings = slow

@@ -76,6 +76,8 @@ pub(super) struct Link {
     pub(super) state: LinkState,
     /// The smoothed round-trip time.
     pub(super) round_trip: Option<Duration>,
+    /// The higher loss of the two directions in thousandths, if packets are lost.
+    pub(super) loss_permille: Option<u32>,
     /// Frames per second, in both directions.
     pub(super) rate: Option<f64>,
     /// The reason why the link is down.

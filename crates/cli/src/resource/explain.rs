@@ -158,18 +158,20 @@ fn next_hop(next: &NextStep) -> Cell {
 fn cost(way: &PathToRegion) -> String {
     match way.path.as_slice() {
         [] => "-".to_owned(),
-        [leg] => leg.cost.to_string(),
+        [leg] => super::cost_text(leg.cost),
         legs => {
             let sum = legs.iter().map(|leg| leg.cost).total();
-            let terms: Vec<String> = legs.iter().map(|leg| leg.cost.to_string()).collect();
-            format!("{} = {sum}", terms.join(" + "))
+            let terms: Vec<String> = legs.iter().map(|leg| super::cost_text(leg.cost)).collect();
+            format!("{} = {}", terms.join(" + "), super::cost_text(sum))
         }
     }
 }
 
 fn backup(route: Option<&Route>) -> Cell {
     let backup = route.and_then(|route| route.backup.as_ref());
-    Cell::optional(backup.map(|backup| format!("{} ({})", backup.next_hop, backup.cost)))
+    Cell::optional(
+        backup.map(|backup| format!("{} ({})", backup.next_hop, super::cost_text(backup.cost))),
+    )
 }
 
 fn why(next: &NextStep, candidate: &CandidateView, explanation: &Explanation) -> String {

@@ -2,7 +2,7 @@
 
 mod advice;
 
-use antiphon_admin::{Fault, Report, Severity, Use};
+use antiphon_admin::{Fault, LineFault, Report, Severity, Use};
 use antiphon_core::Alarm;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -104,6 +104,7 @@ fn describe(fault: &Fault<'_>) -> String {
             let peers = human::list(links.iter().map(|link| &link.gateway));
             format!("{} not up: {peers}", count(links.len() as u64, "link"))
         }
+        Fault::BadLine { peer, fault } => format!("the line to {peer} {}", describe_line(fault)),
         Fault::Overflows(lost) => {
             format!(
                 "{} could not be queued: please report this bug",
@@ -120,11 +121,29 @@ fn describe(fault: &Fault<'_>) -> String {
             format!("no audit log for {}: {reason}", span(lasted))
         }
         Fault::NoOtherRegion => "knows no other region".to_owned(),
+        Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
         Fault::NoRoute(view) => format!("no route to region {}", view.region),
         Fault::GatewaysMissing { region, usable, known } => {
             format!("region {region} has {usable} of {} in use", count(known, "gateway"))
         }
         Fault::Alarm(alarm) => describe_alarm(alarm),
+    }
+}
+
+fn describe_line(fault: LineFault) -> String {
+    match fault {
+        LineFault::Lossy { permille } => {
+            format!("loses {} of its packets", human::permille(permille))
+        }
+        LineFault::FullQueue { delay, floor } => format!(
+            "has a full queue: every round trip takes {} more than its best, {}",
+            human::round_trip(delay),
+            human::round_trip(floor)
+        ),
+        LineFault::DropsLargePackets { segment_bytes } => format!(
+            "drops large packets (an MTU problem), so the link uses TCP segments of {segment_bytes} bytes"
+        ),
+        LineFault::FallsSilent { times } => format!("has just fallen silent {times} times"),
     }
 }
 

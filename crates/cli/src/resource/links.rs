@@ -5,7 +5,7 @@ mod dials;
 
 use std::time::Duration;
 
-use antiphon_admin::{Connection, DialFacts, LinkTraffic, Report};
+use antiphon_admin::{Connection, DialFacts, LineFault, LinkTraffic, Report};
 use antiphon_core::{GatewayId, LinkView, RegionId};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -30,6 +30,7 @@ pub fn rows(report: &Report) -> Table {
         Column::words("STATE"),
         Column::numbers("SINCE"),
         Column::numbers("RTT"),
+        Column::numbers("LOSS").if_wide(),
         Column::numbers("COST").if_wide(),
         Column::numbers("IN"),
         Column::numbers("OUT"),
@@ -63,6 +64,7 @@ fn dial_row(dial: &DialFacts, report: &Report) -> Vec<Cell> {
         none(),
         none(),
         none(),
+        none(),
         dials::note(dial, report.at).into(),
         none(),
         none(),
@@ -84,9 +86,12 @@ fn row(link: &LinkView, report: &Report) -> Vec<Cell> {
     vec![
         link.gateway.as_str().into(),
         link.region.as_str().into(),
-        state(&link.state),
+        state(if link.suspect { "suspect" } else { &link.state }),
         Cell::measure(human::span(link.since), millis(link.since)),
         link.rtt.map_or("-".into(), |rtt| Cell::measure(human::round_trip(rtt), micros(rtt))),
+        link.line
+            .loss_permille
+            .map_or("-".into(), |loss| Cell::measure(human::permille(loss), loss.into())),
         u64::from(link.cost).into(),
         rate(|traffic| traffic.rate_in),
         rate(|traffic| traffic.rate_out),
@@ -109,10 +114,10 @@ fn certificate_left(link: &LinkView, report: &Report) -> Option<Duration> {
     Some(traffic(link, report)?.certificate_end?.saturating_sub(report.at))
 }
 
-/// Returns the traffic of the link's connections, if the link is up.
+/// Returns the traffic of the link's connections, if they are open.
 fn traffic<'a>(link: &LinkView, report: &'a Report) -> Option<&'a LinkTraffic> {
     let of_peer = |traffic: &&LinkTraffic| traffic.gateway == link.gateway;
-    report.daemon.links.iter().find(of_peer).filter(|_| is_up(link))
+    report.daemon.links.iter().find(of_peer).filter(|_| is_up(link) || link.suspect)
 }
 
 fn state(state: &str) -> Cell {
@@ -140,11 +145,25 @@ fn notes(link: &LinkView, report: &Report) -> Cell {
     let reason = some(&link.reason).filter(|_| away).map(human::reason);
     let dial = dials::of(report, &link.gateway).filter(|_| away);
     let dial = dial.map(dials::why);
-    let tone = if link.held_down { Tone::Warning } else { Tone::Plain };
-    Cell::from(human::list([draining, held, dial, reason].into_iter().flatten())).tone(tone)
+    let faults = report.line_faults().filter(|(peer, _)| **peer == link.gateway);
+    let faults: Vec<String> = faults.map(|(_, fault)| line_note(fault)).collect();
+    let tone = if link.held_down || !faults.is_empty() { Tone::Warning } else { Tone::Plain };
+    // A suspect link is not missing because a dial failed, so its own reason comes first.
+    let notes =
+        if link.suspect { [draining, held, reason, dial] } else { [draining, held, dial, reason] };
+    Cell::from(human::list(notes.into_iter().flatten().chain(faults))).tone(tone)
 }
 
-/// Returns true if the link can carry frames.
+fn line_note(fault: LineFault) -> String {
+    match fault {
+        LineFault::Lossy { permille } => format!("loses {}", human::permille(permille)),
+        LineFault::FullQueue { .. } => "full queue in the network".to_owned(),
+        LineFault::DropsLargePackets { .. } => "large packets vanish".to_owned(),
+        LineFault::FallsSilent { times } => format!("fell silent {times} times"),
+    }
+}
+
+/// Returns true if the link is open, and both ends hear each other.
 pub(super) fn is_up(link: &LinkView) -> bool {
     link.state == "up"
 }
@@ -175,6 +194,9 @@ struct Link<'a> {
     /// The state.
     #[schemars(extend("enum" = ["up", "opening", "down"]))]
     state: &'a str,
+    /// True if the link is down only because one end does not hear the other. It is still open, and
+    /// carries the messages that have no other route.
+    suspect: bool,
     /// The time since the state last changed.
     since_ms: u64,
     /// The gateway that opened the connection.
@@ -182,6 +204,9 @@ struct Link<'a> {
     dialed: Option<&'a str>,
     /// The average round trip.
     rtt_us: Option<u64>,
+    /// The share of the packets to the other gateway that TCP repeated in the last 30 s, in
+    /// thousandths; null if it is not known.
+    loss_permille: Option<u32>,
     /// The cost that this gateway advertises.
     cost: u32,
     /// The number of bytes that may be sent before the other gateway allows more.
@@ -192,9 +217,9 @@ struct Link<'a> {
     unacknowledged_bytes: u64,
     /// The number of messages that were sent again after the connection was back.
     retransmissions: u64,
-    /// Bytes received over this connection, including TLS; null while the link is down.
+    /// Bytes received over this connection, including TLS; null without a connection.
     bytes_in: Option<u64>,
-    /// Bytes sent over this connection, including TLS; null while the link is down.
+    /// Bytes sent over this connection, including TLS; null without a connection.
     bytes_out: Option<u64>,
     /// The recent rate, in bytes a second.
     bytes_in_per_second: Option<u64>,
@@ -238,9 +263,11 @@ fn entry<'a>(link: &'a LinkView, report: &Report) -> Link<'a> {
         version: &link.version,
         endpoint: &link.endpoint,
         state: &link.state,
+        suspect: link.suspect,
         since_ms: millis(link.since),
         dialed: some(&link.dialed),
         rtt_us: link.rtt.map(micros),
+        loss_permille: link.line.loss_permille,
         cost: link.cost,
         credit_bytes: link.credit,
         queued_bytes: link.queued,

@@ -5,7 +5,7 @@ use antiphon_core::{RegionId, RegionView, Route, Snapshot, Stop};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{document::Header, route_cells};
+use super::{document::Header, region_route_cells};
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
@@ -40,7 +40,7 @@ fn row(region: &RegionView, snapshot: &Snapshot) -> Vec<Cell> {
 }
 
 fn reach(region: &RegionView) -> [Cell; 2] {
-    if region.ours { ["-".into(), "here".into()] } else { route_cells(region.route.as_ref()) }
+    if region.ours { ["-".into(), "here".into()] } else { region_route_cells(region) }
 }
 
 fn gateways(region: &RegionView, snapshot: &Snapshot) -> Cell {

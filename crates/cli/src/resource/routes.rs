@@ -12,6 +12,7 @@ use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
 };
+use crate::resource::cost_text;
 
 /// Returns one row for each other region.
 #[must_use]
@@ -78,12 +79,13 @@ fn way_row(region: &RegionId, way: &PeerPath) -> Vec<Cell> {
         PathUse::Dearer => ("-", Tone::Plain, "costs more, or might lead back here"),
         PathUse::NoWay => ("-", Tone::Plain, "its only route leads back here"),
     };
-    let rest = way.rest.map_or("?".to_owned(), |rest| rest.to_string());
+    let rest = way.rest.map_or("?".to_owned(), cost_text);
+    let cost = |cost: u32| Cell::measure(cost_text(cost), cost.into());
     vec![
         region.as_str().into(),
         way.via.as_str().into(),
-        way.cost().map_or("-".into(), |cost| u64::from(cost).into()),
-        format!("{} + {rest}", way.link).into(),
+        way.cost().map_or("-".into(), cost),
+        format!("{} + {rest}", cost_text(way.link)).into(),
         Cell::from(usage).tone(tone),
         why.into(),
     ]
@@ -107,7 +109,7 @@ fn members<'a>(snapshot: &'a Snapshot, region: &RegionId) -> impl Iterator<Item 
 }
 
 fn region_row(region: &RegionView, snapshot: &Snapshot) -> Vec<Cell> {
-    let [cost, next_hops] = route_cells(region.route.as_ref());
+    let [cost, next_hops] = super::region_route_cells(region);
     vec![
         region.region.as_str().into(),
         cost,

@@ -220,6 +220,8 @@ pub struct LinkView {
 pub struct LineView {
     /// The shortest round trip of the last 30 to 60 minutes.
     pub rtt_floor: Option<Duration>,
+    /// The time by which every ping of the last 10 to 20 s took longer than that.
+    pub queueing: Duration,
     /// The share of the packets to the peer that TCP had to repeat in the last 30 s, in thousandths.
     /// `None` in the first seconds, and if the system does not report it.
     pub loss_permille: Option<u32>,

@@ -128,6 +128,12 @@ fn links(page: &mut Page, report: &Report) {
         page.gauge(name, help, links().map(|(link, labels)| Row::new(labels, value(link))));
     };
     gauge(page, "link_up", "1 while the link is up", |link| flag(link.state == "up"));
+    gauge(
+        page,
+        "link_suspect",
+        "1 while the link is open, but one end does not hear the other",
+        |link| flag(link.suspect),
+    );
     gauge(page, "link_cost", "Cost of the link in the adverts of this gateway", |link| {
         link.cost.into()
     });
@@ -156,6 +162,14 @@ fn links(page: &mut Page, report: &Report) {
     let trips = links()
         .filter_map(|(link, labels)| link.rtt.map(|rtt| Row::new(labels, rtt.as_secs_f64())));
     page.gauge("link_rtt_seconds", "Smoothed round-trip time of the link", trips);
+    let losses = links().filter_map(|(link, labels)| {
+        Some(Row::new(labels, f64::from(link.line.loss_permille?) / 1000.0))
+    });
+    page.gauge(
+        "link_loss_ratio",
+        "Share of the sent packets that TCP repeated in the last 30 s",
+        losses,
+    );
     let again = links().map(|(link, labels)| Row::new(labels, link.retransmissions));
     page.counter("link_retransmissions", "Frames sent again after a reconnection", again);
     let frames =

@@ -21,7 +21,7 @@ impl Reach {
         }
         let Some(regions) = core.reachable() else { return };
         for region in self.regions.difference(&regions) {
-            tracing::warn!(%region, "region lost: there is no route to it");
+            tracing::warn!(%region, "region lost: there is no working route to it");
         }
         for region in regions.difference(&self.regions) {
             tracing::info!(%region, "region reachable");

@@ -52,6 +52,10 @@ pub(super) fn links(topology: &Topology, now: &View, before: &Frames) -> Vec<Lin
             regions: drawn.regions.clone(),
             state: drawn.state,
             round_trip: views().filter_map(|(view, _)| view.rtt).min().filter(|_| is_up),
+            loss_permille: views()
+                .filter_map(|(view, _)| view.line.loss_permille)
+                .max()
+                .filter(|loss| is_up && *loss > 0),
             rate: rates.reduce(f64::max).filter(|_| is_up),
             reason: reason.filter(|_| !is_up).find(|text| !text.is_empty()).unwrap_or_default(),
         }

@@ -103,6 +103,7 @@ pub(super) struct Sum {
     known: usize,
     held: bool,
     round_trip: Option<Duration>,
+    loss_permille: Option<u32>,
     rate: f64,
 }
 
@@ -121,6 +122,7 @@ pub(super) fn line(links: &[&Link]) -> Sum {
         known: links.len(),
         held,
         round_trip: links.iter().filter_map(|link| link.round_trip).min(),
+        loss_permille: links.iter().filter_map(|link| link.loss_permille).max(),
         rate: links.iter().filter_map(|link| link.rate).sum(),
     }
 }
@@ -152,7 +154,10 @@ impl Sum {
         let Some(round_trip) = self.round_trip.filter(|_| self.up > 0) else { return count };
         let (round_trip, rate) = (human::round_trip(round_trip), rate(self.rate));
         let lost = lost.map(|lost| format!(", {lost} lost in the last minute")).unwrap_or_default();
-        format!("{count}, round trip {round_trip}, frames {rate}{lost}")
+        let loss =
+            self.loss_permille.map(|loss| format!(", {} packet loss", human::permille(loss)));
+        let loss = loss.unwrap_or_default();
+        format!("{count}, round trip {round_trip}{loss}, frames {rate}{lost}")
     }
 }
 

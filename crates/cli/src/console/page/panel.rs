@@ -217,6 +217,7 @@ fn list(links: &[&Link]) -> Markup {
                 li { (mark(link.state.mark())) div {
                     b { (gateway) " – " (other) } " " (link.state.label())
                     @if let Some(round_trip) = link.round_trip { ", " (human::round_trip(round_trip)) }
+                    @if let Some(loss) = link.loss_permille { ", " (human::permille(loss)) " packet loss" }
                     @if let Some(frames) = link.rate { ", " (rate(frames)) }
                     @if !link.reason.is_empty() { ": " (link.reason) }
                 } }

@@ -398,6 +398,18 @@ fn links() -> Vec<(&'static str, Break)> {
         }),
         ("LINK-010", |evidence| first(evidence).core.links[0].unacknowledged = 30 << 20),
         ("LINK-011", |evidence| first(evidence).daemon.links[0].control.queued = 500),
+        ("LINK-004", |evidence| first(evidence).core.links[0].line.silences = 2),
+        ("LINK-012", |evidence| {
+            let line = &mut first(evidence).core.links[0].line;
+            line.loss_permille = Some(100);
+            line.lossy = true;
+        }),
+        ("LINK-013", |evidence| {
+            let line = &mut first(evidence).core.links[0].line;
+            line.rtt_floor = Some(std::time::Duration::from_millis(80));
+            line.queueing = std::time::Duration::from_millis(1800);
+        }),
+        ("LINK-014", |evidence| first(evidence).daemon.links[0].small_segment_bytes = Some(1200)),
     ]
 }
 

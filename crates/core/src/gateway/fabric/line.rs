@@ -84,6 +84,7 @@ impl Line {
     pub(crate) fn view(&self, now: Duration) -> LineView {
         LineView {
             rtt_floor: self.round_trip.floor(),
+            queueing: self.round_trip.queueing(),
             loss_permille: self.loss.permille(now),
             lossy: self.loss.lasting_permille(now) > 0,
             silences: self.recent_silences(now),

@@ -14,6 +14,8 @@ pub(crate) struct RoundTrip {
     handshake: Option<Duration>,
     /// The shortest round trip since the last review of the cost.
     least: Option<Duration>,
+    /// The shortest round trip between the last two reviews.
+    reviewed: Option<Duration>,
     /// The shortest round trip of the period before, and of the current one.
     floors: [Option<Duration>; 2],
     floor_period_end: Duration,
@@ -72,13 +74,39 @@ impl RoundTrip {
     /// Returns the shortest round trip since the last call. Before the first answer to a ping, it
     /// returns the time of the handshake, because a line without a cost would attract all traffic.
     pub(super) fn take_least(&mut self) -> Option<Duration> {
-        if self.smoothed.is_none() { self.handshake } else { self.least.take() }
+        if self.smoothed.is_none() {
+            return self.handshake;
+        }
+        self.reviewed = self.least.or(self.reviewed);
+        self.least.take()
+    }
+
+    /// Returns the time that even the quickest recent ping has spent above the floor. A lost packet
+    /// delays some pings, but a full queue in the network delays all.
+    pub(super) fn queueing(&self) -> Duration {
+        let recent = [self.least, self.reviewed].into_iter().flatten().min();
+        recent.unwrap_or_default().saturating_sub(self.floor().unwrap_or_default())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn queueing_needs_all_recent_pings_to_be_late() {
+        let mut trip = RoundTrip::default();
+        let mut review = |millis: &[u64]| {
+            for millis in millis {
+                trip.measure(Duration::from_millis(*millis), Duration::ZERO);
+            }
+            trip.take_least();
+            trip.queueing().as_millis()
+        };
+        assert_eq!(review(&[80, 3000, 2000]), 0);
+        assert_eq!(review(&[2080, 1880]), 1800);
+        assert_eq!(review(&[2080, 80]), 0);
+    }
 
     #[test]
     fn floor_follows_a_longer_path_within_an_hour() {
