@@ -20,7 +20,7 @@ mod world;
 
 pub use chance::{Chance, Concern};
 pub use machine::{Machine, Make, gateway};
-pub use network::{Flow, Network, Path};
+pub use network::{Flow, LineId, Network, Path};
 pub use process::{BEGIN, Skew};
 pub use run::{
     ClientResults, Outcome, Percentiles, Schedule, Second, ViolationReport, build, run, watch,
@@ -28,9 +28,9 @@ pub use run::{
 };
 pub use scenario::{
     Act, Between, BusySpec, DefaultSpec, DenySpec, ExpectSpec, ForgeSpec, GatewaySpec, LimitsSpec,
-    LinkSpec, MoveSpec, Offset, OrderSpec, Pings, PlaceSpec, Plan, PolicySpec, RegionSpec,
-    ResolveSpec, RuleSpec, Scenario, ScenarioError, SkewSpec, Span, SplitSpec, StepSpec,
-    TrafficSpec, WhatIfError,
+    LineSpec, LinkSpec, MoveSpec, Offset, OrderSpec, Pings, PlaceSpec, Plan, PolicySpec,
+    RegionSpec, ResolveSpec, RuleSpec, Scenario, ScenarioError, SkewSpec, Span, SplitSpec,
+    StepSpec, TrafficSpec, WhatIfError,
 };
 pub use watch::{
     Invariant, Question, Recipients, SentEvent, SentRequest, Settled, Violation, Watch,

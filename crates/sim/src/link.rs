@@ -2,9 +2,9 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use antiphon_core::{Connection, Event, LinkFact, LinkId, Sequenced};
+use antiphon_core::{Connection, Control, Event, LinkFact, LinkId, Sequenced};
 
-use crate::{process::Generation, world::Slot};
+use crate::{network::Timeout, process::Generation, world::Slot};
 
 /// A link between two gateways, from the view of the network.
 #[derive(Debug)]
@@ -33,8 +33,14 @@ pub(crate) struct Lane {
     pub(crate) free_at: Duration,
     /// The messages that wait in the sender's socket while the path is a black hole.
     ///
-    /// They are limited by the sender's credit, and to the pings of one link timeout.
+    /// They are limited by the sender's credit, and to the pings until it closes the link.
     pub(crate) held: VecDeque<LinkMessage>,
+    /// The retransmission timeout of the held messages.
+    pub(crate) timeout: Timeout,
+    /// The number of segments that were sent, including repetitions.
+    pub(crate) segments: u64,
+    /// The number of repetitions.
+    pub(crate) repeated: u64,
 }
 
 /// A message on a link. Most messages are pings, so they are stored in a compact form.
@@ -42,13 +48,28 @@ pub(crate) struct Lane {
 pub(crate) enum LinkMessage {
     Ping(Connection, u64),
     Pong(Connection, u64),
+    /// A part of a message that takes long to arrive.
+    Part(Connection),
     Event(Box<Event>),
 }
 
 impl End {
     pub(crate) fn new(slot: Slot, generation: Generation, since: Duration) -> Self {
-        let lane = || Lane { last_arrival: since, free_at: since, held: VecDeque::new() };
+        let lane = || Lane {
+            last_arrival: since,
+            free_at: since,
+            held: VecDeque::new(),
+            timeout: Timeout::INITIAL,
+            segments: 0,
+            repeated: 0,
+        };
         Self { slot, generation, open: true, control: lane(), data: lane() }
+    }
+
+    /// Returns the counts of TCP for both connections.
+    pub(crate) fn segments(&self, link: LinkId) -> LinkFact {
+        let sent = self.control.segments + self.data.segments;
+        LinkFact::Segments { link, sent, repeated: self.control.repeated + self.data.repeated }
     }
 
     pub(crate) fn lane(&mut self, connection: Connection) -> &mut Lane {
@@ -133,27 +154,25 @@ impl LinkMessage {
             Self::Pong(connection, nonce) => {
                 Event::Link(LinkFact::Pong { link, connection, nonce })
             }
+            Self::Part(connection) => Event::Link(LinkFact::Heard { link, connection }),
             Self::Event(event) => *event,
         }
     }
 
-    /// Returns the approximate size on the wire, in bytes.
+    /// Returns the approximate size on the wire, in bytes, including headers.
     pub(crate) fn size(&self) -> u64 {
-        match self {
-            Self::Ping(..) | Self::Pong(..) => 32,
-            Self::Event(event) => weight_of(event).unwrap_or(512),
+        const HEADERS: u64 = 64;
+        let Self::Event(event) = self else { return HEADERS + 32 };
+        if let Event::Link(LinkFact::Frame { arrived: Sequenced { weight, .. }, .. }) = **event {
+            HEADERS + weight
+        } else if let Event::Link(LinkFact::FromPeer { message: Control::Ack(_), .. }) = **event {
+            HEADERS + 32
+        } else {
+            HEADERS + 512
         }
     }
 
     pub(crate) fn is_frame(&self) -> bool {
         matches!(self, Self::Event(event) if matches!(**event, Event::Link(LinkFact::Frame { .. })))
-    }
-}
-
-fn weight_of(event: &Event) -> Option<u64> {
-    if let Event::Link(LinkFact::Frame { arrived: Sequenced { weight, .. }, .. }) = event {
-        Some(*weight)
-    } else {
-        None
     }
 }

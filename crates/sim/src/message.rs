@@ -107,11 +107,12 @@ pub(crate) fn number_of(text: &str) -> Option<u64> {
 }
 
 /// Returns the reply of a node and its subject, or `None` if the node ignores the message.
+/// `bytes` returns the size of the answer, given the number of the request.
 pub(crate) fn node_reply(
     identity: &str,
     payload: &Bytes,
     unix: Duration,
-    bytes: usize,
+    bytes: impl FnOnce(Option<u64>) -> usize,
 ) -> Option<(Bytes, String)> {
     let transport = Transport::decode(payload.clone()).ok()?;
     let head = transport.request_head().ok()?;
@@ -122,7 +123,7 @@ pub(crate) fn node_reply(
         sender: identity,
         agent: &head.agent,
         time: unix,
-        message: &vec![b'a'; bytes],
+        message: &vec![b'a'; bytes(number_of(head.id.as_str()))],
     };
     let reply = reply.encode().ok()?;
     let data = NewSecureReply::V1 { reply: &reply }.encode().ok()?;

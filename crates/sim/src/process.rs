@@ -52,6 +52,8 @@ pub(crate) struct Process {
     pub(crate) mute: bool,
     /// The longest time for which the process waits for a processor, if its host is overloaded.
     pub(crate) busy: Option<Duration>,
+    /// True if the host has failed, so that its operating system answers nothing.
+    pub(crate) powered_off: bool,
     /// True if the certificate has expired.
     pub(crate) expired: bool,
     /// True if the process has no free file descriptors.
@@ -82,6 +84,7 @@ impl Process {
             expected: (Duration::ZERO, 0),
             mute: false,
             busy: None,
+            powered_off: false,
             expired: false,
             full: false,
             ticks: (Duration::ZERO, 0),

@@ -13,10 +13,10 @@ pub use self::outcome::{ClientResults, Outcome, Percentiles, Second, ViolationRe
 use self::{expect::Probes, traffic::Clients};
 use crate::{
     machine::Make,
-    network::Path,
+    network::{Line, Path},
     scenario::{Act, LinkSpec, Pings, Plan},
     watch::Settled,
-    world::World,
+    world::{Slot, World},
 };
 
 /// The default one-way delay between gateways.
@@ -153,9 +153,7 @@ pub fn build(plan: &Plan, seed: u64, make: Make) -> World {
     }
     within_regions(&mut world);
     for (pairs, spec) in &plan.links {
-        for (from, to) in pairs {
-            world.edit_path(*from, *to, |path| shape(path, spec));
-        }
+        shape(&mut world, pairs, spec);
     }
     for (slot, place) in world.slots().zip(&plan.topology.places).collect::<Vec<_>>() {
         if place.running {
@@ -178,7 +176,22 @@ fn within_regions(world: &mut World) {
     }
 }
 
-fn shape(path: &mut Path, spec: &LinkSpec) {
+/// Changes the paths between hosts. The first half of the pairs has the direction of `between`.
+fn shape(world: &mut World, pairs: &[(Slot, Slot)], spec: &LinkSpec) {
+    let (there, back) = pairs.split_at(pairs.len() / 2);
+    for (pairs, downloads) in [(there, 0), (back, spec.line.map_or(0, |line| line.downloads))] {
+        let line = spec.line.map(|line| Line::new(line.bandwidth, line.queue.0, downloads));
+        let line = line.map(|line| world.add_line(line));
+        for (from, to) in pairs {
+            world.edit_path(*from, *to, |path| {
+                shape_path(path, spec);
+                path.line = line.or(path.line);
+            });
+        }
+    }
+}
+
+fn shape_path(path: &mut Path, spec: &LinkSpec) {
     if let Some(latency) = spec.latency {
         (path.latency_min, path.latency_max) = (latency.min, latency.max);
     }
@@ -196,11 +209,7 @@ fn perform(world: &mut World, act: &Act) {
             }
         }
         Act::Reset(pairs) => pairs.iter().for_each(|(a, b)| world.reset_links(*a, *b)),
-        Act::Shape(pairs, spec) => {
-            for (from, to) in pairs {
-                world.edit_path(*from, *to, |path| shape(path, spec));
-            }
-        }
+        Act::Shape(pairs, spec) => shape(world, pairs, spec),
         Act::End(slots, ending) => slots.iter().for_each(|slot| world.kill(*slot, *ending)),
         Act::Start(slots) => slots.iter().for_each(|slot| world.start(*slot)),
         Act::Pause(slots, true) => slots.iter().for_each(|slot| world.pause(*slot)),

@@ -11,6 +11,7 @@ mod what_if;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU64,
     time::Duration,
 };
 
@@ -173,6 +174,22 @@ pub struct LinkSpec {
     /// The bandwidth of each connection, in bytes per second.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bandwidth: Option<u64>,
+    /// The line that all connections between the two share.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<LineSpec>,
+}
+
+/// A line that connections share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct LineSpec {
+    /// The bandwidth of each direction, in bytes per second.
+    pub bandwidth: NonZeroU64,
+    /// The time that a packet waits when the queue in front of the line is full.
+    pub queue: Span,
+    /// The number of downloads that fill the line, from the second name in `between` to the first.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub downloads: u32,
 }
 
 /// The limits and intervals of all gateways. Missing values mean the defaults.
@@ -243,6 +260,9 @@ pub struct TrafficSpec {
     /// The size of each request or event, in bytes. Default: 4, or 2 for events.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes: Option<usize>,
+    /// The size of each answer, in bytes. Default: `answer_bytes` of the node's region.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer_bytes: Option<usize>,
     /// The time to live of the requests. Default: 60 s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ttl: Option<Span>,

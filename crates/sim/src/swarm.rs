@@ -1,7 +1,8 @@
 //! Random scenarios, one for each seed, which are checked against all invariants.
 //!
 //! The seed determines the topology, the paths, the requests of clients, and the faults. All faults
-//! end some time before the end of the run. After that, all regions must reach each other.
+//! end some time before the end of the run. After that, all regions must reach each other, also over
+//! the distant, lossy or congested lines that every fifth scenario has.
 
 mod draw;
 mod minimise;

@@ -6,6 +6,7 @@ mod locations;
 mod node_events;
 mod policies;
 mod requests;
+mod routes;
 mod settled;
 
 use std::{
@@ -18,7 +19,7 @@ use antiphon_core::{
 };
 use antiphon_wire::Identity;
 
-use self::{locations::Locations, policies::Policies};
+use self::{locations::Locations, policies::Policies, routes::Routes};
 pub use self::{
     node_events::SentEvent,
     requests::{Question, Recipients, SentRequest},
@@ -45,6 +46,10 @@ pub enum Invariant {
     Conservation,
     /// Routes lead only to running gateways, over links that are up.
     LiveRoutes,
+    /// A gateway keeps its route to a peer as long as TCP delivers between them, however slowly.
+    SlowIsNotDead,
+    /// Frames take routes that are not much slower than the best one.
+    ShortRoutes,
     /// All gateways have the same view of the topology within the specified time.
     Agreement,
     /// Gateways respect the policies. This includes exports, transit, the subjects of replies, and
@@ -69,12 +74,14 @@ pub enum Invariant {
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::NoLoop,
         Self::AtMostOnce,
         Self::Truthful,
         Self::Conservation,
         Self::LiveRoutes,
+        Self::SlowIsNotDead,
+        Self::ShortRoutes,
         Self::Agreement,
         Self::Policy,
         Self::Drain,
@@ -95,6 +102,8 @@ impl Invariant {
             Self::Truthful => "truthful",
             Self::Conservation => "conservation",
             Self::LiveRoutes => "live-routes",
+            Self::SlowIsNotDead => "slow-is-not-dead",
+            Self::ShortRoutes => "short-routes",
             Self::Agreement => "agreement",
             Self::Policy => "policy",
             Self::Drain => "drain",
@@ -141,6 +150,7 @@ pub struct Watch {
     events: Vec<SentEvent>,
     locations: Locations,
     policies: Policies,
+    pub(crate) routes: Routes,
     /// The CAs of the regions, and the callers that their nodes accept.
     pub(crate) trust: Trust,
     /// The number of copies of requests to single nodes that were published in a region without the

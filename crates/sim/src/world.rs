@@ -2,6 +2,7 @@
 
 mod brokers;
 mod deliveries;
+mod dials;
 mod folded_pings;
 mod gossip;
 mod links;
@@ -32,7 +33,8 @@ use crate::{
 use self::{
     brokers::BrokerCommand,
     deliveries::NodeAnswer,
-    links::{Handshake, Sent},
+    dials::{SetupId, Setups},
+    links::Sent,
     rolling::Rolling,
     server_moves::MoveStep,
 };
@@ -58,6 +60,7 @@ pub struct World {
     brokers: BTreeMap<RegionId, Broker>,
     network: Network,
     links: Links,
+    setups: Setups,
     chance: Chances,
     /// The gateways that gossip has reported to each observer, by observer and gateway. The values
     /// are the [`Generation`] of the observer and the incarnation of the gateway.
@@ -93,8 +96,12 @@ pub(crate) enum QueuedEvent {
     Arrive { link: LinkId, side: usize, what: LinkMessage },
     /// The moment at which this end of a link notices that the link is down.
     LinkEnds { link: LinkId, side: usize, reason: &'static str },
-    /// The end of the handshake on a dialled connection.
-    Handshake(Box<Handshake>),
+    /// The retransmission timeout of a connection whose messages a black hole has swallowed.
+    Repeat { link: LinkId, side: usize, connection: Connection },
+    /// The next step in the setup of a link.
+    Setup(SetupId),
+    /// The moment at which both ends of a link read the counts of TCP.
+    Segments(LinkId),
     /// An attempt to connect to the broker.
     Connect { slot: Slot, generation: Generation },
     /// A command from a gateway that arrives at the broker.
@@ -129,6 +136,7 @@ impl World {
             brokers: BTreeMap::new(),
             network: Network::new(path),
             links: Links::default(),
+            setups: Setups::default(),
             chance: Chances {
                 links: Chance::new(seed, Concern::Links),
                 brokers: Chance::new(seed, Concern::Brokers),
@@ -233,6 +241,12 @@ impl World {
         self.process(slot).is_alive()
     }
 
+    /// Returns true if the process of a host is running, and nothing impairs it.
+    pub(crate) fn is_healthy(&self, slot: Slot) -> bool {
+        let process = self.process(slot);
+        process.answers() && process.busy.is_none() && !process.expired && !process.full
+    }
+
     /// Returns the network.
     #[must_use]
     pub fn network(&self) -> &Network {
@@ -257,7 +271,9 @@ impl World {
             }
             QueuedEvent::Arrive { link, side, what } => self.arrive(link, side, what),
             QueuedEvent::LinkEnds { link, side, reason } => self.link_ends(link, side, reason),
-            QueuedEvent::Handshake(handshake) => self.handshake(*handshake),
+            QueuedEvent::Repeat { link, side, connection } => self.repeat(link, side, connection),
+            QueuedEvent::Segments(link) => self.report_segments(link),
+            QueuedEvent::Setup(setup) => self.continue_setup(setup),
             QueuedEvent::Connect { slot, generation } => self.connect(slot, generation),
             QueuedEvent::ToBroker { slot, connection, order } => {
                 self.on_broker_command(slot, connection, *order);
@@ -326,6 +342,7 @@ impl World {
         let now = self.now;
         if let Event::PolicyApplied { policy } = &event {
             self.watch.policy_applied(now, slot, (**policy).clone());
+            self.watch.routes.change(now);
         }
         let process = self.process_mut(slot);
         let clocks = process.clocks(now);
@@ -384,7 +401,7 @@ impl World {
                 );
             }
             Action::Dial { target } => self.dial(slot, target),
-            Action::AbandonDial { .. } | Action::Suspect { .. } => {}
+            Action::AbandonDial { target } => self.abandon_dial(slot, target),
             Action::Link(LinkOrder::CloseLink { link, .. }) => self.close_link(slot, link),
             Action::Link(LinkOrder::Ping { link, connection, nonce }) => {
                 if !self.fold(slot, link, connection, nonce) {
@@ -414,10 +431,11 @@ impl World {
             Action::Dropped(dropped) => self.watch.dropped(self.now, &dropped),
             Action::StaysLocal(request) => self.watch.stays_local(self.now, &request),
             Action::Ready { ready } => self.rolled(slot, ready),
-            // The simulation sends no questions and keeps no audit log.
+            // The simulation sends no questions and keeps no logs.
             Action::Answer { .. }
             | Action::Answered { .. }
             | Action::Traced { .. }
+            | Action::Suspect { .. }
             | Action::Audit(_) => {}
             Action::Stop => {
                 self.kill(slot, processes::Ending::Reset);

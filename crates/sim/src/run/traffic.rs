@@ -93,14 +93,14 @@ impl Stream {
                 Recipients::Node(node(self.turn, region))
             }
         };
-        question(whom, *bytes, *ttl)
+        Question { answer_bytes: self.traffic.answer_bytes, ..question(whom, *bytes, *ttl) }
     }
 }
 
 /// Creates a request in the collective that every region exports.
 pub(super) fn question(whom: Recipients, bytes: usize, ttl: Duration) -> Question {
     let collective = "mcollective".try_into().expect("a plain token");
-    Question { collective, whom, bytes, ttl }
+    Question { collective, whom, bytes, answer_bytes: None, ttl }
 }
 
 fn node(number: usize, region: &RegionId) -> Identity {

@@ -80,6 +80,7 @@ pub(crate) struct Traffic {
     pub(crate) start: Duration,
     pub(crate) until: Duration,
     pub(crate) bytes: usize,
+    pub(crate) answer_bytes: Option<usize>,
     pub(crate) ttl: Duration,
     pub(crate) ca: RegionId,
 }
@@ -276,6 +277,7 @@ fn traffic(scenario: &Scenario, names: &Topology) -> Result<Vec<Traffic>, Fault>
             start: TRAFFIC_START,
             until: end,
             bytes: 4,
+            answer_bytes: None,
             ttl: Duration::from_secs(60),
             ca: region.clone(),
         };
@@ -324,6 +326,7 @@ fn one_traffic(
         start: spec.start.map_or(TRAFFIC_START, |span| span.0),
         until: spec.until.map_or(end, |span| span.0),
         bytes: spec.bytes.unwrap_or(if spec.events { 2 } else { 4 }),
+        answer_bytes: spec.answer_bytes,
         ttl: spec.ttl.map_or(Duration::from_secs(60), |span| span.0),
     })
 }

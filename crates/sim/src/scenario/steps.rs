@@ -32,7 +32,8 @@ pub enum Act {
     Flow(Vec<(Slot, Slot)>, Flow),
     /// A reset of the connections between these hosts.
     Reset(Vec<(Slot, Slot)>),
-    /// New properties of the paths between these hosts.
+    /// New properties of the paths between these hosts: those of one direction, then those of the
+    /// other.
     Shape(Vec<(Slot, Slot)>, LinkSpec),
     /// The end of processes.
     End(Vec<Slot>, Ending),

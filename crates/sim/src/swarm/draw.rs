@@ -1,6 +1,7 @@
 //! The generator of random scenarios.
 
 mod faults;
+mod lines;
 mod rules;
 mod traffic;
 
@@ -35,6 +36,8 @@ const SETTLE: Duration = Duration::from_secs(30);
 /// of a request or answer.
 const FRAME_BYTES: u64 = 4000;
 const FAULTS_MAX: usize = 6;
+/// The number of successive seeds of which one has harsh lines.
+const HARSH_EVERY: u64 = 5;
 /// The number of servers that restart, one after the other.
 const SERVER_RESTARTS: u32 = 10;
 /// The time from one restart to the next.
@@ -64,7 +67,8 @@ pub(super) fn scenario(seed: u64, shape: &Shape) -> Scenario {
     step.extend(draw.server_restarts());
     traffic.extend(draw.events());
     let places = draw.observers();
-    Scenario {
+    let regions = std::mem::take(&mut draw.regions);
+    let mut scenario = Scenario {
         places,
         about: format!("Generated from seed {seed}."),
         seeds: vec![seed],
@@ -75,8 +79,12 @@ pub(super) fn scenario(seed: u64, shape: &Shape) -> Scenario {
         traffic: Some(traffic),
         step: step.into_iter().map(unspanned).collect(),
         expect: expect(&draw.names),
-        regions: draw.regions.into_iter().map(|(name, spec)| (name, unspanned(spec))).collect(),
+        regions: regions.into_iter().map(|(name, spec)| (name, unspanned(spec))).collect(),
+    };
+    if seed % HARSH_EVERY == 3 {
+        draw.harshen(&mut scenario);
     }
+    scenario
 }
 
 /// Returns the expected results: after the last fault, all regions reach each other, also by name,
@@ -200,7 +208,7 @@ impl Draw {
                 let duplicate = self.chance.happens(0.2).then_some(0.05);
                 let latency = Some(Between { min, max });
                 let between = vec![a.clone(), b.clone()];
-                let spec = LinkSpec { between, latency, loss, duplicate, bandwidth: None };
+                let spec = LinkSpec { between, latency, loss, duplicate, ..LinkSpec::default() };
                 links.push(unspanned(spec));
             }
         }

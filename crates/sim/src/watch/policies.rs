@@ -72,6 +72,11 @@ impl Policies {
         }
     }
 
+    /// Returns true if a policy other than the default was ever applied.
+    pub(crate) fn is_touched(&self) -> bool {
+        self.touched
+    }
+
     /// Returns the end that rejected a request which was published nevertheless.
     pub(crate) fn refused_by(&self, judged: &Judged<'_>) -> Option<Direction> {
         let refused = |direction: &Direction| !self.ever_allowed(judged, *direction);

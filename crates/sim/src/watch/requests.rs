@@ -22,6 +22,8 @@ pub struct Question {
     pub whom: Recipients,
     /// The size of the request's body, in bytes.
     pub bytes: usize,
+    /// The size of each answer, in bytes. `None` means the usual size in the node's region.
+    pub answer_bytes: Option<usize>,
     /// The time to live.
     pub ttl: Duration,
 }
@@ -70,6 +72,7 @@ pub struct SentRequest {
     pub delays: BTreeMap<Identity, Duration>,
     /// The time until the last answer from any node.
     pub took: Duration,
+    pub(crate) answer_bytes: Option<usize>,
     heard: BTreeMap<Identity, u32>,
     /// The region whose CA issued the client's certificate.
     ca: RegionId,
@@ -163,6 +166,7 @@ impl Watch {
             answers: BTreeMap::new(),
             delays: BTreeMap::new(),
             took: Duration::ZERO,
+            answer_bytes: question.answer_bytes,
             heard: BTreeMap::new(),
         });
     }

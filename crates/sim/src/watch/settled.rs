@@ -31,6 +31,7 @@ impl World {
         for (invariant, what) in found {
             self.watch_mut().violated(now, invariant, what);
         }
+        self.inspect_routes(&living);
     }
 
     /// Checks the invariants that hold some time after the last change.

@@ -33,7 +33,10 @@ impl World {
     pub(super) fn node_answers(&mut self, answer: &NodeAnswer) {
         let NodeAnswer { region, node, request } = answer;
         let unix = self.now().unix;
-        let bytes = self.brokers.get(region).map_or(4, |broker| broker.answer_bytes);
+        let usual = self.brokers.get(region).map_or(4, |broker| broker.answer_bytes);
+        let bytes = |number: Option<u64>| {
+            number.and_then(|number| self.watch.request(number)?.answer_bytes).unwrap_or(usual)
+        };
         if let Some((payload, subject)) = message::node_reply(node.as_str(), request, unix, bytes) {
             let side = self.brokers.get(region).map(|broker| broker.side_of_node(node));
             let side = side.unwrap_or_default();

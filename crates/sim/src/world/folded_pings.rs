@@ -16,7 +16,7 @@ use antiphon_core::{Connection, Event, LinkFact, LinkId};
 use super::{QueuedEvent, Slot, World};
 use crate::{
     link::{Link, LinkMessage},
-    network::{Flow, Path},
+    network::Path,
 };
 
 /// A ping or an answer in transit that is not in the queue of events.
@@ -76,6 +76,9 @@ impl World {
         if !clear || !both || measured != Some(trip) {
             return false;
         }
+        if let Some(link) = self.links.get(id) {
+            link.ends.iter_mut().for_each(|end| end.lane(connection).segments += 1);
+        }
         let ping = LinkMessage::Ping(connection, nonce);
         let pong = LinkMessage::Pong(connection, nonce);
         let quiet =
@@ -101,7 +104,9 @@ impl World {
                 LinkMessage::Ping(connection, _) => {
                     Event::Link(LinkFact::Heard { link, connection })
                 }
-                LinkMessage::Pong(..) | LinkMessage::Event(_) => what.into_event(link),
+                LinkMessage::Pong(..) | LinkMessage::Part(_) | LinkMessage::Event(_) => {
+                    what.into_event(link)
+                }
             };
             let process = self.process_mut(slot);
             let clocks = process.clocks(at);
@@ -141,8 +146,7 @@ impl World {
 
 /// Returns the latency of a path, if it is constant.
 fn steady(path: &Path) -> Option<Duration> {
-    let even = path.latency_min == path.latency_max && path.bandwidth.is_none();
-    (even && path.flow == Flow::Open && path.loss <= 0.0).then_some(path.latency_min)
+    (path.is_flawless() && path.latency_min == path.latency_max).then_some(path.latency_min)
 }
 
 /// Returns true if a message from this end can arrive at `at`, without waiting behind other

@@ -1,23 +1,20 @@
-//! Dialling, and the messages on links.
+//! The messages on links, and the end of links.
 
 use std::{sync::Arc, time::Duration};
 
-use antiphon_core::{
-    Connection, DialFailure, DialTarget, Epoch, Event, Frame, LinkFact, LinkId, Sequenced,
-};
+use antiphon_core::{Connection, Epoch, Event, Frame, LinkFact, LinkId, Sequenced};
 
 use super::{QueuedEvent, Slot, World, processes::Ending};
 use crate::{
-    link::{End, LinkMessage},
-    network::{Flow, Path},
-    process::Generation,
+    link::LinkMessage,
+    network::{Flow, Line, LineId, Path, Sender, Transfer, transmission},
     watch::Invariant,
 };
 
-/// The timeout for a dial.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
-/// The number of one-way trips until both ends have said hello: TCP, TLS 1.3, hello.
-const TRIPS: u32 = 6;
+/// The interval at which the daemon reports that parts of a long message arrive.
+const PART_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval at which the daemon reports the counts of TCP.
+const SEGMENTS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A frame with its position in the session.
 #[derive(Debug)]
@@ -28,32 +25,29 @@ pub(super) struct Sent {
     pub(super) frame: Arc<Frame>,
 }
 
-/// A dialled connection whose handshake is not complete.
-#[derive(Debug)]
-pub(crate) struct Handshake {
-    dialer: (Slot, Generation),
-    listener: (Slot, Generation),
-    target: DialTarget,
-}
-
 impl World {
-    /// Changes the path from one host to another, and handles the consequences: a cut resets
-    /// connections, and an open path delivers the messages that a black hole held back.
+    /// Adds one direction of a line, which paths can share.
+    pub(crate) fn add_line(&mut self, line: Line) -> LineId {
+        self.network.add_line(line)
+    }
+
+    /// Changes the path from one host to another. A cut resets the connections on it.
     pub fn edit_path(&mut self, from: Slot, to: Slot, edit: impl FnOnce(&mut Path)) {
         if self.folding {
             for link in self.links.between(from, to) {
                 self.unfold(link);
             }
         }
+        let before = self.network.path(from, to).flow;
         self.network.edit(from, to, edit);
-        match self.network.path(from, to).flow {
-            Flow::Open => self.release_held(from, to),
-            Flow::BlackHole => {}
-            Flow::Cut => {
-                for link in self.links.between(from, to) {
-                    self.reset(link);
-                }
-            }
+        let flow = self.network.path(from, to).flow;
+        if flow == before {
+            self.watch.routes.shaped(self.now, from, to);
+        } else {
+            self.watch.routes.pair_disturbed(self.now, from, to);
+        }
+        if flow == Flow::Cut {
+            self.reset_links(from, to);
         }
         self.suspect(from, to);
         self.suspect(to, from);
@@ -61,6 +55,7 @@ impl World {
 
     /// Resets all links of a host.
     pub(super) fn reset_all(&mut self, slot: Slot) {
+        self.watch.routes.host_disturbed(self.now, slot);
         for link in self.links.of(slot) {
             self.reset(link);
         }
@@ -68,71 +63,10 @@ impl World {
 
     /// Resets all links between two hosts, as a load balancer does with idle connections.
     pub fn reset_links(&mut self, a: Slot, b: Slot) {
+        self.watch.routes.pair_disturbed(self.now, a, b);
         for link in self.links.between(a, b) {
             self.reset(link);
         }
-    }
-
-    pub(super) fn dial(&mut self, slot: Slot, target: DialTarget) {
-        let (DialTarget::Seed { endpoint } | DialTarget::Member { endpoint, .. }) = &target;
-        let listener = self.resolve(endpoint.host());
-        let Some(listener) = listener.filter(|host| self.process(*host).is_alive()) else {
-            return self.dial_failed(slot, target, Duration::from_millis(50), unreachable());
-        };
-        if self.process(slot).full {
-            return self.dial_failed(slot, target, Duration::ZERO, unreachable());
-        }
-        let gateway = &self.process(listener).config.gateway;
-        if listener == slot {
-            let failure = DialFailure::Ourselves;
-            return self.dial_failed(slot, target, Duration::from_millis(5), failure);
-        }
-        if let DialTarget::Member { gateway: wanted, .. } = &target
-            && wanted != gateway
-        {
-            let reason = format!("{gateway} answered");
-            let failure = DialFailure::Refused { reason };
-            return self.dial_failed(slot, target, Duration::from_millis(100), failure);
-        }
-        if self.process(slot).expired || self.process(listener).expired {
-            let failure = DialFailure::Refused { reason: "the certificate has expired".to_owned() };
-            return self.dial_failed(slot, target, Duration::from_millis(100), failure);
-        }
-        if self.network.is_cut(slot, listener) {
-            return self.dial_failed(slot, target, Duration::from_millis(50), unreachable());
-        }
-        let taken = self.process(listener).answers() && !self.process(listener).full;
-        if !self.network.passes(slot, listener) || !taken {
-            return self.dial_failed(slot, target, DIAL_TIMEOUT, unreachable());
-        }
-        let latency = self.network.path(slot, listener).latency(&mut self.chance.links);
-        let (dialer, listener) = (self.incarnated(slot), self.incarnated(listener));
-        let handshake = Box::new(Handshake { dialer, listener, target });
-        self.after(latency * TRIPS, QueuedEvent::Handshake(handshake));
-    }
-
-    pub(super) fn handshake(&mut self, handshake: Handshake) {
-        let Handshake { dialer, listener, target } = handshake;
-        if self.incarnated(dialer.0) != dialer {
-            return;
-        }
-        let stands = self.incarnated(listener.0) == listener
-            && self.process(listener.0).answers()
-            && self.network.passes(dialer.0, listener.0);
-        let (Some(ours), Some(theirs)) = (self.hello(dialer.0), self.hello(listener.0)) else {
-            return;
-        };
-        if !stands {
-            return self.dial_failed(dialer.0, target, Duration::from_millis(50), unreachable());
-        }
-        let now = self.now;
-        let ends = [End::new(dialer.0, dialer.1, now), End::new(listener.0, listener.1, now)];
-        let link = self.links.open(ends);
-        // The order does not matter, because messages from the other end arrive later.
-        let up = Event::LinkUp { link, peer: ours, dialed: None };
-        self.deliver(listener.0, listener.1, up);
-        let up = Event::LinkUp { link, peer: theirs, dialed: Some(target) };
-        self.deliver(dialer.0, dialer.1, up);
     }
 
     /// Sends a frame over its link.
@@ -162,27 +96,92 @@ impl World {
             return;
         };
         let other = standing.other(side).slot;
-        let path = self.network.path(slot, other);
         let lane = standing.end(side).lane(connection);
-        if path.flow != Flow::Open || !lane.held.is_empty() {
-            lane.held.push_back(what);
-            return;
+        if lane.held.is_empty() {
+            if self.network.path(slot, other).flow == Flow::Open {
+                return self.transmit((link, connection), side, what);
+            }
+            lane.segments += 1;
+            lane.timeout = self.network.timeout(self.now, slot, other);
+            let repeat = QueuedEvent::Repeat { link, side, connection };
+            self.queue.add(self.now + lane.timeout.back_off(), repeat);
         }
-        let Some(stall) = path.stall(&mut self.chance.links) else { return self.reset(link) };
-        let sending = path.bandwidth.map_or(Duration::ZERO, |rate| {
-            Duration::from_micros((what.size() + 64).saturating_mul(1_000_000) / rate.max(1))
-        });
+        lane.held.push_back(what);
+    }
+
+    /// Repeats the messages that a black hole has swallowed. The connection does not notice the end
+    /// of a black hole before its retransmission timeout expires.
+    pub(super) fn repeat(&mut self, link: LinkId, side: usize, connection: Connection) {
+        let Some(standing) = self.links.get(link) else { return };
+        let (from, to) = (standing.end(side).slot, standing.other(side).slot);
+        let lane = standing.end(side).lane(connection);
+        lane.segments += 1;
+        lane.repeated += 1;
+        if self.network.path(from, to).flow != Flow::Open {
+            let repeat = QueuedEvent::Repeat { link, side, connection };
+            return self.queue.add(self.now + lane.timeout.back_off(), repeat);
+        }
+        for what in std::mem::take(&mut lane.held) {
+            self.transmit((link, connection), side, what);
+        }
+    }
+
+    /// Sends a message over an open path, and schedules its arrival.
+    fn transmit(&mut self, sender: Sender, side: usize, what: LinkMessage) {
+        let (link, connection) = sender;
+        let Some(standing) = self.links.get(link) else { return };
+        let (from, to) = (standing.end(side).slot, standing.other(side).slot);
+        let lane = standing.end(side).lane(connection);
+        let path = self.network.path(from, to);
+        let bytes = what.size();
+
+        let mut sending = path.bandwidth.map_or(Duration::ZERO, |rate| transmission(bytes, rate));
         lane.free_at = lane.free_at.max(self.now) + sending;
-        let arrival = lane.free_at + path.latency(&mut self.chance.links) + stall;
-        lane.last_arrival = lane.last_arrival.max(arrival);
-        let at = lane.last_arrival;
+        let mut passed = lane.free_at;
+        if let Some(line) = self.network.line_mut(&path) {
+            passed =
+                passed.max(line.send(self.now, sender, bytes)) + line.behind_downloads(self.now);
+            sending = sending.max(line.sending(bytes));
+        }
+
+        let timeout = self.network.timeout(self.now, from, to);
+        let chance = &mut self.chance.links;
+        let transfer = Transfer::new(bytes, self.network.loss(&path), timeout, chance);
+        lane.segments += transfer.segments + transfer.repeated;
+        lane.repeated += transfer.repeated;
+        self.watch.routes.stalled(self.now, from, to, transfer.stall);
+
+        let arrival = lane.last_arrival.max(passed + path.latency(chance) + transfer.stall);
+        let arrive = |what| QueuedEvent::Arrive { link, side: 1 - side, what };
+        let mut part = lane.last_arrival.max(arrival.saturating_sub(sending)) + PART_INTERVAL;
+        while part < arrival {
+            self.queue.add(part, arrive(LinkMessage::Part(connection)));
+            part += PART_INTERVAL;
+        }
+        lane.last_arrival = arrival;
         // TCP duplicates no data within a connection. Frames can arrive twice, because a resumed
         // session sends them again.
-        if what.is_frame() && self.chance.links.happens(path.duplicate) {
-            let again = QueuedEvent::Arrive { link, side: 1 - side, what: what.clone() };
-            self.queue.add(at, again);
+        if what.is_frame() && chance.happens(path.duplicate) {
+            self.queue.add(arrival, arrive(what.clone()));
         }
-        self.queue.add(at, QueuedEvent::Arrive { link, side: 1 - side, what });
+        self.queue.add(arrival, arrive(what));
+    }
+
+    pub(super) fn schedule_segments(&mut self, link: LinkId) {
+        self.after(SEGMENTS_INTERVAL, QueuedEvent::Segments(link));
+    }
+
+    /// Reports the counts of TCP to both ends of a link, as long as the link exists.
+    pub(super) fn report_segments(&mut self, link: LinkId) {
+        for side in 0..2 {
+            let Some(standing) = self.links.get(link) else { return };
+            let end = standing.end(side);
+            let (slot, generation, fact) = (end.slot, end.generation, end.segments(link));
+            if end.open && self.process(slot).paused.is_none() {
+                self.deliver(slot, generation, Event::Link(fact));
+            }
+        }
+        self.schedule_segments(link);
     }
 
     pub(super) fn arrive(&mut self, link: LinkId, side: usize, what: LinkMessage) {
@@ -194,7 +193,7 @@ impl World {
             // The operating system answers for a process that has closed the connection.
             let latency = self.network.path(slot, from).latency_min;
             let reset = QueuedEvent::LinkEnds { link, side: 1 - side, reason: "reset by the peer" };
-            if self.network.path(slot, from).flow == Flow::Open {
+            if self.network.path(slot, from).flow == Flow::Open && !self.process(slot).powered_off {
                 self.after(latency, reset);
             }
             return;
@@ -208,6 +207,9 @@ impl World {
         {
             let config = &self.process(slot).config;
             let (receiver, reads) = (config.gateway.clone(), config.grouped_replies);
+            if frame.end.to == config.region && self.process(from).config.region != config.region {
+                self.watch.routed(self.now, &self.network, frame, slot);
+            }
             self.watch.arrived(self.now, &receiver, (from, *epoch, *number), frame);
             if (frame.has_grouped_replies() || frame.has_event()) && !reads {
                 let what = format!("{receiver} got a frame that its release cannot read");
@@ -279,48 +281,9 @@ impl World {
             self.after(Duration::ZERO, QueuedEvent::LinkEnds { link, side, reason: "reset" });
         }
     }
-
-    /// Sends the messages that a black hole held back, in order, because the path is open again.
-    fn release_held(&mut self, from: Slot, to: Slot) {
-        for link in self.links.between(from, to) {
-            let wait = Duration::from_millis(200);
-            let path = self.network.path(from, to);
-            let at = self.now + self.chance.links.between(wait, wait * 5) + path.latency_max;
-            let Some(standing) = self.links.get(link) else { continue };
-            let Some(side) = standing.side(from) else { continue };
-            for connection in [Connection::Control, Connection::Data] {
-                let lane = standing.end(side).lane(connection);
-                lane.last_arrival = lane.last_arrival.max(at);
-                for what in std::mem::take(&mut lane.held) {
-                    self.queue.add(at, QueuedEvent::Arrive { link, side: 1 - side, what });
-                }
-            }
-        }
-    }
-
-    fn dial_failed(&mut self, slot: Slot, target: DialTarget, after: Duration, why: DialFailure) {
-        self.schedule(slot, after, Event::DialFailed { target, failure: why });
-    }
-
-    /// Returns the host to which a host name resolves.
-    fn resolve(&mut self, host: &str) -> Option<Slot> {
-        let host = match self.aliases.get(host) {
-            Some(names) => self.chance.links.pick(names)?.clone(),
-            None => host.to_owned(),
-        };
-        self.slots().find(|slot| self.process(*slot).name == host)
-    }
-
-    fn incarnated(&self, slot: Slot) -> (Slot, Generation) {
-        (slot, self.process(slot).generation)
-    }
 }
 
 fn is_too_light(event: &Event) -> bool {
     let Event::Link(LinkFact::Frame { arrived, .. }) = event else { return false };
     arrived.frame.as_ref().is_ok_and(|frame| arrived.weight < frame.weight())
-}
-
-fn unreachable() -> DialFailure {
-    DialFailure::Unreachable { reason: "no answer".to_owned() }
 }

@@ -39,6 +39,7 @@ impl World {
         process.started = now;
         process.due = None;
         process.paused = None;
+        process.powered_off = false;
         let clocks = process.clocks(now);
         let micros = u64::try_from(clocks.unix.as_micros()).unwrap_or(u64::MAX);
         process.config.incarnation = Incarnation(micros);
@@ -51,6 +52,7 @@ impl World {
             None => self.watch.policy_applied(now, slot, Policy::default()),
             Some(policy) => self.handle(slot, Event::PolicyApplied { policy: Box::new(policy) }),
         }
+        self.watch.routes.host_disturbed(self.now, slot);
         self.spread_news(slot);
         self.after(Duration::from_millis(2), QueuedEvent::Connect { slot, generation });
         self.schedule(slot, Duration::ZERO, Event::Tick);
@@ -67,6 +69,7 @@ impl World {
     pub fn kill(&mut self, slot: Slot, ending: Ending) {
         let Some(last) = self.snapshot(slot) else { return };
         self.watch.retired(slot, last);
+        self.watch.routes.host_disturbed(self.now, slot);
         for link in self.links.of(slot) {
             self.drop_end(link, slot, ending);
         }
@@ -76,6 +79,7 @@ impl World {
         }
         let process = self.process_mut(slot);
         process.machine = None;
+        process.powered_off = ending == Ending::Silent;
         process.folded.clear();
         process.connection = None;
         process.paused = None;
@@ -85,6 +89,7 @@ impl World {
 
     /// Drains a gateway, so that it leaves without losing messages.
     pub fn drain(&mut self, slot: Slot, grace: Duration) {
+        self.watch.routes.host_disturbed(self.now, slot);
         self.schedule(slot, Duration::ZERO, Event::Drain { grace });
         self.spread_news(slot);
     }
@@ -93,6 +98,9 @@ impl World {
     pub fn operate(&mut self, slots: &[Slot], given: &OrderGiven) {
         for kind in ["halted", "link-ordered-down"] {
             self.watch_mut().may_alarm(kind);
+        }
+        for slot in self.slots() {
+            self.watch.routes.host_disturbed(self.now, slot);
         }
         let running = slots.iter().find(|slot| self.process(**slot).is_alive());
         if let Some(slot) = running.copied() {
@@ -103,6 +111,7 @@ impl World {
 
     /// Pauses a process. Its events wait until it resumes.
     pub fn pause(&mut self, slot: Slot) {
+        self.watch.routes.host_disturbed(self.now, slot);
         for link in self.links.of(slot) {
             self.unfold(link);
         }
@@ -114,6 +123,7 @@ impl World {
 
     /// Resumes a paused process.
     pub fn resume(&mut self, slot: Slot) {
+        self.watch.routes.host_disturbed(self.now, slot);
         let waiting = self.process_mut(slot).paused.take();
         let generation = self.process(slot).generation;
         // A real process may handle its timers or its sockets first. Here, the sockets come first.
@@ -149,6 +159,7 @@ impl World {
 
     /// Sets the error of a process's wall clock.
     pub fn set_skew(&mut self, slot: Slot, skew: Skew) {
+        self.watch.routes.host_disturbed(self.now, slot);
         if matches!(skew, Skew::Behind(_)) {
             // Each restart seems older than the one before, as if two gateways had the same name.
             self.watch.may_alarm("duplicate-gateway");

@@ -73,6 +73,10 @@ pub(crate) enum Defect {
     /// Messages are published on another server of the broker's cluster as soon as the old one was
     /// left.
     PublishesTooSoon,
+    /// A link that falls silent is closed at once.
+    ClosesSilentLinks,
+    /// A link whose pongs arrive after the next ping has the lowest cost.
+    TakesFarForNear,
 }
 
 impl Defect {
@@ -103,7 +107,10 @@ pub(crate) struct Mutant {
     sessions: BTreeMap<GatewayId, Session>,
     published: VecDeque<Action>,
     was_down: bool,
-    dead: BTreeSet<LinkId>,
+    /// The links whose pings are answered at once, in place of the peer.
+    pretended: BTreeSet<LinkId>,
+    /// The nonce of the last ping on each link.
+    pings: BTreeMap<LinkId, u64>,
     keys: BTreeMap<GatewayId, OriginKey>,
     /// The region that first advertised each gateway name, and the one that then took it.
     names: BTreeMap<GatewayId, Vec<RegionId>>,
@@ -133,7 +140,8 @@ impl Mutant {
             sessions: BTreeMap::new(),
             published: VecDeque::new(),
             was_down: false,
-            dead: BTreeSet::new(),
+            pretended: BTreeSet::new(),
+            pings: BTreeMap::new(),
             keys: BTreeMap::new(),
             names: BTreeMap::new(),
         }
@@ -156,7 +164,7 @@ impl Mutant {
                 Event::Link(LinkFact::FromPeer { link, message: self.renew(message) })
             }
             (
-                Defect::ResendsInANewEpoch | Defect::RefusesItsOwn,
+                Defect::ResendsInANewEpoch | Defect::RefusesItsOwn | Defect::ClosesSilentLinks,
                 Event::LinkUp { link, peer, dialed },
             ) => {
                 self.peers.insert(link, peer.gateway.clone());
@@ -166,8 +174,14 @@ impl Mutant {
                 Event::Link(LinkFact::FromPeer { link, message: self.conceal(link, message) })
             }
             (Defect::KeepsDeadLinks, Event::LinkDown { link, .. }) => {
-                self.dead.insert(link);
+                self.pretended.insert(link);
                 return None;
+            }
+            (Defect::TakesFarForNear, Event::Link(LinkFact::Pong { link, connection, nonce })) => {
+                if self.pings.get(&link) != Some(&nonce) {
+                    self.pretended.insert(link);
+                }
+                Event::Link(LinkFact::Pong { link, connection, nonce })
             }
             (Defect::IgnoresAcceptRules, Event::PolicyApplied { mut policy }) => {
                 policy.accept = Rules::default();
@@ -353,12 +367,12 @@ impl Mutant {
         Arc::new(twisted)
     }
 
-    /// Answers pings for peers that are gone.
+    /// Answers pings in place of the peer.
     fn pretend(&mut self, actions: &[Action], now: Now) -> Vec<Action> {
         let mut more = Vec::new();
         for action in actions {
             if let Action::Link(LinkOrder::Ping { link, connection, nonce }) = action
-                && self.dead.contains(link)
+                && self.pretended.contains(link)
             {
                 let (link, connection, nonce) = (*link, *connection, *nonce);
                 more.extend(
@@ -468,6 +482,19 @@ impl Mutant {
                     link,
                     sequenced: Sequenced { epoch, number, weight, frame },
                 }));
+            }
+            (Defect::ClosesSilentLinks, Action::Suspect { gateway, suspect: true }) => {
+                let link = self.peers.iter().rfind(|(_, peer)| **peer == gateway);
+                actions.extend(link.map(|(link, _)| {
+                    Action::Link(LinkOrder::CloseLink { link: *link, reason: "silent".to_owned() })
+                }));
+            }
+            (
+                Defect::TakesFarForNear,
+                Action::Link(LinkOrder::Ping { link, connection, nonce }),
+            ) => {
+                self.pings.insert(link, nonce);
+                actions.push(Action::Link(LinkOrder::Ping { link, connection, nonce }));
             }
             (_, action) => actions.push(action),
         }

@@ -111,6 +111,8 @@ fn all() -> Vec<Known> {
         VouchesForPeers, 12, "truthful";
         RefusesItsOwn, 55, "liveness";
         PublishesTooSoon, 55, "at-most-once";
+        ClosesSilentLinks, 13, "slow-is-not-dead";
+        TakesFarForNear, 138, "short-routes";
     }
     .into()
 }

@@ -88,6 +88,10 @@ fn words(path: &LinkSpec, latency: &str) -> String {
     words.extend(path.loss.map(|loss| format!("{:.1}% loss", loss * 100.0)));
     words.extend(path.duplicate.map(|share| format!("{:.1}% duplicated", share * 100.0)));
     words.extend(path.bandwidth.map(|rate| format!("{}/s", human::bytes(rate))));
+    words.extend(path.line.map(|line| {
+        let bandwidth = human::bytes(line.bandwidth.get());
+        format!("a line of {bandwidth}/s with {} of queue", line.queue)
+    }));
     words.join(", ")
 }
 

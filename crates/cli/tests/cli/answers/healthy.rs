@@ -43,7 +43,7 @@ fn question(chance: &mut Chance, regions: &[RegionId]) -> Question {
         }
     };
     let collective = "mcollective".parse().expect("a collective");
-    Question { collective, whom, bytes: 4, ttl: Duration::from_secs(60) }
+    Question { collective, whom, bytes: 4, answer_bytes: None, ttl: Duration::from_secs(60) }
 }
 
 /// Checks what a gateway shows, and returns its records of requests.
