@@ -355,7 +355,7 @@ impl Shell {
         }
     }
 
-    /// Cancels a drain. Returns false if there is none, or if it is too late.
+    /// Cancels a drain. Returns false if the gateway is not draining, or if it is too late.
     pub(crate) fn undrain(&mut self) -> bool {
         let possible = self.core.can_undrain();
         tracing::info!(possible, "undrain requested");

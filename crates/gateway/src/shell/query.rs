@@ -97,7 +97,7 @@ impl ShellHandle {
         result.await.map_err(|_| ShellGone)
     }
 
-    /// Asks any gateway. Returns the JSON of its reply, or the reason why there is none.
+    /// Asks any gateway. Returns the JSON of its reply, or the reason why it did not answer.
     pub(crate) async fn ask(
         &self,
         question: EncodedQuestion,
