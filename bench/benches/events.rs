@@ -149,7 +149,7 @@ impl World {
             incarnation: Incarnation(5),
         };
         let frame = Frame {
-            hop: Hop { limit: 8, visited: vec![creator.gateway.clone()], age: Duration::ZERO },
+            hop: Hop::new(8, vec![creator.gateway.clone()]),
             end: EndToEnd {
                 creator,
                 unit: UnitId(self.units),

@@ -254,7 +254,7 @@ fn frame(from: usize, to: usize, number: u64) -> Frame {
         more: Vec::new(),
     };
     Frame {
-        hop: Hop { limit: 8, visited: vec![creator.gateway.clone()], age: Duration::ZERO },
+        hop: Hop::new(8, vec![creator.gateway.clone()]),
         end: EndToEnd {
             creator,
             unit: UnitId(number + 1),

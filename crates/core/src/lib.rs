@@ -20,6 +20,7 @@ mod rules;
 #[cfg(test)]
 mod testing;
 
+pub use delivery::packing::{UnpackError, pack, unpack};
 pub use delivery::records::{
     ObservedRequest, PublishedView, QuestionView, RegionUnits, RejectedMessages, RejectedRegion,
     RequestContent, RequestView, RequestedNodes, RequestsQuery, RequestsView, ReturnedView,
@@ -59,7 +60,9 @@ pub use model::id::{
     BarrierId, Endpoint, EndpointError, Epoch, GatewayId, Incarnation, LinkId, QuestionId,
     RegionId, SubscriptionId, TicketId, UnitId,
 };
-pub use model::link::{CONNECT_TIMEOUT, LinkFact, LinkOrder, SETUP_MAX, Sequenced, setup_stall};
+pub use model::link::{
+    CONNECT_TIMEOUT, Compressed, LinkFact, LinkOrder, SETUP_MAX, Sequenced, setup_stall,
+};
 pub use model::node_event::{
     NODE_EVENT_BYTES_MAX, NodeChangeView, NodeChangesQuery, NodeChangesView, NodeEvent,
     NodeEventsConfig, Registered, WantedEvents,

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rand_chacha::ChaCha8Rng;
+use rand_core::{RngCore as _, SeedableRng as _};
 
 use crate::{
     Beacon, Body, Config, Creator, EndToEnd, Frame, GatewayState, Hello, Hop, Incarnation, Member,
@@ -67,7 +69,7 @@ pub(crate) fn beacon(region: &str, gateway: &str, made: Duration) -> Beacon {
 pub(crate) fn reply_frame(from: &str, to: &str, unit: u64) -> Frame {
     let gateway: crate::GatewayId = format!("{from}-1").parse().unwrap();
     Frame {
-        hop: Hop { limit: 8, visited: vec![gateway.clone()], age: Duration::ZERO },
+        hop: Hop::new(8, vec![gateway.clone()]),
         end: EndToEnd {
             creator: Creator {
                 region: from.parse().unwrap(),
@@ -90,4 +92,21 @@ pub(crate) fn reply_frame(from: &str, to: &str, unit: u64) -> Frame {
         verbatim: None,
         origin: None,
     }
+}
+
+/// Returns a frame from `eu` with these replies to one request.
+pub(crate) fn replies_frame(to: &str, flow: u64, mut payloads: Vec<Bytes>) -> Frame {
+    let mut frame = reply_frame("eu", to, flow);
+    if let Body::Reply(reply) = &mut frame.end.body {
+        reply.payload = payloads.remove(0);
+        reply.more = payloads;
+    }
+    frame
+}
+
+/// Returns bytes that cannot be compressed.
+pub(crate) fn noise(seed: u64, len: usize) -> Bytes {
+    let mut bytes = vec![0; len];
+    ChaCha8Rng::seed_from_u64(seed).fill_bytes(&mut bytes);
+    bytes.into()
 }

@@ -47,6 +47,7 @@ mod tasks;
 mod tcp_info;
 mod tls;
 mod transport;
+mod wire_sizes;
 
 pub use compress::{Compression, Compressor};
 pub use config::LinkConfig;

@@ -56,6 +56,7 @@ impl From<&Hop> for v1::HopHeader {
             limit: hop.limit.into(),
             visited: hop.visited.iter().map(ToString::to_string).collect(),
             age_us: micros(hop.age),
+            sent_us: hop.sent.map(micros),
         }
     }
 }
@@ -69,6 +70,7 @@ impl TryFrom<v1::HopHeader> for Hop {
             limit: small_number("limit", hop.limit)?,
             visited: visited.iter().map(|text| name("visited", text)).collect::<Result<_, _>>()?,
             age: Duration::from_micros(hop.age_us),
+            sent: hop.sent_us.map(Duration::from_micros),
         })
     }
 }

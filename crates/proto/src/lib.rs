@@ -7,7 +7,6 @@
 //! - [`encode_sequenced`] and [`decode_sequenced`] convert frames. Relays do not change the
 //!   end-to-end part.
 //! - [`OutgoingFrame`] is a frame that a link is about to write.
-//! - [`pack`] and [`unpack`] replace base64 in a batch by its bytes, and restore it.
 //! - [`encode_control`] and [`ControlIn`] convert messages of the control connection after the
 //!   hello.
 //! - [`Greeting`] and [`Token`] belong to the handshake of a link.
@@ -29,7 +28,6 @@ mod node_query;
 mod orders;
 mod origin;
 mod outgoing;
-mod packing;
 mod probes;
 mod questions;
 mod receipts;
@@ -43,7 +41,6 @@ pub use frame::{decode_end, decode_sequenced, encode_end, encode_sequenced};
 pub use hello::{BATCH_ZSTD, Greeting, PROTOCOL, PROTOCOL_OLDEST, TOKEN_BYTES, Token};
 pub use origin::{Signed, origin_message, signed, with_origin};
 pub use outgoing::OutgoingFrame;
-pub use packing::{UnpackError, pack, unpack};
 pub use relayed::relayed_text;
 pub use single_connection::SingleConnection;
 pub use statement::{CHAIN_MAX, Statement, StatementBody};

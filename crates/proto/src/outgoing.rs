@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use antiphon_core::{Frame, Sequenced};
+use antiphon_core::{Epoch, Frame, Sequenced};
 use bytes::Bytes;
 use prost::{Message, encoding::message};
 
@@ -22,6 +22,16 @@ pub struct OutgoingFrame {
 }
 
 impl OutgoingFrame {
+    /// Returns the epoch of the frame and its number in that epoch.
+    pub fn position(&self) -> (Epoch, u64) {
+        (Epoch(self.frame.epoch), self.frame.number)
+    }
+
+    /// Returns the credit that the frame uses, in bytes.
+    pub fn weight(&self) -> u64 {
+        self.frame.weight
+    }
+
     /// Returns the length of the encoded frame, in bytes.
     pub fn encoded_len(&self) -> usize {
         let end = self.own_end.as_ref().map_or(0, |end| message::encoded_len(END, end));

@@ -71,6 +71,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Link(LinkFact::Frame { arrived: Sequenced { epoch, number, .. }, .. }) => {
             (16, epoch.0 << 32 | number)
         }
+        Event::Link(LinkFact::Compressed { frames, .. }) => (40, frames.next),
         Event::MemberSeen(member) => (17, text(member.gateway.as_str())),
         Event::MemberGone { gateway } => (18, text(gateway.as_str())),
         Event::DialFailed { .. } => (19, 0),

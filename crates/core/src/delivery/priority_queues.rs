@@ -3,8 +3,12 @@
 use std::time::Duration;
 
 use crate::{
-    DropReason, GatewayId, Priority, RegionId,
-    delivery::queue::{Lane, Queued, Queues},
+    GatewayId, Priority, RegionId,
+    delivery::{
+        queue::{Discarded, Lane, Queues},
+        queued::Queued,
+        turns::Service,
+    },
 };
 
 /// Queues for each priority. A frame waits until no frame of an earlier priority has the same next
@@ -19,8 +23,8 @@ pub(crate) struct PriorityQueues {
 }
 
 impl PriorityQueues {
-    pub(crate) fn new(queue_bytes: u64, hold: Duration) -> Self {
-        let queues = |priority: Priority| Queues::new(priority.queue_bytes_max(queue_bytes), hold);
+    pub(crate) fn new(queue_bytes: u64) -> Self {
+        let queues = |priority: Priority| Queues::new(priority.queue_bytes_max(queue_bytes));
         Self {
             messages: queues(Priority::Message),
             events: queues(Priority::Event),
@@ -49,26 +53,20 @@ impl PriorityQueues {
         Priority::ALL.map(|priority| self.of(priority))
     }
 
-    /// Appends a frame; see [`Queues::push`].
-    pub(crate) fn push(
-        &mut self,
-        lane: Lane,
-        queued: Queued,
-        now: Duration,
-        expired: &mut Vec<(Queued, DropReason)>,
-    ) -> Result<(), Box<Queued>> {
-        self.of_mut(queued.frame.priority()).push(lane, queued, now, expired)
+    /// Adds a frame; see [`Queues::push`].
+    pub(crate) fn push(&mut self, lane: Lane, queued: Queued, now: Duration) -> Discarded {
+        self.of_mut(queued.frame.priority()).push(lane, queued, now)
     }
 
-    /// Takes out the next frame for this peer, if `fits` accepts its priority and its weight.
+    /// Takes out the next frame for this peer, if `fits` accepts its weight and its service.
     pub(crate) fn pop(
         &mut self,
         peer: &GatewayId,
-        fits: impl Fn(Priority, u64) -> bool,
+        fits: impl Fn(u64, Service) -> bool,
     ) -> Option<Queued> {
         let has_frames = |priority: &Priority| self.of(*priority).has_frames_for(peer);
         let first = Priority::ALL.into_iter().find(has_frames)?;
-        self.of_mut(first).pop(peer, |weight| fits(first, weight))
+        self.of_mut(first).pop(peer, fits)
     }
 
     /// Takes out all frames, so that the caller can route them again.
@@ -76,11 +74,13 @@ impl PriorityQueues {
         Priority::ALL.into_iter().flat_map(|priority| self.of_mut(priority).take_all()).collect()
     }
 
-    /// Takes out expired frames, if a search is due.
-    pub(crate) fn sweep(&mut self, now: Duration, expired: &mut Vec<(Queued, DropReason)>) {
+    /// Takes out expired frames and compresses backlogs, if a sweep is due.
+    pub(crate) fn sweep(&mut self, now: Duration) -> Discarded {
+        let mut discarded = Vec::new();
         for priority in Priority::ALL {
-            self.of_mut(priority).sweep(now, expired);
+            self.of_mut(priority).sweep(now, &mut discarded);
         }
+        discarded
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
@@ -96,21 +96,21 @@ impl PriorityQueues {
         self.all().into_iter().filter_map(|queues| queues.next_hop_after(last)).min()
     }
 
-    /// Returns the bytes queued for a region that are sent before a new frame of this priority.
-    pub(crate) fn weight_before(&self, priority: Priority, region: &RegionId) -> u64 {
+    /// Returns the bytes queued for a region that have this priority or an earlier one.
+    pub(crate) fn size_before(&self, priority: Priority, region: &RegionId) -> u64 {
         let before = Priority::ALL.into_iter().filter(|other| *other <= priority);
-        before.map(|other| self.of(other).weight(region)).sum()
+        before.map(|other| self.of(other).size(region)).sum()
     }
 
     /// Returns the bytes queued for each region and priority.
-    pub(crate) fn weights(&self) -> impl Iterator<Item = (Priority, &RegionId, u64)> {
+    pub(crate) fn sizes(&self) -> impl Iterator<Item = (Priority, &RegionId, u64)> {
         Priority::ALL.into_iter().flat_map(move |priority| {
-            self.of(priority).weights().map(move |(region, bytes)| (priority, region, bytes))
+            self.of(priority).sizes().map(move |(region, bytes)| (priority, region, bytes))
         })
     }
 
     /// Returns the bytes queued for one next hop.
-    pub(crate) fn lane_weight(&self, peer: &GatewayId) -> u64 {
-        self.all().into_iter().map(|queues| queues.lane_weight(peer)).sum()
+    pub(crate) fn lane_size(&self, peer: &GatewayId) -> u64 {
+        self.all().into_iter().map(|queues| queues.lane_size(peer)).sum()
     }
 }

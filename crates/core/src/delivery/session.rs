@@ -79,6 +79,11 @@ impl Outbox {
         self.retained.is_empty()
     }
 
+    /// Returns the retained frames whose numbers are below `next`.
+    pub(crate) fn retained_before(&self, next: u64) -> impl Iterator<Item = &Frame> {
+        self.retained.iter().take_while(move |sent| sent.number < next).map(|sent| &*sent.frame)
+    }
+
     /// Returns the message that opens this direction when a link comes up.
     pub(crate) fn open(&self) -> Open {
         Open { epoch: self.epoch, base: self.base, fresh: self.next == 0 }

@@ -33,8 +33,14 @@ pub(crate) mod create;
 
 // A request at each gateway on its path:
 
-/// Frames, which are routed, queued, and sent to the next gateway or published.
+/// Frames, which are routed and queued.
 pub(crate) mod frames;
+
+/// The time for which frames wait for a route.
+mod hold;
+
+/// Frames that leave their queue for the next gateway.
+mod sending;
 
 /// Verification that a frame from a peer comes from the region that it names.
 pub(crate) mod origin;
@@ -66,8 +72,8 @@ pub(crate) mod drops;
 mod outcome;
 
 use self::{
-    drops::Drops, node_events::NodeEvents, origin::UnverifiedFrames, receipts::PendingReceipts,
-    replies::ReplyDestination, request_batches::FirstCopy,
+    drops::Drops, hold::FormerTrips, node_events::NodeEvents, origin::UnverifiedFrames,
+    receipts::PendingReceipts, replies::ReplyDestination, request_batches::FirstCopy,
 };
 use crate::{
     Config,
@@ -87,6 +93,7 @@ pub(crate) struct Traffic {
     /// Frames that wait for a peer or for a route. Events also wait there for our broker, in the
     /// lane with the name of this gateway.
     pub(crate) queues: PriorityQueues,
+    pub(crate) former_trips: FormerTrips,
     /// Events of nodes: their rates, and the registration data that was received.
     pub(crate) events: NodeEvents,
     /// Frames whose origin is not verified yet.
@@ -108,7 +115,8 @@ impl Traffic {
         Self {
             request_batches: RequestBatches::new(),
             reply_batches: ReplyBatches::new(),
-            queues: PriorityQueues::new(limits.queue_bytes_max, periods.hold),
+            queues: PriorityQueues::new(limits.queue_bytes_max),
+            former_trips: FormerTrips::default(),
             events: NodeEvents::default(),
             unverified: UnverifiedFrames::default(),
             account,

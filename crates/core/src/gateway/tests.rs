@@ -15,6 +15,7 @@ use crate::{
 };
 
 mod audit;
+mod backlog;
 mod departed;
 mod duplicates;
 mod entering;
@@ -28,6 +29,7 @@ mod hinted;
 mod hostile;
 mod joining;
 mod leaving;
+mod lifetimes;
 mod links;
 mod names;
 mod native;
@@ -172,6 +174,14 @@ impl Bench {
             link: LINK,
             arrived: Sequenced { epoch: THEIR_EPOCH, number, weight, frame },
         }))
+    }
+
+    /// Acknowledges all frames that were sent over [`LINK`], and grants ample credit.
+    fn acknowledge(&mut self) -> Vec<Action> {
+        let outbox = &self.gateway.peers.at(LINK).unwrap().outbox;
+        let ack =
+            crate::Ack { epoch: outbox.epoch(), next: outbox.next_number(), granted: 1 << 40 };
+        self.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: Control::Ack(ack) }))
     }
 
     fn created(&self) -> Tally {

@@ -209,7 +209,8 @@ pub struct Limits {
     pub hops: u8,
     /// Limit on the payload of a frame, in bytes.
     pub frame_bytes_max: u64,
-    /// Limit on what is queued for one destination region, in bytes of frame weight.
+    /// Limit on what is queued for one destination region, in bytes of frame weight. A compressed
+    /// frame counts with its compressed size.
     pub queue_bytes_max: u64,
     /// Limit on what one session keeps until it is acknowledged, in bytes of frame weight.
     pub retention_bytes_max: u64,
@@ -277,14 +278,16 @@ pub struct Periods {
     /// The longest time for which an adjacency stays suppressed after its last flap. Default 60 s.
     /// A value that is too short for any penalty to reach the suppress limit turns damping off.
     pub flap_suppress_max: Duration,
-    /// The time for which a frame waits while its region has no route.
+    /// The least time for which a frame waits while its region has no route. It waits longer for a
+    /// distant region.
     pub hold: Duration,
     /// The longest time that any frame may spend in the fabric.
     pub lifetime_max: Duration,
-    /// The time for which a unit waits for its receipt before it counts as in doubt. The unit may
-    /// still be in transit then, and a late receipt corrects its outcome. Default 10 s, well below
-    /// the longest lifetime of a frame, so that an operator soon learns of a gateway that died with
-    /// messages in its queues.
+    /// The time for which a unit waits for its receipt before it counts as in doubt. It begins when
+    /// the next gateway acknowledges the frame, and four round trips of that link are added. The
+    /// unit may still be in transit then, and a late receipt corrects its outcome. Default 10 s,
+    /// well below the longest lifetime of a frame, so that an operator soon learns of a gateway that
+    /// died with messages in its queues.
     pub receipt_timeout: Duration,
     /// The time for which a late receipt can still settle a unit in doubt. It is longer than any
     /// lifetime.

@@ -99,7 +99,7 @@ pub struct Explanation {
     /// The reason why no region gets the message; `None` if one does, or may.
     pub refused: Option<DropReason>,
     /// The time for which a message waits for an accepted region without a route, before it is
-    /// dropped.
+    /// dropped. If there are several such regions, it is the longest of their times.
     pub hold: Duration,
 }
 

@@ -46,6 +46,10 @@ pub struct Hop {
     pub visited: Vec<GatewayId>,
     /// The time spent in the fabric so far, measured by each gateway on its own clock.
     pub age: Duration,
+    /// The earliest time at which a request can have been sent over this link, by the monotonic
+    /// clock of the receiver. `None` for other frames, and from earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sent: Option<Duration>,
 }
 
 /// The end-to-end part.
@@ -200,6 +204,12 @@ impl Frame {
 }
 
 impl Hop {
+    /// Returns the header of a frame that has just been created.
+    #[must_use]
+    pub fn new(limit: u8, visited: Vec<GatewayId>) -> Self {
+        Self { limit, visited, age: Duration::ZERO, sent: None }
+    }
+
     /// Updates the header for the next gateway, as `gateway` sends the frame on.
     pub(crate) fn leave(&mut self, gateway: &GatewayId) {
         self.limit = self.limit.saturating_sub(1);

@@ -81,6 +81,27 @@ pub enum LinkFact {
         #[serde(flatten)]
         arrived: Sequenced<Result<Box<Frame>, Malformed>>,
     },
+    /// The driver has compressed frames that it was told to send. Without this event, frames count
+    /// with their weight against the window of the link.
+    Compressed {
+        /// The link.
+        link: LinkId,
+        /// The frames and their sizes.
+        frames: Compressed,
+    },
+}
+
+/// The sizes of the frames that a link has written since its previous report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Compressed {
+    /// The epoch of the last of these frames.
+    pub epoch: Epoch,
+    /// The number after that of the last of these frames.
+    pub next: u64,
+    /// Their weight, in bytes.
+    pub plain_bytes: u64,
+    /// Their size on the wire, in bytes.
+    pub wire_bytes: u64,
 }
 
 /// A command for a link.

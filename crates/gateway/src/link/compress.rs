@@ -152,7 +152,7 @@ impl Stream {
             frame.encode_length_delimited(&mut self.frames);
         }
         self.packed.clear();
-        antiphon_proto::pack(&self.frames, &mut self.packed);
+        antiphon_core::pack(&self.frames, &mut self.packed);
         self.flush()?;
         let batch = Batch {
             compressed: Bytes::copy_from_slice(&self.compressed),

@@ -74,6 +74,7 @@ impl EstablishedLink {
         let mut ended = pin!(reader.read(control.inbound, data.inbound, expander));
         let reason = tokio::select! {
             reason = &mut ended => reason,
+            never = data.meter.wire_sizes.report(link, &context.events) => match never {},
             Ok(request) = request => match request {
                 CloseRequest::AtOnce { reason } => reason,
                 CloseRequest::Orderly { reason } => {

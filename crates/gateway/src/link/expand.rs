@@ -1,9 +1,7 @@
 //! Expands compressed batches, and checks all limits before it allocates memory.
 
-use antiphon_proto::{
-    UnpackError, unpack,
-    v1::{Batch, SequencedFrame, WindowMark},
-};
+use antiphon_core::{UnpackError, unpack};
+use antiphon_proto::v1::{Batch, SequencedFrame, WindowMark};
 use bytes::Bytes;
 use prost::Message as _;
 use zstd_safe::{DCtx, DParameter, InBuffer, OutBuffer};

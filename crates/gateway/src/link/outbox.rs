@@ -8,13 +8,14 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use antiphon_core::{Control, Frame, Sequenced};
+use antiphon_core::{Compressed, Control, Frame, Sequenced};
 use antiphon_proto::{
     OutgoingFrame,
     v1::{self, ControlMessage, DataMessage, control_message, data_message},
 };
 use bytes::Bytes;
 use futures_util::Stream;
+use prost::Message as _;
 use tokio::{
     sync::mpsc,
     time::{Instant, Sleep, sleep_until},
@@ -175,10 +176,15 @@ impl DataOutbox {
         }
         self.meter.sent(frames.len() as u64);
         let full = self.left.is_some() || frames.len() == self.frames_max;
-        Some(data_message::Body::Batch(match &mut self.compressor {
-            Some(compressor) => compressor.batch(frames, full),
-            None => uncompressed(frames),
-        }))
+        let Some(compressor) = &mut self.compressor else {
+            return Some(data_message::Body::Batch(uncompressed(frames)));
+        };
+        let (epoch, last) = frames.last()?.position();
+        let plain_bytes = frames.iter().map(OutgoingFrame::weight).sum();
+        let batch = compressor.batch(frames, full);
+        let wire_bytes = batch.encoded_len() as u64;
+        self.meter.wire_sizes.add(Compressed { epoch, next: last + 1, plain_bytes, wire_bytes });
+        Some(data_message::Body::Batch(batch))
     }
 
     /// Ends the compressor's window if it has been idle for too long. Pending otherwise.

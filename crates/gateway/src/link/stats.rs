@@ -7,7 +7,7 @@ use std::sync::{
 
 use antiphon_core::{LinkFact, LinkId};
 
-use super::{stream::WireState, tcp_info::Diagnostics};
+use super::{stream::WireState, tcp_info::Diagnostics, wire_sizes::WireSizes};
 
 /// The counters over all links of this process, including those that have ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,6 +29,7 @@ pub struct LinkCounters {
 pub(crate) struct Meter {
     pub(crate) control: Arc<WireState>,
     pub(crate) data: Arc<WireState>,
+    pub(crate) wire_sizes: WireSizes,
     frames_out: AtomicU64,
     batches_out: AtomicU64,
     frames_in: AtomicU64,

@@ -52,11 +52,8 @@ fn endpoint() -> impl Strategy<Value = Endpoint> {
 }
 
 pub(crate) fn frame() -> impl Strategy<Value = Frame> {
-    let hop = (any::<u8>(), vec(gateway(), 0..5), micros()).prop_map(|(limit, visited, age)| Hop {
-        limit,
-        visited,
-        age,
-    });
+    let hop = (any::<u8>(), vec(gateway(), 0..5), micros(), option::of(micros()))
+        .prop_map(|(limit, visited, age, sent)| Hop { limit, visited, age, sent });
     (hop, end()).prop_map(|(hop, end)| Frame { hop, end, verbatim: None, origin: None })
 }
 

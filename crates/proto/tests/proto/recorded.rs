@@ -135,7 +135,7 @@ fn creator() -> Creator {
 
 fn hop() -> Hop {
     let visited = vec!["eu-1".parse().unwrap(), "ap-1".parse().unwrap()];
-    Hop { limit: 7, visited, age: Duration::from_micros(1234) }
+    Hop { limit: 7, visited, age: Duration::from_micros(1234), sent: None }
 }
 
 fn request() -> Frame {

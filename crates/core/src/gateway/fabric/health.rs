@@ -232,7 +232,8 @@ impl Gateway {
 
     /// Sends a ping to a peer on both connections of its link.
     fn ping(&mut self, gateway: &GatewayId) {
-        let nonce = self.peers.new_nonce();
+        // The peer reads our clock from the nonce; see `PeerClock`.
+        let nonce = u64::try_from(self.now.mono.as_micros()).unwrap_or(u64::MAX);
         let next = self.peers.next_beat(self.now.mono, self.config.periods.ping);
         let peer = self.peers.get_mut(gateway);
         let Some(link) = peer.and_then(|peer| peer.link.as_mut()) else { return };

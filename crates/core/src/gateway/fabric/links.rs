@@ -6,7 +6,7 @@ use crate::{
     Accept, Action, Alarm, Connection, Control, DialFailure, DialTarget, Gateway, GatewayId,
     GatewayState, Hello, LinkFact, LinkId, LinkOrder, Open, Outcome,
     delivery::{
-        event_window::EventWindow,
+        peer_clock::PeerClock,
         session::{Breach, Inbox},
     },
     gateway::fabric::{
@@ -27,6 +27,9 @@ impl Gateway {
             LinkFact::Heard { link, connection } => self.on_heard(link, connection),
             LinkFact::Ping { link, connection, nonce } => {
                 self.on_heard(link, connection);
+                if let Some(peer) = self.peers.at_mut(link) {
+                    peer.clock.on_ping(nonce, self.now.mono);
+                }
                 self.actions.push(Action::Link(LinkOrder::Pong { link, connection, nonce }));
             }
             LinkFact::Pong { link, connection, nonce } => self.on_pong(link, connection, nonce),
@@ -35,6 +38,7 @@ impl Gateway {
             }
             LinkFact::FromPeer { link, message } => self.on_control(link, message),
             LinkFact::Frame { link, arrived } => self.on_frame(link, arrived),
+            LinkFact::Compressed { link, frames } => self.on_compressed(link, frames),
         }
     }
 
@@ -122,7 +126,7 @@ impl Gateway {
         peer.hello = hello;
         peer.synchronised &= phase == Phase::Handover;
         peer.down_since = None;
-        peer.event_window = EventWindow::default();
+        peer.clock = PeerClock::default();
         peer.link = Some(Link {
             id: link,
             dialed,
@@ -222,8 +226,9 @@ impl Gateway {
             Control::Open(open) => self.on_open(link, open),
             Control::Accept(accept) => self.on_accept(link, accept),
             Control::Ack(ack) => {
+                self.on_acknowledged(link, ack.epoch, ack.next);
                 let Some((gateway, peer)) = self.peers.of(link) else { return };
-                if let Err(breach) = peer.on_ack(ack, self.now.mono) {
+                if let Err(breach) = peer.outbox.on_ack(ack) {
                     self.on_breach(link, gateway, breach);
                 }
             }
@@ -262,6 +267,9 @@ impl Gateway {
     }
 
     fn on_accept(&mut self, link: LinkId, accept: Accept) {
+        if let Some(next) = accept.next {
+            self.on_acknowledged(link, accept.epoch, next);
+        }
         let Some((gateway, peer)) = self.peers.of(link) else { return };
         let again = match peer.outbox.on_accept(accept) {
             Ok(Some(again)) => again,
@@ -305,6 +313,7 @@ impl Gateway {
     pub(crate) fn forget_peer(&mut self, gateway: &GatewayId) {
         self.end_epoch(gateway);
         self.reserve_name(gateway);
+        self.remember_round_trip(gateway);
         self.peers.forget(gateway);
     }
 

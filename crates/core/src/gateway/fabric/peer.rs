@@ -5,8 +5,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use crate::{
     Ack, Action, DialTarget, Epoch, Frame, Hello, LinkId, Periods, RegionId, Sequenced,
     delivery::{
-        event_window::EventWindow,
-        session::{Breach, Inbox, Outbox},
+        peer_clock::PeerClock,
+        send_window::SendWindow,
+        session::{Inbox, Outbox},
     },
     gateway::fabric::{health::Health, line::Line, links::close},
 };
@@ -28,8 +29,9 @@ pub(crate) struct Peer {
     /// The link that was closed last. Messages that the peer sent before it noticed still arrive.
     pub(crate) closed: Option<LinkId>,
     pub(crate) outbox: Outbox,
-    /// The limit on events that are on the link.
-    pub(crate) event_window: EventWindow,
+    /// The limit on the frames that are on the link. It outlives a link, as the line does.
+    pub(crate) window: SendWindow,
+    pub(crate) clock: PeerClock,
     /// `None` until the peer has opened its sending direction.
     pub(crate) inbox: Option<Inbox>,
     /// When the link was lost; `None` while there is one.
@@ -93,7 +95,8 @@ impl Peer {
             previous: None,
             closed: None,
             outbox: Outbox::new(epoch),
-            event_window: EventWindow::default(),
+            window: SendWindow::default(),
+            clock: PeerClock::default(),
             inbox: None,
             down_since: None,
             failed_since: now,
@@ -176,23 +179,14 @@ impl Peer {
         weight: u64,
         now: Duration,
     ) -> Sequenced<Arc<Frame>> {
-        if self.outbox.is_empty() {
-            self.event_window.on_first_sent(now);
-        }
+        self.window.on_sent(self.outbox.next_number(), weight, now);
         self.frames_out += 1;
         self.outbox.send(frame, weight)
     }
 
-    /// Handles an acknowledgement of frames.
-    pub(crate) fn on_ack(&mut self, ack: Ack, now: Duration) -> Result<(), Breach> {
-        let before = self.outbox.retained_weight();
-        self.outbox.on_ack(ack)?;
-        self.event_window.on_acknowledged(before - self.outbox.retained_weight(), now);
-        Ok(())
-    }
-
     /// Ends the sending epoch, and returns the frames that were not acknowledged.
     pub(crate) fn abandon(&mut self, epoch: Epoch) -> Vec<Arc<Frame>> {
+        self.window.clear();
         self.outbox.abandon(epoch)
     }
 
@@ -205,6 +199,6 @@ impl Peer {
     /// Adds one measured round trip.
     pub(crate) fn measure(&mut self, sample: Duration, now: Duration) {
         self.line.round_trip.measure(sample, now);
-        self.event_window.on_round_trip(sample);
+        self.window.on_round_trip(sample);
     }
 }

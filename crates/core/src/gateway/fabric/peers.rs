@@ -26,7 +26,6 @@ pub(crate) struct Peers {
     /// pings.
     pub(crate) next_cost_review: Duration,
     next_epoch: u64,
-    next_nonce: u64,
 }
 
 impl Peers {
@@ -38,7 +37,6 @@ impl Peers {
             beat: config.periods.ping * (rng.next_u32() % 1024) / 1024,
             next_cost_review: Duration::ZERO,
             next_epoch: 1,
-            next_nonce: 1,
         }
     }
 
@@ -168,11 +166,6 @@ impl Peers {
     pub(crate) fn new_epoch(&mut self) -> Epoch {
         self.next_epoch += 1;
         Epoch(self.next_epoch - 1)
-    }
-
-    pub(crate) fn new_nonce(&mut self) -> u64 {
-        self.next_nonce += 1;
-        self.next_nonce - 1
     }
 }
 

@@ -8,7 +8,7 @@ use antiphon_wire::Collective;
 use crate::{
     Body, DropReason, EndToEnd, Frame, Gateway, GatewayId, Hop, RegionId, RequestBody, TallyKey,
     UnitId, UnitKind,
-    delivery::{queue::Queued, records::RecordId},
+    delivery::{queued::Queued, records::RecordId},
     gateway::message::{drops::Undelivered, read::IncomingRequest},
     model::hash,
 };
@@ -79,12 +79,9 @@ impl Gateway {
         let Draft { kind, collective, prefer, flow, lifetime, since, record, body } = draft;
         let key = TallyKey { to: to.clone(), kind, collective };
         let expires = since + lifetime;
-        let sent_by = match kind {
-            UnitKind::Request | UnitKind::Reply => self.now.mono,
-            // An event may wait here for long. The time for its receipt begins when it is sent.
-            UnitKind::Event => expires,
-        };
-        let deadline = sent_by + self.config.periods.receipt_timeout;
+        // The units are pending while this gateway holds the frame. The time for their receipt
+        // begins again when the next gateway acknowledges it.
+        let deadline = expires + self.config.periods.receipt_timeout;
         let unit = self.traffic.account.create(key, body.units(), deadline, record);
         let end = EndToEnd {
             creator: self.me.clone(),
@@ -95,18 +92,13 @@ impl Gateway {
             lifetime,
             body,
         };
-        let hop = Hop {
-            limit: self.config.limits.hops,
-            visited: vec![self.me.gateway.clone()],
-            age: Duration::ZERO,
-        };
+        let hop = Hop::new(self.config.limits.hops, vec![self.me.gateway.clone()]);
         let frame = Frame { hop, end, verbatim: None, origin: None };
         if unit.is_none() {
             self.drop_message(Undelivered::Frame(&frame), DropReason::AccountFull);
             return None;
         }
-        let queued = Queued { weight: frame.weight(), frame, since, expires };
-        self.forward(queued);
+        self.forward(Queued::new(frame, since, expires));
         unit
     }
 

@@ -12,7 +12,7 @@ use crate::{
     Action, Body, Creator, DropReason, EndToEnd, Frame, Gateway, ReplyBody, RequestBody, Target,
     UnitId,
     delivery::{
-        queue::Queued,
+        queued::Queued,
         records::{MessageOutcome, Units},
     },
     gateway::{
@@ -51,6 +51,7 @@ impl Gateway {
     /// Publishes a frame that is for our region. Units that cannot be published end at once, the
     /// others when the broker has confirmed them.
     pub(crate) fn egress(&mut self, queued: Queued) {
+        let Some(queued) = self.expand(queued) else { return };
         let (frame, end) = (&queued.frame, &queued.frame.end);
         if queued.expires <= self.now.mono {
             return self.drop_message(Undelivered::Frame(frame), DropReason::Expired);

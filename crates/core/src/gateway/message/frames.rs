@@ -1,12 +1,13 @@
-//! Frames: received from a peer, routed, queued, and sent on within the next peer's credit.
+//! Frames: received from a peer, routed and queued.
 
-use std::sync::Arc;
+use std::time::Duration;
 
 use crate::{
-    Action, Connection, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, Incarnation,
-    LinkId, LinkOrder, Malformed, Priority, Sequenced,
+    Connection, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId,
+    Malformed, Sequenced,
     delivery::{
-        queue::Queued,
+        queue::Discarded,
+        queued::Queued,
         session::{Arrival, Breach},
     },
     fabric::{
@@ -14,9 +15,7 @@ use crate::{
         routes::{Here, Step, next_step},
     },
     gateway::{
-        fabric::{peer::Peer, peers::Peers},
-        message::drops::Undelivered,
-        region::fair_queue::WaitingFrame,
+        fabric::peers::Peers, message::drops::Undelivered, region::fair_queue::WaitingFrame,
     },
 };
 
@@ -58,7 +57,9 @@ impl Gateway {
         let credit = Credit { peer: gateway, incarnation, epoch, weight };
         match frame {
             Ok(mut frame) => {
-                frame.hop.age += half_trip;
+                // A request states when it was sent, because it may have sat in a socket for long.
+                let on_link = |sent: Duration| self.now.mono.saturating_sub(sent);
+                frame.hop.age += frame.hop.sent.take().map_or(half_trip, on_link);
                 self.take_frame(*frame, credit);
             }
             Err(malformed) => {
@@ -73,7 +74,7 @@ impl Gateway {
     fn take_frame(&mut self, frame: Frame, credit: Credit) {
         let lifetime = frame.end.lifetime.min(self.config.periods.lifetime_max);
         let expires = self.now.mono + lifetime.saturating_sub(frame.hop.age);
-        let queued = Queued { weight: frame.weight(), frame, since: self.now.mono, expires };
+        let queued = Queued::new(frame, self.now.mono, expires);
         if self.is_origin_verified(&credit.peer, &queued.frame) {
             self.take_verified(queued, credit);
         } else {
@@ -112,7 +113,11 @@ impl Gateway {
         self.take_step(step, queued, None);
     }
 
-    fn take_step(&mut self, step: Step, queued: Queued, credit: Option<Credit>) {
+    fn take_step(&mut self, step: Step, mut queued: Queued, credit: Option<Credit>) {
+        // The hold begins when the route is lost, however long the frame has waited for its turn.
+        let hold_from_now = || self.now.mono + self.hold_for(&queued.frame.end.to);
+        queued.held_until =
+            (step == Step::Wait).then(|| queued.held_until.unwrap_or_else(hold_from_now));
         let lane = match step {
             // Events hold no credit while they wait for our broker.
             Step::Publish if queued.frame.has_event() => Ok(Some(self.me.gateway.clone())),
@@ -128,15 +133,10 @@ impl Gateway {
             self.release(&credit);
         }
         match lane {
-            Err(reason) => self.drop_message(Undelivered::Frame(&queued.frame), reason),
+            Err(reason) => self.drop_queued(queued, reason),
             Ok(lane) => {
-                let mut expired = Vec::new();
-                let queues = &mut self.traffic.queues;
-                let pushed = queues.push(lane, queued, self.now.mono, &mut expired);
-                self.drop_expired(expired);
-                if let Err(queued) = pushed {
-                    self.drop_message(Undelivered::Frame(&queued.frame), DropReason::QueueFull);
-                }
+                let discarded = self.traffic.queues.push(lane, queued, self.now.mono);
+                self.drop_discarded(discarded);
             }
         }
     }
@@ -175,92 +175,35 @@ impl Gateway {
         }
     }
 
-    /// Sends queued frames to every peer, as far as its credit allows.
-    pub(crate) fn send_queued(&mut self) {
-        if self.traffic.queues.is_empty() {
-            return;
+    /// Returns a frame with its payloads, which a queue may have compressed. Drops the frame if they
+    /// cannot be restored.
+    pub(crate) fn expand(&mut self, mut queued: Queued) -> Option<Queued> {
+        if queued.expand() {
+            return Some(queued);
         }
-        let mut last = None;
-        while let Some(gateway) = self.traffic.queues.next_hop_after(last.as_ref()) {
-            let peer = self.peers.get(&gateway).filter(|peer| !peer.draining);
-            if let Some(link) = peer.and_then(Peer::open_link) {
-                self.send_queued_to(&gateway, link);
-            }
-            last = Some(gateway);
-        }
+        self.drop_message(Undelivered::Frame(&queued.frame), DropReason::Internal);
+        None
     }
 
-    /// Takes out the next frame that may be sent to a peer.
-    fn next_to_send(&mut self, gateway: &GatewayId) -> Option<Queued> {
-        let Peer { outbox, event_window, .. } = self.peers.get(gateway)?;
-        let retention = self.config.limits.retention_bytes_max;
-        self.traffic.queues.pop(gateway, |priority, weight| {
-            let bytes_max = match priority {
-                Priority::Message => retention,
-                Priority::Event | Priority::Registration => event_window.bytes_max().min(retention),
-            };
-            outbox.has_room(weight, bytes_max)
-        })
-    }
-
-    fn send_queued_to(&mut self, gateway: &GatewayId, link: LinkId) {
-        while let Some(queued) = self.next_to_send(gateway) {
-            if queued.expires <= self.now.mono {
-                self.drop_message(Undelivered::Frame(&queued.frame), DropReason::Expired);
-                continue;
-            }
-            if queued.frame.has_event() && queued.frame.end.creator == self.me {
-                let deadline = self.now.mono + self.config.periods.receipt_timeout;
-                self.traffic.account.await_receipt(queued.frame.end.unit, deadline);
-            }
-            let weight = queued.weight;
-            let frame = Arc::new(self.with_hop(queued, gateway));
-            let Some(peer) = self.peers.get_mut(gateway) else { return };
-            let sequenced = peer.send(frame, weight, self.now.mono);
-            self.actions.push(Action::Link(LinkOrder::Send { link, sequenced }));
-        }
-    }
-
-    /// Returns the frame with the hop header for the next gateway.
-    fn with_hop(&self, queued: Queued, to: &GatewayId) -> Frame {
-        let mut frame = queued.frame;
-        // This gateway also signs frames that it sends to a sibling through another region: it has
-        // seen the proof of their origin, which the sibling cannot see.
-        let ours = [&frame.end.creator.region, &frame.end.to].contains(&&self.me.region);
-        if ours && frame.origin.is_none() && self.passes_on(to, &frame.end) {
-            frame.origin = self.config.origin_key;
-        }
-        frame.hop.age += self.now.mono.saturating_sub(queued.since);
-        frame.hop.leave(&self.me.gateway);
-        frame
-    }
-
-    /// Returns true if a gateway of another region will send this frame to a further gateway, which
-    /// then needs a signature.
-    fn passes_on(&self, gateway: &GatewayId, end: &EndToEnd) -> bool {
-        let peer = self.peers.get(gateway);
-        if peer.is_none_or(|peer| peer.hello.region == self.me.region) {
-            return false;
-        }
-        let other = |prefer: &GatewayId| prefer != gateway && self.is_usable(prefer, end);
-        !self.is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
-    }
-
-    /// Drops frames that have waited too long.
-    fn drop_expired(&mut self, expired: Vec<(Queued, DropReason)>) {
-        for (queued, reason) in expired {
-            let is_local = queued.frame.end.to == self.me.region;
-            let away = reason == DropReason::NoRoute && is_local;
-            let reason = if away { DropReason::BrokerAway } else { reason };
+    /// Drops a frame that may be compressed. Its record and its example need the payload.
+    pub(crate) fn drop_queued(&mut self, queued: Queued, reason: DropReason) {
+        if let Some(queued) = self.expand(queued) {
             self.drop_message(Undelivered::Frame(&queued.frame), reason);
         }
     }
 
-    /// Drops frames that have waited too long for a peer or a route.
+    fn drop_discarded(&mut self, discarded: Discarded) {
+        for (queued, reason) in discarded {
+            let is_local = queued.frame.end.to == self.me.region;
+            let away = reason == DropReason::NoRoute && is_local;
+            self.drop_queued(queued, if away { DropReason::BrokerAway } else { reason });
+        }
+    }
+
+    /// Drops frames that have waited too long for a peer or a route, and compresses backlogs.
     pub(crate) fn expire_queues(&mut self) {
-        let mut expired = Vec::new();
-        self.traffic.queues.sweep(self.now.mono, &mut expired);
-        self.drop_expired(expired);
+        let discarded = self.traffic.queues.sweep(self.now.mono);
+        self.drop_discarded(discarded);
     }
 
     /// Counts units without a receipt as in doubt, and forgets units that have been in doubt for

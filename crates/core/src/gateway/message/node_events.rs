@@ -6,8 +6,7 @@
 //!
 //! - They have queues of their own, which are served only while no request or reply waits for the
 //!   same peer or for our broker. Registration data comes last.
-//! - A link holds few of them at the same time, because a request waits for those that were sent
-//!   before it; see [`crate::delivery::event_window`].
+//! - They leave in the order of their arrival, and never pass a full window as a small request does.
 //! - They never hold credit, which requests need. What finds no room in the queue is dropped.
 //! - They go to the regions that advertise that they want them, and only over gateways that
 //!   advertise whether their region wants any. So gateways of the previous release get none.

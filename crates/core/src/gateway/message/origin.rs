@@ -15,7 +15,7 @@ use std::{
 
 use crate::{
     DropReason, Frame, Gateway, GatewayId, RegionId,
-    delivery::queue::Queued,
+    delivery::queued::Queued,
     gateway::message::{drops::Undelivered, frames::Credit},
     rules::share,
 };
@@ -189,10 +189,11 @@ mod tests {
     fn no_region_can_use_up_the_room_for_unverified_frames_of_another() {
         let mut unverified = UnverifiedFrames::default();
         let mut push = |region: &str| {
-            let (frame, weight) = (reply_frame("ap", "eu", 1), 1 << 16);
-            let (since, expires) = (Duration::ZERO, PATIENCE);
+            let weight = 1 << 16;
+            let mut queued = Queued::new(reply_frame("ap", "eu", 1), Duration::ZERO, PATIENCE);
+            queued.weight = weight;
             let frame = UnverifiedFrame {
-                queued: Queued { frame, weight, since, expires },
+                queued,
                 credit: Credit {
                     peer: format!("{region}-1").parse().unwrap(),
                     incarnation: Incarnation(1),

@@ -22,14 +22,13 @@ const DELAY: Duration = Duration::from_millis(5);
 const IDLE_MAX: u32 = 4096;
 /// Limit on the batches of receipts that wait.
 const WAITING_MAX: usize = 1024;
-/// Time that receipts wait for a route to their creator, and time between two searches for one.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Time between two searches for a route to the creator.
 const RETRY: Duration = Duration::from_millis(250);
 
 /// Receipts that wait to be sent.
 ///
 /// Limit: the units that end within [`DELAY`] or, for a creator that cannot be reached, within
-/// [`PATIENCE`].
+/// the hold of its region.
 #[derive(Debug, Default)]
 pub(crate) struct PendingReceipts {
     waiting: BTreeMap<BatchKey, Batch>,
@@ -193,7 +192,8 @@ impl Gateway {
         }
         let waiting = std::mem::take(&mut self.traffic.receipts).waiting;
         for (key, batch) in waiting {
-            let may_wait = batch.since + PATIENCE > self.now.mono;
+            let region = self.region_of(&key.to).unwrap_or(&self.me.region);
+            let may_wait = batch.since + self.hold_for(region) > self.now.mono;
             // Receipts are lost with their link, and a suspect link may be replaced soon.
             let link = self.link_towards(&key.to).filter(|link| {
                 !may_wait || self.peers.at(*link).is_none_or(|peer| !peer.is_suspect())

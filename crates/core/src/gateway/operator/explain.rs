@@ -101,6 +101,11 @@ impl Gateway {
             MessageKind::Reply => self.explain_reply(asking, &mut explanation),
         };
         explanation.refused = came.err();
+        let waiting = explanation.candidates.iter().filter(|candidate| {
+            candidate.way.as_ref().is_some_and(|way| way.next == crate::NextStep::Wait)
+        });
+        let holds = waiting.map(|candidate| self.hold_for(&candidate.region));
+        explanation.hold = holds.fold(explanation.hold, Ord::max);
         Ok(explanation)
     }
 

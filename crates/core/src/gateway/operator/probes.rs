@@ -200,7 +200,7 @@ impl Gateway {
         hop.stayed = self.now.mono.saturating_sub(came.mono);
         hop.rtt = self.peers.get(&peer).and_then(|peer| peer.line.rtt());
         let queues = self.traffic.queues.of(Priority::Message);
-        hop.queued = queues.lane_weight(&peer);
+        hop.queued = queues.lane_size(&peer);
         hop.waited = queues.lane_wait(&peer, self.now.mono);
         hop.next = Some(peer);
         // If the probe turned around here, it has an entry of this gateway already.
@@ -374,7 +374,7 @@ impl Journey<'_> {
             lifetime: Duration::ZERO,
             body: Body::Reply(body),
         };
-        let hop = Hop { limit: u8::MAX, visited, age: Duration::ZERO };
+        let hop = Hop::new(u8::MAX, visited);
         Frame { hop, end, verbatim: None, origin: None }
     }
 }

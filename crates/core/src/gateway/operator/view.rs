@@ -41,7 +41,7 @@ impl Gateway {
             queues: self
                 .traffic
                 .queues
-                .weights()
+                .sizes()
                 .map(|(priority, region, bytes)| QueueView {
                     region: region.clone(),
                     priority,
@@ -163,7 +163,7 @@ impl Gateway {
             line: LineView::default(),
             cost: 0,
             credit: 0,
-            queued: self.traffic.queues.lane_weight(&member.gateway),
+            queued: self.traffic.queues.lane_size(&member.gateway),
             unacknowledged: 0,
             retransmissions: 0,
             frames_in: 0,
@@ -207,7 +207,7 @@ impl Gateway {
             line: peer.line.view(now.mono),
             cost: peer.line.cost(),
             credit: peer.outbox.credit(),
-            queued: self.traffic.queues.lane_weight(gateway),
+            queued: self.traffic.queues.lane_size(gateway),
             unacknowledged: peer.outbox.retained_weight(),
             retransmissions: peer.outbox.retransmissions(),
             frames_in: peer.frames_in,

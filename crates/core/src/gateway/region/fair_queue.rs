@@ -6,7 +6,7 @@ use std::{
     ops::Bound,
 };
 
-use crate::{RegionId, delivery::queue::Queued, gateway::message::frames::Credit};
+use crate::{RegionId, delivery::queued::Queued, gateway::message::frames::Credit};
 
 /// A frame that is to be published here.
 #[derive(Debug)]
@@ -70,8 +70,7 @@ mod tests {
         let mut queue = FairQueue::default();
         let waiting = |region: &str, unit| {
             let frame = reply_frame(region, "eu", unit);
-            let (since, expires) = (at(0).mono, at(9).mono);
-            WaitingFrame { queued: Queued { weight: 1, frame, since, expires }, credit: None }
+            WaitingFrame { queued: Queued::new(frame, at(0).mono, at(9).mono), credit: None }
         };
         (0..100).for_each(|unit| queue.push(waiting("ap", unit)));
         queue.push(waiting("us", 0));

@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use crate::{
     Action, DropReason, FromBroker, Gateway, GatewayId, RegionId, TicketId,
-    delivery::queue::Queued,
+    delivery::queued::Queued,
     gateway::message::{
         drops::Undelivered,
         ingress::{Arrived, Purpose},

@@ -45,6 +45,7 @@ fn a_request_is_in_the_log_within_a_second_and_its_answers_follow() {
     let Body::Reply(body) = &mut reply.end.body else { panic!() };
     (body.request, body.payload) = (entry.request.clone(), golden("v1-ping.json", 1).1);
     bench.frame(0, reply);
+    bench.acknowledge();
     let later: Vec<_> = (0..31).flat_map(|_| entries(bench.wait(1))).collect();
     let [outcome] = later.as_slice() else { panic!("{later:?}") };
     assert_eq!((&outcome.request, outcome.messages), (&entry.request, 0));

@@ -156,6 +156,7 @@ fn only_the_region_with_the_nodes_gets_a_directed_request() {
     let mut wrong: BTreeMap<String, usize> = BTreeMap::new();
     for node in names("us") {
         let asked = regions(&mut bench, &node);
+        bench.acknowledge();
         assert!(asked.iter().any(|region| region == "us"), "{node}: {asked:?}");
         for region in asked.into_iter().filter(|region| region != "us") {
             *wrong.entry(region).or_default() += 1;

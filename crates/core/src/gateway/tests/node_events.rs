@@ -250,7 +250,7 @@ fn few_events_are_on_a_link_and_requests_pass_the_others() {
         bench.publish("choria.machine.transition", event.clone());
     }
     let events = bench.sent.len();
-    assert!((5..15).contains(&events), "{events}");
+    assert!((20..30).contains(&events), "{events}");
     let (subject, payload) = golden("v1-ping.json", 0);
     bench.publish(&subject, payload);
     assert_eq!(bench.sent.len(), events + 1);
@@ -296,13 +296,15 @@ fn sent_epoch(actions: &[Action]) -> Option<Epoch> {
 #[test]
 fn events_that_wait_for_a_link_are_not_in_doubt() {
     let mut bench = bench(Some(wanted(&[EventKind::Machine], &[])));
-    let event = Bytes::from(vec![b'x'; 100_000]);
-    for _ in 0..2 {
+    let event = Bytes::from(vec![b'x'; 300_000]);
+    for _ in 0..3 {
         bench.publish("choria.machine.transition", event.clone());
     }
-    assert_eq!(bench.sent.len(), 1);
+    bench.wait(2);
+    bench.acknowledge();
+    assert_eq!(bench.sent.len(), 2);
     (0..8).for_each(|_| drop(bench.wait(2)));
-    assert_eq!(bench.created().in_doubt, 1, "only the event that was sent");
+    assert_eq!(bench.created().in_doubt, 1, "only the event that the peer has received");
 }
 
 #[test]
@@ -358,6 +360,7 @@ fn registration_data_is_sent_again_only_if_it_was_lost() {
 fn registration_data_that_arrives_late_is_not_sent_again() {
     let mut bench = bench(Some(wanted(&[EventKind::Registration], &[])));
     publish(&mut bench, REGISTRATION);
+    bench.acknowledge();
     (0..8).for_each(|_| drop(bench.wait(2)));
     assert_eq!(bench.created().in_doubt, 1);
     ended(&mut bench, 1, Outcome::Delivered);

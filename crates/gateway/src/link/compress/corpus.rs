@@ -68,8 +68,12 @@ impl Recorded {
         };
         let age = Duration::from_micros(40 + number % 900);
         let visited = vec!["us-1".parse().unwrap()];
-        let frame =
-            Frame { hop: Hop { limit: 8, visited, age }, end, verbatim: None, origin: None };
+        let frame = Frame {
+            hop: Hop { limit: 8, visited, age, sent: None },
+            end,
+            verbatim: None,
+            origin: None,
+        };
         encode_sequenced(&Sequenced {
             epoch: Epoch(1_795_486_000_123_457),
             number,

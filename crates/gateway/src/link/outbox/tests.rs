@@ -32,7 +32,7 @@ fn frame(number: u64, payload: usize) -> DataItem {
         lifetime: Duration::from_secs(1),
         body,
     };
-    let hop = Hop { limit: 8, visited: Vec::new(), age: Duration::ZERO };
+    let hop = Hop::new(8, Vec::new());
     let frame = Arc::new(Frame { hop, end, verbatim: None, origin: None });
     DataItem::Frame(Sequenced { epoch: Epoch(1), number, weight: 0, frame })
 }

@@ -189,6 +189,23 @@ async fn a_large_frame_on_its_way_is_heard() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn compression_is_reported_for_large_frames_only() {
+    let mut world = World::new(|_, _| {});
+    let (link, _) = linked(&mut world.eu, &mut world.us).await;
+    world.eu.send(link, 0, vec![0; 1000]);
+    world.us.frame().await;
+    world.eu.send(link, 1, vec![0; 100_000]);
+
+    let report = world.eu.until(|event| match event {
+        LinkEvent::Fact(LinkFact::Compressed { frames, .. }) => Some(frames),
+        _ => None,
+    });
+    let report = report.await;
+    assert_eq!(report.next, 2);
+    assert!(report.plain_bytes >= 101_000 && report.wire_bytes < 1000, "{report:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn control_does_not_wait_behind_data() {
     let mut world = World::new(|_, config| config.data_events_max = 4);
     let (link, _) = linked(&mut world.eu, &mut world.us).await;

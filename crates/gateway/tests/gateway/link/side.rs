@@ -218,7 +218,7 @@ fn frame(payload: Bytes) -> Frame {
         body,
     };
     let visited = vec!["eu-1".parse().unwrap()];
-    Frame { hop: Hop { limit: 8, visited, age: Duration::ZERO }, end, verbatim: None, origin: None }
+    Frame { hop: Hop::new(8, visited), end, verbatim: None, origin: None }
 }
 
 /// Accepts adverts with the content `good`, ignores `newer` ones, and panics at `defect`.

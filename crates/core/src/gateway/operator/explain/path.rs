@@ -108,7 +108,7 @@ impl Gateway {
             Step::Wait => NextStep::Wait,
             Step::Drop(reason) => NextStep::Drop { reason },
         };
-        let queued = first_hand.then(|| self.traffic.queues.weight_before(frame.priority(), to));
+        let queued = first_hand.then(|| self.traffic.queues.size_before(frame.priority(), to));
         PathToRegion { next, route: route.cloned(), path, queued }
     }
 
@@ -153,7 +153,7 @@ impl Gateway {
             body: sample.body.clone(),
         };
         let limit = self.config.limits.hops;
-        let hop = Hop { limit, visited: vec![entry.clone()], age: Duration::ZERO };
+        let hop = Hop::new(limit, vec![entry.clone()]);
         Frame { hop, end, verbatim: None, origin: None }
     }
 }

@@ -39,7 +39,7 @@ impl World {
             *created.entry(key.to.to_string()).or_default() += tally.created;
         }
         let waiting = OTHERS.iter().map(|(name, _)| {
-            ((*name).to_owned(), gateway.traffic.queues.lane_weight(&name.parse().unwrap()))
+            ((*name).to_owned(), gateway.traffic.queues.lane_size(&name.parse().unwrap()))
         });
         (created, waiting.collect())
     }

@@ -16,7 +16,6 @@ use std::ops::Range;
 
 use base64_simd::{STANDARD, URL_SAFE_NO_PAD};
 use memchr::memchr3;
-use prost::encoding::{decode_varint, encode_varint};
 
 /// Length of the shortest text that is replaced. For shorter texts, the length fields cost more
 /// than is saved.
@@ -26,6 +25,8 @@ const HEX_LOOK: usize = 16;
 /// Deepest nesting of packed contents. Choria's messages have three levels: transport, secure reply
 /// and reply.
 const DEPTH_MAX: u8 = 6;
+/// Limit on the bytes of a length, which then has 63 bits.
+const LENGTH_BYTES_MAX: usize = 9;
 /// The bit in `kind` that is set if the content is also packed.
 const NESTED: u8 = 0x10;
 
@@ -96,7 +97,12 @@ fn pack_at(plain: &[u8], packed: &mut Vec<u8>, depth: u8) -> bool {
 }
 
 fn put(bytes: &[u8], packed: &mut Vec<u8>) {
-    encode_varint(bytes.len() as u64, packed);
+    let mut length = bytes.len();
+    while length >= 0x80 {
+        packed.push(length.to_le_bytes()[0] | 0x80);
+        length >>= 7;
+    }
+    packed.push(length.to_le_bytes()[0]);
     packed.extend_from_slice(bytes);
 }
 
@@ -246,9 +252,11 @@ fn unpack_at(
 }
 
 fn take<'a>(packed: &mut &'a [u8]) -> Result<&'a [u8], UnpackError> {
-    let length = decode_varint(packed).map_err(|_| UnpackError::Truncated)?;
+    let last = packed.iter().take(LENGTH_BYTES_MAX).position(|byte| *byte < 0x80);
+    let (digits, rest) = packed.split_at(last.ok_or(UnpackError::Truncated)? + 1);
+    let length = digits.iter().rfold(0_u64, |length, byte| length << 7 | u64::from(byte & 0x7f));
     let length = usize::try_from(length).map_err(|_| UnpackError::Truncated)?;
-    let (bytes, rest) = packed.split_at_checked(length).ok_or(UnpackError::Truncated)?;
+    let (bytes, rest) = rest.split_at_checked(length).ok_or(UnpackError::Truncated)?;
     *packed = rest;
     Ok(bytes)
 }

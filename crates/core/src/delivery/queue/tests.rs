@@ -1,0 +1,113 @@
+use bytes::Bytes;
+
+use super::*;
+use crate::testing::{at, noise, replies_frame};
+
+const LARGE: usize = 100_000;
+/// A limit that holds three large frames.
+const BYTES_MAX: u64 = 350_000;
+
+fn queued(to: &str, flow: u64, payload: Bytes) -> Queued {
+    Queued::new(replies_frame(to, flow, vec![payload]), at(0).mono, at(60).mono)
+}
+
+fn large(to: &str, flow: u64) -> Queued {
+    queued(to, flow, noise(flow, LARGE))
+}
+
+fn over(peer: &str) -> Lane {
+    Some(peer.parse().unwrap())
+}
+
+/// Adds a frame, and returns the flows and the reasons of the frames that are dropped.
+fn push(queues: &mut Queues, lane: Lane, queued: Queued, second: u64) -> Vec<(u64, DropReason)> {
+    let discarded = queues.push(lane, queued, at(second).mono).into_iter();
+    discarded.map(|(queued, reason)| (queued.frame.end.flow, reason)).collect()
+}
+
+fn drain(queues: &mut Queues) -> Vec<Queued> {
+    std::iter::from_fn(|| queues.pop(&"p".parse().unwrap(), |_, _| true)).collect()
+}
+
+#[test]
+fn destinations_over_one_peer_take_turns_after_express_frames() {
+    let mut queues = Queues::new(BYTES_MAX);
+    for frame in [large("a", 1), large("a", 1), large("b", 1), queued("c", 2, noise(0, 10))] {
+        assert_eq!(push(&mut queues, over("p"), frame, 0), []);
+    }
+    let order: Vec<_> = drain(&mut queues).iter().map(|at| at.frame.end.to.to_string()).collect();
+    assert_eq!(order, ["c", "a", "b", "a"]);
+    assert!(queues.is_empty() && queues.next_hop_after(None).is_none());
+    queues.sweep(at(1).mono, &mut Vec::new());
+    assert!(queues.lanes.is_empty() && queues.sizes.is_empty(), "a sweep removes them");
+}
+
+#[test]
+fn full_destination_does_not_affect_others() {
+    let mut queues = Queues::new(BYTES_MAX);
+    (0..3).for_each(|_| assert_eq!(push(&mut queues, over("p"), large("a", 1), 0), []));
+    assert_eq!(push(&mut queues, over("p"), large("a", 1), 0), [(1, DropReason::QueueFull)]);
+    assert_eq!(push(&mut queues, over("p"), large("b", 1), 0), []);
+}
+
+#[test]
+fn full_queue_drops_from_the_longest_backlog() {
+    let mut queues = Queues::new(BYTES_MAX);
+    (0..3).for_each(|_| assert_eq!(push(&mut queues, over("q"), large("a", 1), 0), []));
+    assert_eq!(push(&mut queues, over("p"), large("a", 2), 0), [(1, DropReason::QueueFull)]);
+    let oversized = queued("a", 3, noise(3, 4 * LARGE));
+    assert_eq!(push(&mut queues, over("p"), oversized, 0), [(3, DropReason::QueueFull)]);
+    assert_eq!(queues.size(&"a".parse().unwrap()), 3 * large("a", 1).weight);
+}
+
+#[test]
+fn expired_frames_make_room() {
+    let mut queues = Queues::new(BYTES_MAX);
+    let mut short_lived = large("a", 1);
+    short_lived.expires = at(1).mono;
+    for frame in [short_lived, large("a", 2), large("a", 2)] {
+        assert_eq!(push(&mut queues, over("q"), frame, 0), []);
+    }
+    assert_eq!(push(&mut queues, over("p"), large("a", 3), 2), [(1, DropReason::Expired)]);
+}
+
+#[test]
+fn limit_counts_compressed_bytes() {
+    let mut queues = Queues::new(BYTES_MAX);
+    // Each frame shrinks to a tenth, so these fit only if the first frames are compressed too.
+    let payload = Bytes::from(noise(1, LARGE / 10).repeat(10));
+    for _ in 0..30 {
+        assert_eq!(push(&mut queues, over("p"), queued("a", 1, payload.clone()), 0), []);
+    }
+    assert!(queues.size(&"a".parse().unwrap()) <= BYTES_MAX);
+    let mut frames = drain(&mut queues);
+    assert_eq!((frames.len(), queues.sizes().count()), (30, 0));
+    assert!(frames.iter_mut().all(|at| at.expand() && *at.frame.end.body.payload() == payload));
+}
+
+#[test]
+fn backlog_is_compressed_once_it_has_waited() {
+    let mut queues = Queues::new(BYTES_MAX);
+    push(&mut queues, over("p"), queued("a", 1, vec![0; LARGE].into()), 0);
+    let mut size_at = |now| {
+        queues.sweep(now, &mut Vec::new());
+        queues.lane_size(&"p".parse().unwrap())
+    };
+    assert!(size_at(SWEEP) > LARGE as u64);
+    assert!(size_at(COMPRESS_AFTER) < 1000);
+}
+
+#[test]
+fn frame_without_a_route_waits_no_longer_than_its_hold() {
+    let mut queues = Queues::new(BYTES_MAX);
+    let mut held = large("a", 1);
+    held.held_until = Some(at(5).mono);
+    push(&mut queues, None, held, 0);
+    let mut discarded = Vec::new();
+    queues.sweep(at(4).mono, &mut discarded);
+    assert!(discarded.is_empty());
+    queues.sweep(at(5).mono, &mut discarded);
+    assert_eq!(discarded[0].1, DropReason::NoRoute);
+    assert!(queues.is_empty());
+    assert_eq!(queues.next_deadline(), None);
+}

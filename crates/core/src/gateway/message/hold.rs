@@ -1,0 +1,47 @@
+//! The time for which frames and receipts wait for a route.
+//!
+//! A lost link has to be dialled again, which takes a number of round trips. So the hold grows with
+//! the distance of the region.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::{Gateway, GatewayId, RegionId};
+
+/// Round trips that a frame waits for a route. A link needs about eight until it carries frames,
+/// so there is time for a second attempt.
+const TRIPS: u32 = 16;
+
+/// The last round trip to each region with which a session has ended. Limit: the regions in the
+/// database.
+#[derive(Debug, Default)]
+pub(crate) struct FormerTrips(BTreeMap<RegionId, Duration>);
+
+impl Gateway {
+    /// Returns how long a frame for this region waits while there is no route.
+    pub(crate) fn hold_for(&self, region: &RegionId) -> Duration {
+        let periods = &self.config.periods;
+        if *region == self.me.region {
+            return periods.hold;
+        }
+        let current =
+            || self.peers.values().map(|peer| (&peer.hello.region, peer.window.round_trip()));
+        let former = &self.traffic.former_trips.0;
+        let direct = current().filter(|(its, _)| *its == region).map(|(_, trip)| trip).max();
+        // A region without a link of its own may lie behind any other.
+        let farthest = || current().map(|(_, trip)| trip).chain(former.values().copied()).max();
+        let measured =
+            direct.filter(|trip| !trip.is_zero()).or_else(|| former.get(region).copied());
+        let trip = measured.or(direct).or_else(farthest).unwrap_or_default();
+        (trip * TRIPS).min(periods.lifetime_max).max(periods.hold)
+    }
+
+    /// Keeps the round trip of a peer whose session ends.
+    pub(crate) fn remember_round_trip(&mut self, gateway: &GatewayId) {
+        let Some(peer) = self.peers.get(gateway) else { return };
+        let former = &mut self.traffic.former_trips.0;
+        if !peer.window.round_trip().is_zero() {
+            former.insert(peer.hello.region.clone(), peer.window.round_trip());
+        }
+        former.retain(|region, _| self.fabric.database.knows(region));
+    }
+}
