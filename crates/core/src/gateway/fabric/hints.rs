@@ -7,7 +7,7 @@ use antiphon_wire::{Collective, Identity, lifecycle_identity};
 
 use crate::{
     Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, GatewayState, Hints,
-    HintsPart, IdentityHash, InterestRead, Now,
+    HintsPart, IdentityHash, InterestRead, Now, Route,
     fabric::hints::{DuplicateFinder, GatewayHints, HintStore, Layout, Local},
 };
 
@@ -185,18 +185,17 @@ impl Gateway {
         self.state.takes_frames() && !self.hints.store.of_region(self.region()).any(earlier)
     }
 
-    /// Returns true if the hints of a gateway can be used: it is active, has a broker, and can be
-    /// reached.
+    /// Returns true if the hints of a gateway are up to date: it is active, has a broker, and can be
+    /// reached without a suspect link.
     pub(crate) fn is_live(&self, gateway: &GatewayId) -> bool {
-        let at_work =
-            self.fabric.database.topology(gateway).is_some_and(|(_, topology)| {
-                topology.state == GatewayState::Active && topology.broker
-            });
-        let table = self.fabric.routes.peek(&self.me.region);
-        at_work
-            && table
-                .and_then(|table| table.gateway(gateway))
-                .is_some_and(|route| !route.is_suspect())
+        self.route_to_active(gateway).is_some_and(|route| !route.is_suspect())
+    }
+
+    /// Returns the route to a gateway, if the gateway is active and has a broker.
+    pub(crate) fn route_to_active(&self, gateway: &GatewayId) -> Option<&Route> {
+        let (_, topology) = self.fabric.database.topology(gateway)?;
+        let route = self.fabric.routes.peek(&self.me.region)?.gateway(gateway)?;
+        (topology.state == GatewayState::Active && topology.broker).then_some(route)
     }
 
     pub(crate) fn on_interest_read(&mut self, reading: InterestRead) {

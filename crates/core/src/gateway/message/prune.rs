@@ -106,7 +106,9 @@ impl Gateway {
         collective: &Collective,
         agent: &str,
     ) -> bool {
-        self.service_hosts(region, collective, agent).any(|gateway| self.is_live(gateway))
+        // A suspect link counts, because it may only be slow. Its cost lets any other region win.
+        let mut hosts = self.service_hosts(region, collective, agent);
+        hosts.any(|gateway| self.route_to_active(gateway).is_some())
     }
 
     /// Returns true if a gateway of the region advertises the service, even if that gateway cannot
