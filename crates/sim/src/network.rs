@@ -80,13 +80,15 @@ pub struct Network {
     paths: Vec<Vec<Option<Path>>>,
     /// The lines: two for each entry of a scenario that describes one.
     lines: Vec<Line>,
+    /// True if paths no longer lose packets at random.
+    resting: bool,
 }
 
 impl Network {
     /// Creates a network with the same path between all gateways.
     #[must_use]
     pub fn new(default: Path) -> Self {
-        Self { default, paths: Vec::new(), lines: Vec::new() }
+        Self { default, paths: Vec::new(), lines: Vec::new(), resting: false }
     }
 
     /// Returns the path from one gateway to another.
@@ -115,6 +117,10 @@ impl Network {
         self.path(a, b).flow == Flow::Cut || self.path(b, a).flow == Flow::Cut
     }
 
+    pub(crate) fn rest(&mut self) {
+        self.resting = true;
+    }
+
     pub(crate) fn add_line(&mut self, line: Line) -> LineId {
         self.lines.push(line);
         LineId(self.lines.len() - 1)
@@ -130,6 +136,9 @@ impl Network {
 
     /// Returns the share of packets that a path loses, on the way or in the queue of its line.
     pub(crate) fn loss(&self, path: &Path) -> f64 {
+        if self.resting && path.loss < 1.0 {
+            return 0.0;
+        }
         path.loss + self.line(path).map_or(0.0, Line::loss)
     }
 

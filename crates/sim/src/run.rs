@@ -112,6 +112,10 @@ impl<'a> RunState<'a> {
                 self.next_inspection += INSPECTION_INTERVAL;
             }
         }
+        if until > self.plan.run_for {
+            self.world.run_until(self.plan.run_for);
+            self.world.rest_lines();
+        }
         self.world.run_until(until);
     }
 

@@ -31,6 +31,12 @@ impl World {
         self.network.add_line(line)
     }
 
+    /// Ends random losses, because each of them can make a link suspect and change the topology
+    /// again. A path that loses everything stays dead.
+    pub(crate) fn rest_lines(&mut self) {
+        self.network.rest();
+    }
+
     /// Changes the path from one host to another. A cut resets the connections on it.
     pub fn edit_path(&mut self, from: Slot, to: Slot, edit: impl FnOnce(&mut Path)) {
         if self.folding {
