@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use antiphon_core::{Connection, Event, LinkFact, LinkId};
+use antiphon_core::{Action, Connection, LinkId, LinkOrder};
 
 use super::{QueuedEvent, Slot, World};
 use crate::{
@@ -99,22 +99,16 @@ impl World {
             process.folded.extract_if(.., |ping| ping.at <= now).collect();
         due.sort_by_key(|ping| ping.at);
         for FoldedPing { at, link, what, .. } in due {
-            // The answer to this ping is folded too, so the machine must not send another one.
-            let event = match what {
-                LinkMessage::Ping(connection, _) => {
-                    Event::Link(LinkFact::Heard { link, connection })
-                }
-                LinkMessage::Pong(..) | LinkMessage::Part(_) | LinkMessage::Event(_) => {
-                    what.into_event(link)
-                }
-            };
             let process = self.process_mut(slot);
             let clocks = process.clocks(at);
             let Some(machine) = &mut process.machine else { return };
-            let actions = machine.handle(event, clocks);
+            let actions = machine.handle(what.into_event(link), clocks);
             self.folded += 1;
             for action in actions {
-                self.perform(slot, action);
+                // The answer to a folded ping is folded too, so it must not be sent again.
+                if !matches!(action, Action::Link(LinkOrder::Pong { .. })) {
+                    self.perform(slot, action);
+                }
             }
         }
     }

@@ -161,7 +161,6 @@ impl Liar {
         };
         let asked = QuestionKey { from: from.clone(), incarnation: Incarnation(1), number: 1 };
         let question = Question {
-            answer_bytes: None,
             asked,
             to: to.clone(),
             limit: 5,
