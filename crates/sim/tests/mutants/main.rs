@@ -93,14 +93,14 @@ fn all() -> Vec<Known> {
         TellsLies, 9, "truthful";
         NeverRejoins, 11, "liveness";
         RepublishesOnReconnect, 1, "at-most-once";
-        KeepsDeadLinks, 1, "liveness";
+        KeepsDeadLinks, 1, "slow-is-not-dead";
         IgnoresAcceptRules, 9, "policy";
         IgnoresExportRules, 12, "policy";
         PrunesOnPartialFilters, 135, "liveness";
-        LosesAnIdentity, 2, "liveness";
+        LosesAnIdentity, 1, "liveness";
         DoublesAnIdentity, 1, "at-most-once";
         ForgetsTheMark, 1, "no-loop";
-        IgnoresItsCredit, 10, "behaviour";
+        IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
         BelievesOrigins, 15, "truthful";
         BelievesWeights, 15, "behaviour";
