@@ -106,14 +106,7 @@ impl Gateway {
         let number = self.questions.last_number;
         let from = self.me.gateway.clone();
         let asked = QuestionKey { from, incarnation: self.me.incarnation, number };
-        let question = Question {
-            asked,
-            to: to.clone(),
-            limit: self.config.limits.hops,
-            part: 0,
-            topic,
-            body,
-        };
+        let question = Question { asked, to, limit: self.config.limits.hops, part: 0, topic, body };
         if question.to == self.me.gateway {
             let Question { asked, topic, body, .. } = question.clone();
             self.actions.push(Action::Answer { asked, topic, body });
