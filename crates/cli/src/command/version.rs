@@ -92,6 +92,7 @@ pub struct Document<'a> {
     version: &'static str,
     /// The commit that this program was built from; absent if it is not known.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
     commit: Option<&'a str>,
     /// All gateways of the fabric; empty if none could be asked.
     gateways: Vec<Gateway<'a>>,

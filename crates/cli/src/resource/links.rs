@@ -196,6 +196,7 @@ struct Link<'a> {
     state: &'a str,
     /// True if the link is down only because one end does not hear the other. It is still open, and
     /// carries the messages that have no other route.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
     suspect: bool,
     /// The time since the state last changed.
     since_ms: u64,
@@ -206,6 +207,7 @@ struct Link<'a> {
     rtt_us: Option<u64>,
     /// The share of the packets to the other gateway that TCP repeated in the last 30 s, in
     /// thousandths; null if it is not known.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
     loss_permille: Option<u32>,
     /// The cost that this gateway advertises.
     cost: u32,

@@ -6,12 +6,20 @@ use schemars::{
 };
 use serde_json::Value;
 
-/// Checks that a document has exactly the keys of its schema, and that the schema requires them all.
+use super::generate::added_keys;
+
+/// Checks that a document has exactly the keys of its schema, and that the schema requires all
+/// that no later release added.
 pub(crate) fn conform(document: &Value, schema: &Value, name: &str) {
     visit_objects(schema, |object| {
         let described = object.get("properties").and_then(Value::as_object).map(|keys| keys.len());
         let required = object.get("required").and_then(Value::as_array).map(Vec::len);
-        assert_eq!(required, described, "{name}: everything is always there: {object:?}");
+        let added = added_keys(object.as_object().unwrap()).len();
+        assert_eq!(
+            required.map(|count| count + added),
+            described,
+            "{name}: everything is always there: {object:?}"
+        );
     });
     validate(document, schema, name);
 }

@@ -33,6 +33,19 @@ fn simplify(schema: &mut Schema) {
         }
     }
     forbid_null_in_optional_keys(schema);
+    let added = added_keys(schema);
+    if let Some(Value::Array(required)) = schema.get_mut("required") {
+        required.retain(|key| !added.contains(key));
+    }
+}
+
+/// Returns the keys that are marked with the release that added them. They are not required, because
+/// the same schema describes the documents of earlier releases.
+pub(crate) fn added_keys(schema: &Map<String, Value>) -> Vec<Value> {
+    let properties = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
+    let is_added =
+        |rule: &Value| rule["$comment"].as_str().is_some_and(|text| text.starts_with("since "));
+    properties.filter(|(_, rule)| is_added(rule)).map(|(key, _)| json!(key)).collect()
 }
 
 /// Returns one schema that accepts what either of two variants of an enum accepts.
