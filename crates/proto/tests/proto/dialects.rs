@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeSet, path::Path, sync::LazyLock};
 
-use antiphon_core::{Control, Epoch, GatewayState, Member, Reach, Sequenced};
+use antiphon_core::{Control, Epoch, GatewayState, Hop, Member, Reach, Sequenced};
 use antiphon_proto::{
     ControlIn, Greeting, Problem, Statement, StatementBody, decode_end, decode_sequenced,
     encode_control, encode_sequenced, v1,
@@ -174,7 +174,8 @@ proptest! {
                 continue;
             }
             let read = read.frame.unwrap();
-            prop_assert_eq!(&read.hop, &one.hop);
+            let sent = one.hop.sent.filter(|_| knows_all);
+            prop_assert_eq!(&read.hop, &Hop { sent, ..one.hop.clone() });
             let end = adjust("EndToEnd", &today.end);
             prop_assert_eq!(read.verbatim, Some(end), "a relay forwards unknown fields");
         }
