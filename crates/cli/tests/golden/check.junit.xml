@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="119" failures="4" errors="0" skipped="1">
+<testsuites name="antiphon check" tests="122" failures="4" errors="0" skipped="1">
   <testsuite name="identity" tests="14" failures="0" errors="0" skipped="0">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><system-out>the first expires in 90 days</system-out></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><system-out>the first expires in 90 days</system-out></testcase>
@@ -34,7 +34,7 @@
     <testcase classname="antiphon.check.membership" name="MEMB-015 Adverts are current everywhere"><system-out>at 5 gateways</system-out></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-016 Every gateway answers"><system-out>warning: us-2: no answer within 5s&#10;  -&gt; run antiphon status on that gateway&#10;docs/checks.md#memb-016</system-out></testcase>
   </testsuite>
-  <testsuite name="links" tests="11" failures="1" errors="0" skipped="0">
+  <testsuite name="links" tests="14" failures="1" errors="0" skipped="0">
     <testcase classname="antiphon.check.links" name="LINK-001 Every link is up"><failure message="eu-1 - us-2 is down for 1d: data connection: TLS handshake: peer closed the connection without goodbye" type="problem">eu-1 - us-2 is down for 1d: data connection: TLS handshake: peer closed the connection without goodbye&#10;  -&gt; antiphon links shows the reason in NOTES&#10;docs/checks.md#link-001</failure></testcase>
     <testcase classname="antiphon.check.links" name="LINK-002 Links open at once"><system-out>none is opening</system-out></testcase>
     <testcase classname="antiphon.check.links" name="LINK-003 Both gateways of every link advertise it"><system-out>15 links, from both sides</system-out></testcase>
@@ -46,6 +46,9 @@
     <testcase classname="antiphon.check.links" name="LINK-009 Gateways keep up with what is sent to them"><system-out>all do</system-out></testcase>
     <testcase classname="antiphon.check.links" name="LINK-010 Gateways acknowledge what they receive"><system-out>all do</system-out></testcase>
     <testcase classname="antiphon.check.links" name="LINK-011 Control messages do not wait"><system-out>none</system-out></testcase>
+    <testcase classname="antiphon.check.links" name="LINK-012 No line loses packets"><system-out>none</system-out></testcase>
+    <testcase classname="antiphon.check.links" name="LINK-013 No queue in the network is full"><system-out>none</system-out></testcase>
+    <testcase classname="antiphon.check.links" name="LINK-014 Large packets pass"><system-out>none</system-out></testcase>
   </testsuite>
   <testsuite name="routing" tests="7" failures="0" errors="0" skipped="0">
     <testcase classname="antiphon.check.routing" name="ROUTE-001 Every region can be reached"><system-out>3 regions</system-out></testcase>
