@@ -207,7 +207,7 @@ impl Handover {
         }));
     }
 
-    /// Returns the pause before the next attempt to leave a server that is about to stop. It tells all
+    /// Returns the pause before the next attempt to leave a server that is about to stop. It notifies all
     /// its clients at the same moment, so the first attempts of many are spread.
     fn leave_pause(&self) -> Duration {
         if !self.config.spread || self.purpose == Purpose::LameDuck {

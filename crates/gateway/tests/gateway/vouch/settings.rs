@@ -91,7 +91,7 @@ pub(crate) fn check(fabric: &Fabric, settings: &str) -> Result<Arc<Vouching>, Ve
 }
 
 /// A configuration with relative paths in every key that names a file, but those of Vault. `LOGIN`
-/// stands for one way to log in.
+/// is replaced by one way to log in.
 const ALL_FILES: &str = r#"
 fabric = "acme"
 region = "eu"
