@@ -137,10 +137,12 @@ impl<'f> Table<'f> {
     pub fn table(&self, name: &str) -> Field<'f, Self> {
         let entries = self.ask(name).and_then(|value| value.get_ref().as_table());
         let table = Self::new(self.file, self.key_of(name), entries);
-        match entries {
-            Some(_) => Field::new(self.clone(), name, Some(table)),
-            None => self.typed::<AnyTable>(name, Some("a table")).map(|_| table),
+        // Earlier releases accepted `[]` for a section, which a template may write for an empty one.
+        let list = self.ask(name).and_then(|value| value.get_ref().as_array());
+        if entries.is_some() || list.is_some_and(|list| list.is_empty()) {
+            return Field::new(self.clone(), name, Some(table));
         }
+        self.typed::<AnyTable>(name, Some("a table")).map(|_| table)
     }
 
     /// Asks for a table that may be left out.

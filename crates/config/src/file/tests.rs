@@ -118,3 +118,10 @@ fn paths_of_nodes_and_clients_are_valid_in_every_folder() {
     assert_eq!([Program::Node, Program::Client].map(jobs), [absolute.as_path(); 2]);
     assert_eq!(jobs(Program::Gateway), Path::new("etc/jobs"));
 }
+
+#[test]
+fn an_empty_list_is_an_empty_section() {
+    let file = parse("transit = []\n").unwrap();
+    assert!(file.root().section("transit").flag("allow").or(true));
+    assert!(file.findings().problems.is_empty());
+}
