@@ -1,6 +1,10 @@
 //! Tests of registration data while a region cannot be reached, is slow, or loses a gateway.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    time::Duration,
+};
 
 use antiphon_lab::{
     Options, Relayed,
@@ -112,7 +116,14 @@ async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
     };
     set_delay(Duration::from_millis(300));
     let mut client = Peer::connect(&fabric.lab, "eu").await;
-    register(&mut client, NODES, &"x".repeat(10_000)).await;
+    // Data that compresses well would fit on the link all at once, and delay no request.
+    for node in 0..NODES {
+        let hash = |part| BuildHasherDefault::<DefaultHasher>::default().hash_one((node, part));
+        let noise: Vec<_> = (0..1000).map(|part: u32| format!("{:016x}", hash(part))).collect();
+        let message = registration(&format!("n{node}.example.net"), &noise.concat());
+        client.publish(REGISTRATION, message).await;
+    }
+    client.barrier().await;
     client.publish(DISCOVERY, Caller::new(&fabric.lab).ping(1).0).await;
 
     let deadline = Instant::now() + PATIENCE;
