@@ -119,7 +119,7 @@ async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
     // Data that compresses well would fit on the link all at once, and delay no request.
     for node in 0..NODES {
         let hash = |part| BuildHasherDefault::<DefaultHasher>::default().hash_one((node, part));
-        let noise: Vec<_> = (0..1000).map(|part: u32| format!("{:016x}", hash(part))).collect();
+        let noise: Vec<_> = (0..800).map(|part: u32| format!("{:016x}", hash(part))).collect();
         let message = registration(&format!("n{node}.example.net"), &noise.concat());
         client.publish(REGISTRATION, message).await;
     }
