@@ -66,9 +66,12 @@ test: ## start: Run all tests, including those with real brokers
 test-sim: ## simulate: Run the simulations that are part of `make test`
 	$(SIMULATIONS)
 
+# Tests that start a broker, and those that simulate or try random cases for several seconds each.
+NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
+  explain_reports_what_handle_does false_positives daemon::tests::renewed::
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
 	$(CARGO) test --workspace --locked --lib --test cli --test client --test proto --test wire \
-	  $(TEST_FLAGS) -- --skip real:: --skip nats::tests
+	  $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
 	$(CARGO) test --workspace --locked --test workspace $(TEST_FLAGS) -- architecture:: traces::
 
 .PHONY: image-root test-image deb test-package
