@@ -20,10 +20,11 @@ PROFILE ?= release
 IMAGE ?= antiphon:latest
 # More arguments for bench-growth, for example --quick.
 GROWTH_FLAGS ?=
-# Builds the command with the features of its tests, so that nothing is compiled twice.
-COMMAND = --locked --workspace --bin antiphon --features antiphon-tests/as-tested
-# Runs the tests of the simulator, with optimisation.
-SIMULATIONS = $(CARGO) test --config .cargo/simulations.toml --workspace --locked --test sim $(TEST_FLAGS)
+# Builds the command with the profile and the features of its tests, so that nothing is compiled twice.
+COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon-tests/as-tested
+# The first build of a user is not optimised, and so takes half the time. Where tests were built, their
+# build is used.
+FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev))
 # Builds the command together with a benchmark (--bin NAME), so that both have the same features.
 PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
@@ -35,7 +36,7 @@ export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty 
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
-.PHONY: help build demo test test-sim test-quick check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events nats-server
+.PHONY: help build demo test test-quick check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events nats-server
 
 # Lists the targets whose line ends with "## GROUP: description".
 list = printf '$(2)\n'; sed -n 's/^\([a-z-]*\):.*\#\# $(1): /  \1\t/p' Makefile | expand -t 22
@@ -54,17 +55,11 @@ build: ## build: Build the antiphon command: target/debug/antiphon
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
 	  || echo "Building Antiphon. The first time, this takes some 7 minutes of processor time."
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) && target/debug/antiphon lab demo
+	$(WITH_NATS) && $(CARGO) build $(FIRST_COMMAND) && target/debug/antiphon lab demo
 
-# The simulations run even if another test fails.
 test: ## start: Run all tests, including those with real brokers
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) || exit; failed=0; \
-	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked $(TEST_FLAGS) || failed=1; \
-	$(SIMULATIONS) || failed=1; \
-	exit $$failed
-
-test-sim: ## simulate: Run the simulations that are part of `make test`
-	$(SIMULATIONS)
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked $(TEST_FLAGS)
 
 # Tests that start a broker, and those that simulate or try random cases for several seconds each.
 NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
@@ -243,7 +238,7 @@ check-scripts: ## test: Check shell scripts and Python
 check: check-scripts ## start: Check format, lints, documentation and dependencies
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
-	$(CARGO) clippy --workspace --locked --test sim --test vault --test console -- -D warnings # not among "all targets"
+	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
 	$(CARGO) test --locked --workspace --test workspace -- architecture:: dependencies::
 
