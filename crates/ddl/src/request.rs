@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use crate::validation::broken_rule;
+use crate::validation::node_accepts;
 use crate::{Action, Input};
 
 /// The reason why an input is rejected.
@@ -91,7 +91,7 @@ impl Input {
         if self.maxlength > 0 && text.chars().count() > self.maxlength {
             return Err(format!("must be at most {} characters", self.maxlength));
         }
-        match self.validation().filter(|validation| broken_rule(validation, text).is_some()) {
+        match self.validation().filter(|validation| !node_accepts(validation, text)) {
             Some(validation) => Err(format!("does not pass the validation {validation}")),
             None => Ok(()),
         }

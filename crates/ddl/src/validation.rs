@@ -7,10 +7,18 @@ use serde_json::{Map, Value};
 
 use crate::{Action, Input};
 
-/// The texts that `shellsafe` forbids (go-choria `validator/shellsafe`, and the same in Ruby). A
-/// single `&` and a line break are not among them, so an agent must still quote what it gives to a
-/// shell.
+/// The texts that `shellsafe` forbids (go-choria `validator/shellsafe`, and the same in Ruby).
 const NOT_SHELL_SAFE: [&str; 7] = ["`", "$", ";", "|", "&&", ">", "<"];
+
+/// The characters that our nodes refuse in addition, because they end a shell's command too. Our
+/// client lets them pass, because Choria's nodes accept them.
+const NOT_SHELL_SAFE_ON_NODES: [char; 3] = ['&', '\n', '\0'];
+
+/// Returns true if our nodes accept a text for an input with this validation.
+pub(crate) fn node_accepts(validation: &str, text: &str) -> bool {
+    let ends_command = validation == "shellsafe" && text.contains(NOT_SHELL_SAFE_ON_NODES);
+    !ends_command && broken_rule(validation, text).is_none()
+}
 
 impl Action {
     /// Adds the defaults of missing inputs. Returns the name of the first required one that is
@@ -68,15 +76,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn shellsafe_is_the_same_for_clients_and_nodes_as_in_choria() {
+    fn shellsafe_follows_choria_in_clients_and_is_stricter_in_nodes() {
         let input = r#"{"text": {"type": "string", "maxlength": 9, "validation": "shellsafe"}}"#;
         let action = format!(r#"{{"action": "say", "input": {input}}}"#);
         let action: Action = serde_json::from_str(&action).unwrap();
         let unsafe_texts =
             ["`a`", "$a", "a;b", "a|b", "a&&b", "a>b", "a<b"].map(|text| (text, false));
-        for (text, is_safe) in [("R&D", true), ("a\nb", true)].into_iter().chain(unsafe_texts) {
+        for (text, is_safe) in [("a b", true), ("R&D", true), ("a\nb", true)].into_iter().chain(unsafe_texts) {
             let mut data = Map::from_iter([("text".to_owned(), text.into())]);
-            assert_eq!(action.check(&mut data).is_ok(), is_safe, "node: {text:?}");
+            assert_eq!(action.check(&mut data).is_ok(), text == "a b", "node: {text:?}");
             assert_eq!(
                 action.inputs(&[format!("text={text}")]).is_ok(),
                 is_safe,
