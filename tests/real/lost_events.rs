@@ -107,7 +107,9 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
     let (fabric, mut centre) = up(|options| options.relayed = Relayed::Links).await;
-    centre.subscribe(DISCOVERY).await;
+    // One subscription for events and the request, so that they keep their order.
+    let mut observer = Peer::connect(&fabric.lab, "us").await;
+    observer.subscribe("mcollective.broadcast.agent.*").await;
     let set_delay = |delay| {
         for relay in fabric.lab.link_relays("eu", "us") {
             relay.set_delay(Direction::Forward, delay);
@@ -128,14 +130,14 @@ async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
 
     let deadline = Instant::now() + PATIENCE;
     let mut before = 0;
-    while centre.message(deadline).await.expect("the request arrives").subject != DISCOVERY {
+    while observer.message(deadline).await.expect("the request arrives").subject != DISCOVERY {
         before += 1;
     }
     set_delay(Duration::ZERO);
     assert!(before < NODES, "the request arrived last");
-    let after = heard(&mut centre, NODES - before).await;
-    assert_eq!(after.len(), NODES - before, "no event is lost");
-    assert!(after.values().all(|copies| copies.len() == 1), "each once");
+    let events = heard(&mut centre, NODES).await;
+    assert_eq!(events.len(), NODES, "no event is lost");
+    assert!(events.values().all(|copies| copies.len() == 1), "each once");
 }
 
 /// Publishes the data of a new node every two milliseconds. Returns the number of nodes.
