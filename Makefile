@@ -233,7 +233,8 @@ SCRIPTS = $$(git grep --untracked -lE '^\#!.*\b(ba|da)?sh\b' -- ':!*.md' ':!*.rs
 .PHONY: check-scripts
 check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
-	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet
+	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
+	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/wan.py tests/network/lines
 
 check: check-scripts ## start: Check format, lints, documentation and dependencies
 	$(CARGO) fmt --all --check
