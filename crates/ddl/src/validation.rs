@@ -82,7 +82,9 @@ mod tests {
         let action: Action = serde_json::from_str(&action).unwrap();
         let unsafe_texts =
             ["`a`", "$a", "a;b", "a|b", "a&&b", "a>b", "a<b"].map(|text| (text, false));
-        for (text, is_safe) in [("a b", true), ("R&D", true), ("a\nb", true)].into_iter().chain(unsafe_texts) {
+        for (text, is_safe) in
+            [("a b", true), ("R&D", true), ("a\nb", true)].into_iter().chain(unsafe_texts)
+        {
             let mut data = Map::from_iter([("text".to_owned(), text.into())]);
             assert_eq!(action.check(&mut data).is_ok(), text == "a b", "node: {text:?}");
             assert_eq!(
