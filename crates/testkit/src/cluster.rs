@@ -11,7 +11,8 @@ use crate::{
 /// The one-way delay of the route between the first two servers.
 const ROUTE_DELAY: Duration = Duration::from_millis(50);
 
-/// Three servers. What one of the first two sends to the other arrives late.
+/// Three servers. What one of the first two sends to the other arrives late. Clients are not told of
+/// the first one, so those of the third one move to the second.
 pub struct SlowCluster {
     pub first: NatsServer,
     pub second: NatsServer,
@@ -27,7 +28,7 @@ impl SlowCluster {
         // The third server sends the others each other's address. So the first one advertises the
         // relay, and the second one an address that cannot be reached.
         let relay = relay::delayed(0, ROUTE_DELAY).await;
-        let advertise = format!("advertise: \"{}\"", relay.address());
+        let advertise = format!("advertise: \"{}\", no_advertise: true", relay.address());
         let first = NatsServer::start_routed("n1", &[direct], &advertise).await;
         relay.set_target(first.route());
         let routes = [direct, relay.address()];

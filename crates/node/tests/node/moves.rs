@@ -40,15 +40,17 @@ impl Answers {
     }
 }
 
-/// Writes the configuration of a node without TLS that begins on the first of these servers.
-fn write_config(folder: &Path, brokers: [&NatsServer; 2]) -> PathBuf {
-    let (ca, brokers) = (vectors::key("ca.pem"), brokers.map(NatsServer::url));
+/// Writes the configuration of a node without TLS. It names one server, because a node begins on a
+/// random one of several.
+fn write_config(folder: &Path, broker: &NatsServer) -> PathBuf {
+    let ca = vectors::key("ca.pem");
+    let broker = broker.url();
     let text = format!(
         r#"
         identity = "{N1}"
         collectives = ["mcollective"]
         status_file = "status.json"
-        broker = {{ servers = {brokers:?}, insecure_plain_tcp = true }}
+        broker = {{ servers = ["{broker}"], insecure_plain_tcp = true }}
         security.v1.ca = {ca:?}
         "#
     );
@@ -66,23 +68,29 @@ async fn a_node_answers_each_request_once_while_it_moves_to_another_server() {
     neighbour.subscribed(&format!("mcollective.node.{N1}")).await;
     let mut caller = Caller::over(adapter::config(&[first.url()])).await;
     let folder = tempfile::tempdir().unwrap();
-    let config = write_config(folder.path(), [third, second]);
+    let config = write_config(folder.path(), third);
     let node = TestNode::start(config, Caller::AT_MS).await;
     caller.wait_for_startup().await;
 
     let (mut sent, mut retired) = (0, false);
     let mut answers = Answers::default();
     let mut pace = interval(PACE);
-    while answers.count_from(&second.url()) < AFTER {
-        pace.tick().await;
-        sent += 1;
-        caller.ask(&format!("{sent:032x}"), "choria_util", "info", &json!({})).await;
-        answers.read(&mut caller).await;
-        if !retired && !neighbour.broker.events.is_empty() {
-            third.retire();
-            retired = true;
+    let moved = async {
+        while answers.count_from(&second.url()) < AFTER {
+            pace.tick().await;
+            sent += 1;
+            caller.ask(&format!("{sent:032x}"), "choria_util", "info", &json!({})).await;
+            answers.read(&mut caller).await;
+            if !retired
+                && answers.count_from(&third.url()) > 0
+                && !neighbour.broker.events.is_empty()
+            {
+                third.retire();
+                retired = true;
+            }
         }
-    }
+    };
+    timeout(DEADLINE, moved).await.expect("the node moves to the second server");
     let all = async {
         while answers.by_request.len() < sent {
             answers.read(&mut caller).await;
