@@ -6,6 +6,8 @@ CARGO ?= cargo
 TEST_FLAGS ?=
 # The number of tests that run at a time. Tests with real servers mostly wait, on few cores too.
 TEST_THREADS ?= 4
+# The time after which a test program is ended, so that a test that hangs fails.
+TEST_LIMIT ?= 20m
 # More arguments for bench-fabric, for example --quick or --delay 40ms.
 FABRIC_FLAGS ?=
 # More arguments for bench-wan, for example --only outage burst.
@@ -33,6 +35,9 @@ ALLOCATOR = $(if $(filter dev,$(PROFILE)),,--features jemalloc)
 VERSION = $(shell deploy/package/version package)
 # The commit that `antiphon version` shows, with "-dirty" if tracked files have changed.
 export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
+# Runs tests of the workspace, each program within TEST_LIMIT.
+TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked \
+  --config "target.'cfg(unix)'.runner = 'timeout --foreground --verbose $(TEST_LIMIT)'"
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
@@ -58,16 +63,15 @@ demo: ## start: Demonstrate a fabric of three regions, with failures
 	$(WITH_NATS) && $(CARGO) build $(FIRST_COMMAND) && target/debug/antiphon lab demo
 
 test: ## start: Run all tests, including those with real brokers
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
-	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked $(TEST_FLAGS)
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) && $(TEST) $(TEST_FLAGS)
 
 # Tests that start a broker, and those that simulate or try random cases for several seconds each.
 NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
   explain_reports_what_handle_does false_positives daemon::tests::renewed::
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
-	$(CARGO) test --workspace --locked --lib --test cli --test client --test proto --test wire \
+	$(TEST) --lib --test cli --test client --test proto --test wire \
 	  $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
-	$(CARGO) test --workspace --locked --test workspace $(TEST_FLAGS) -- architecture:: traces::
+	$(TEST) --test workspace $(TEST_FLAGS) -- architecture:: traces::
 
 .PHONY: image-root test-image deb test-package
 # Builds the program of packages and images without any path of this machine. PROFILE=dev keeps them,
@@ -206,7 +210,7 @@ test-cluster: ## package: Run two regions on a local Kubernetes through an opera
 # Builds with the features of the whole workspace, so that nothing is compiled twice.
 test-vault: build ## test: Test certificates from Vault with a real OpenBao
 	$(WITH_NATS) && OPENBAO="$$(.ci/openbao)" && export OPENBAO \
-	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked --test vault $(TEST_FLAGS)
+	  && $(TEST) --test vault $(TEST_FLAGS)
 
 .PHONY: test-puppetdb
 # Not part of .ci/run: it installs PuppetDB with 150 packages.
