@@ -76,7 +76,7 @@ impl Shell {
         if self.state.rates.next_deadline() > now {
             return;
         }
-        self.state.rates.sample(now, || self.links.stats());
+        self.state.rates.sample(now, self.links.stats());
         for fact in self.links.segments() {
             self.drive(Event::Link(fact));
         }

@@ -36,11 +36,8 @@ impl Rates {
         self.samples.back().map_or(Duration::ZERO, |last| last.at + PERIOD)
     }
 
-    /// Takes a sample if one is due.
-    pub(super) fn sample(&mut self, now: Duration, links: impl FnOnce() -> Vec<LinkTraffic>) {
-        if self.next_deadline() > now {
-            return;
-        }
+    /// Adds a sample, and forgets the oldest one.
+    pub(super) fn sample(&mut self, now: Duration, links: Vec<LinkTraffic>) {
         let counts = |stats: LinkTraffic| {
             let bytes_in = stats.control.bytes_in + stats.data.bytes_in;
             let bytes_out = stats.control.bytes_out + stats.data.bytes_out;
@@ -49,7 +46,7 @@ impl Rates {
         if self.samples.len() == SAMPLES_MAX {
             self.samples.pop_front();
         }
-        let links = links().into_iter().map(counts).collect();
+        let links = links.into_iter().map(counts).collect();
         self.samples.push_back(Sample { at: now, links });
     }
 
@@ -109,7 +106,10 @@ mod tests {
         for second in 0..=60 {
             // A thousand bytes a second for half a minute, then nothing.
             let bytes = 1000 * second.min(30);
-            kept.sample(Duration::from_secs(second), || vec![stats(bytes)]);
+            let now = Duration::from_secs(second);
+            if kept.next_deadline() <= now {
+                kept.sample(now, vec![stats(bytes)]);
+            }
             match second {
                 20 => assert_eq!(rates(&kept, 20, 20_000), (2000, 2000)),
                 60 => assert_eq!(rates(&kept, 60, 30_000), (0, 0)),
