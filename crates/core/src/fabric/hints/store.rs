@@ -14,16 +14,19 @@ use crate::{
     },
 };
 
+/// The memory for a collective in a decoded summary and in its index, in bytes, without names.
+const COLLECTIVE_BYTES: usize = 256;
+
 /// The hints of all gateways, ours included.
 ///
-/// Limits: `gateways_max` summaries, `bytes_max` bytes of filters in total, and [`HINT_PARTS_MAX`]
+/// Limits: `gateways_max` summaries, `bytes_max` bytes in total, and [`HINT_PARTS_MAX`]
 /// adverts with filters for each gateway. A summary that is not refreshed expires after `expiry`,
 /// together with its filters. If there is no room, the region that uses the most space loses hints.
 #[derive(Debug)]
 pub(crate) struct HintStore {
     entries: BTreeMap<AdvertKey, Entry>,
     by_region: BTreeMap<RegionId, BTreeMap<GatewayId, GatewayHints>>,
-    /// The total weight of all filters, in bytes.
+    /// The total weight of all summaries and filters, in bytes.
     bytes: u64,
     bytes_max: u64,
     gateways_max: usize,
@@ -71,14 +74,6 @@ impl HintStore {
     /// Takes an advert with hints if it is newer than the known one.
     pub(crate) fn take(&mut self, advert: Advert, now: Duration) -> Taken {
         let key = advert.draft.key();
-        if self
-            .entries
-            .get(&key)
-            .is_none_or(|entry| weight(&key, &entry.advert) < weight(&key, &advert))
-            && !self.make_room(&key, &advert)
-        {
-            return Taken::Full;
-        }
         let taken = match self.entries.get(&key) {
             None => Taken::Changed,
             Some(entry) => {
@@ -90,11 +85,14 @@ impl HintStore {
                 if same { Taken::Refreshed } else { Taken::Changed }
             }
         };
+        if !self.make_room(&key, &advert) {
+            return Taken::Full;
+        }
         let (region, gateway) = (advert.draft.region.clone(), key.gateway.clone());
         self.wake = self.wake.or(Some(now + self.expiry));
-        self.bytes += weight(&key, &advert);
+        self.bytes += weight(&advert);
         if let Some(old) = self.entries.insert(key.clone(), Entry { advert, refreshed: now }) {
-            self.bytes = self.bytes.saturating_sub(weight(&key, &old.advert));
+            self.bytes = self.bytes.saturating_sub(weight(&old.advert));
         }
         if taken == Taken::Changed {
             self.arrange(&region, &gateway);
@@ -108,7 +106,7 @@ impl HintStore {
             return false;
         }
         while !self.has_room(key, advert) {
-            if !self.displace(&advert.draft.region, weight(key, advert)) {
+            if !self.displace(&advert.draft.region, weight(advert)) {
                 return false;
             }
         }
@@ -116,23 +114,19 @@ impl HintStore {
     }
 
     fn has_room(&self, key: &AdvertKey, advert: &Advert) -> bool {
-        match key.kind {
-            AdvertKind::HintsPart(_) => {
-                let before = self.entries.get(key).map_or(0, |entry| weight(key, &entry.advert));
-                self.bytes - before + weight(key, advert) <= self.bytes_max
-            }
-            AdvertKind::Hints | AdvertKind::Topology | AdvertKind::Offer | AdvertKind::Orders => {
-                self.by_region.values().map(BTreeMap::len).sum::<usize>() < self.gateways_max
-            }
-        }
+        let before = self.entries.get(key).map(|entry| weight(&entry.advert));
+        let gateways = || self.by_region.values().map(BTreeMap::len).sum::<usize>();
+        let is_new_gateway = key.kind == AdvertKind::Hints && before.is_none();
+        self.bytes - before.unwrap_or(0) + weight(advert) <= self.bytes_max
+            && (!is_new_gateway || gateways() < self.gateways_max)
     }
 
     /// Removes a gateway of the region that uses the most space, if `region` would still use less
     /// than that. Returns true if a gateway was removed.
     fn displace(&mut self, region: &RegionId, more: u64) -> bool {
         let mut taken: BTreeMap<&RegionId, u64> = BTreeMap::new();
-        for (key, entry) in &self.entries {
-            *taken.entry(&entry.advert.draft.region).or_default() += weight(key, &entry.advert) + 1;
+        for entry in self.entries.values() {
+            *taken.entry(&entry.advert.draft.region).or_default() += weight(&entry.advert) + 1;
         }
         let newcomer = taken.remove(region).unwrap_or_default() + more + 1;
         let Some((largest, bytes)) = taken.into_iter().max_by_key(|(_, bytes)| *bytes) else {
@@ -150,7 +144,7 @@ impl HintStore {
         let gone: Vec<AdvertKey> = self.adverts_of(gateway).map(|(key, _)| key.clone()).collect();
         for key in gone {
             if let Some(old) = self.entries.remove(&key) {
-                self.bytes = self.bytes.saturating_sub(weight(&key, &old.advert));
+                self.bytes = self.bytes.saturating_sub(weight(&old.advert));
             }
         }
         for gateways in self.by_region.values_mut() {
@@ -186,7 +180,9 @@ impl HintStore {
         let gone: Vec<GatewayId> =
             gone.map(|(key, _)| key).filter(summaries).map(|key| key.gateway.clone()).collect();
         for gateway in gone {
-            self.entries.remove(&AdvertKey { gateway, kind: AdvertKind::Hints });
+            if let Some(old) = self.entries.remove(&summary_of(&gateway)) {
+                self.bytes = self.bytes.saturating_sub(weight(&old.advert));
+            }
         }
         let orphans = self.entries.iter().filter(|(key, entry)| match key.kind {
             AdvertKind::HintsPart(index) => old(entry) && index >= self.parts_of(&key.gateway),
@@ -197,7 +193,7 @@ impl HintStore {
         let orphans: Vec<AdvertKey> = orphans.map(|(key, _)| key.clone()).collect();
         for key in orphans {
             if let Some(old) = self.entries.remove(&key) {
-                self.bytes = self.bytes.saturating_sub(weight(&key, &old.advert));
+                self.bytes = self.bytes.saturating_sub(weight(&old.advert));
             }
         }
         let entries = &self.entries;
@@ -361,20 +357,59 @@ fn summary_of(gateway: &GatewayId) -> AdvertKey {
     AdvertKey { gateway: gateway.clone(), kind: AdvertKind::Hints }
 }
 
-/// Returns the size of an advert for the limit on bytes.
-fn weight(key: &AdvertKey, advert: &Advert) -> u64 {
-    match (key.kind, &advert.draft.content) {
-        (AdvertKind::HintsPart(_), AdvertContent::HintsPart(part)) => {
-            let slices = part.slices.iter().map(|slice| slice.filter.bytes().len() + 48);
-            (advert.sealed.len() + slices.sum::<usize>()) as u64
+/// Returns the size of an advert for the limit on bytes: as it was signed, and decoded.
+fn weight(advert: &Advert) -> u64 {
+    let decoded = match &advert.draft.content {
+        AdvertContent::HintsPart(part) => {
+            part.slices.iter().map(|slice| slice.filter.bytes().len() + 48).sum()
         }
-        (
-            AdvertKind::HintsPart(_)
-            | AdvertKind::Hints
-            | AdvertKind::Topology
-            | AdvertKind::Offer
-            | AdvertKind::Orders,
-            _,
-        ) => 0,
+        AdvertContent::Hints(hints) => {
+            advert.sealed.len() + hints.collectives.len() * COLLECTIVE_BYTES
+        }
+        AdvertContent::Topology(_) | AdvertContent::Offer(_) | AdvertContent::Orders(_) => 0,
+    };
+    (advert.sealed.len() + decoded) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{AdvertDraft, Incarnation};
+
+    const EXPIRY: Duration = Duration::from_secs(100);
+
+    fn summary(region: &str, number: u32, bytes: usize) -> Advert {
+        let draft = AdvertDraft {
+            gateway: format!("{region}-{number}").parse().unwrap(),
+            region: region.parse().unwrap(),
+            stamp: Stamp { incarnation: Incarnation(1), version: bytes as u64 },
+            made: None,
+            content: AdvertContent::Hints(Hints::default().into()),
+        };
+        Advert { draft, sealed: vec![0; bytes].into() }
+    }
+
+    #[test]
+    fn large_summaries_stay_within_the_limit_and_leave_room_for_other_regions() {
+        let mut store = HintStore::new(100_000, 1024, EXPIRY);
+        for number in 0..100 {
+            store.take(summary("xx", number, 100), Duration::ZERO);
+        }
+        for number in 0..100 {
+            store.take(summary("xx", number, 10_000), Duration::ZERO);
+        }
+        let kept: usize = store.entries.values().map(|entry| entry.advert.sealed.len()).sum();
+        assert!((40_000..=50_000).contains(&kept), "{kept}");
+        assert_eq!(store.take(summary("us", 1, 5000), Duration::ZERO), Taken::Changed);
+        store.expire(EXPIRY);
+        assert_eq!((store.entries.len(), store.bytes), (0, 0));
+    }
+
+    #[test]
+    fn a_known_summary_may_grow_while_the_number_of_gateways_is_at_its_limit() {
+        let mut store = HintStore::new(100_000, 1, EXPIRY);
+        store.take(summary("us", 1, 100), Duration::ZERO);
+        assert_eq!(store.take(summary("us", 1, 200), Duration::ZERO), Taken::Refreshed);
+        assert_eq!(store.take(summary("us", 2, 100), Duration::ZERO), Taken::Full);
     }
 }
