@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::{
     Connection, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId,
-    Malformed, Sequenced,
+    Malformed, RegionId, Sequenced,
     delivery::{
         queue::Discarded,
         queued::Queued,
@@ -18,6 +18,9 @@ use crate::{
         fabric::peers::Peers, message::drops::Undelivered, region::fair_queue::WaitingFrame,
     },
 };
+
+/// Limit on the unknown regions for which frames of peers wait. A peer can invent any number of them.
+const UNKNOWN_REGIONS_MAX: usize = 16;
 
 /// The credit that a frame takes from its sender until it has been queued, published or dropped.
 #[derive(Clone, Debug)]
@@ -126,6 +129,7 @@ impl Gateway {
                 return;
             }
             Step::Hop(peer) => Ok(Some(peer)),
+            Step::Wait if credit.is_some() && !self.may_wait(&queued) => Err(DropReason::NoRoute),
             Step::Wait => Ok(None),
             Step::Drop(reason) => Err(reason),
         };
@@ -139,6 +143,21 @@ impl Gateway {
                 self.drop_discarded(discarded);
             }
         }
+    }
+
+    /// Returns true if a peer's frame may wait for a route. A gateway that has just started may not
+    /// know the destination yet, so frames for unknown regions do wait, but share a quarter of a queue.
+    fn may_wait(&self, queued: &Queued) -> bool {
+        let is_known =
+            |region: &RegionId| region == self.region() || self.fabric.database.knows(region);
+        let to = &queued.frame.end.to;
+        if is_known(to) {
+            return true;
+        }
+        let unknown = || self.traffic.queues.sizes().filter(|(_, region, _)| !is_known(region));
+        let bytes: u64 = unknown().map(|(_, _, bytes)| bytes).sum();
+        bytes + queued.weight <= self.config.limits.queue_bytes_max / 4
+            && unknown().filter(|(_, region, _)| *region != to).count() < UNKNOWN_REGIONS_MAX
     }
 
     /// Returns where a frame goes next. All routing decisions of the gateway are made here.

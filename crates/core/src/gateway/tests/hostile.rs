@@ -304,3 +304,21 @@ fn a_gateway_is_never_dialled_twice_at_the_same_time() {
     let down = Event::LinkDown { link: LinkId(1), reason: String::new() };
     assert_eq!(dials(&gateway.handle(down, at(9))), 1);
 }
+
+#[test]
+fn frames_for_invented_regions_share_one_limit() {
+    for (bytes, waiting) in [(100, 16), (1 << 20, 3)] {
+        let mut settings = config("eu", "eu-1");
+        settings.limits.queue_bytes_max = 16 << 20;
+        let mut bench = Bench::with(settings);
+        let mut lost = Vec::new();
+        for number in 0..20 {
+            let mut frame = reply_frame("us", &format!("invented{number}"), number);
+            let Body::Reply(reply) = &mut frame.end.body else { panic!() };
+            reply.payload = vec![0; bytes].into();
+            lost.extend(dropped(&bench.frame(number, frame)));
+        }
+        assert_eq!(lost, vec![DropReason::NoRoute; 20 - waiting]);
+        assert_eq!(bench.gateway.traffic.queues.sizes().count(), waiting);
+    }
+}
