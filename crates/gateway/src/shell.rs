@@ -5,6 +5,7 @@
 //! out an action never waits, so that one slow peer cannot delay the others.
 
 mod answers;
+mod beacons;
 mod broker;
 mod copies;
 mod expiry;
@@ -35,6 +36,7 @@ use tokio::{
 };
 
 use self::{
+    beacons::BeaconShare,
     expiry::Expiry,
     facts::Troubles,
     inputs::Input,
@@ -117,6 +119,7 @@ pub(crate) struct Shell {
 pub(crate) struct State {
     policy: PolicyFacts,
     open_links: OpenLinks,
+    beacons: BeaconShare,
     counters: ReportCounters,
     troubles: Troubles,
     one_way: OneWayPeers,

@@ -1,10 +1,9 @@
-//! Signs and verifies adverts, beacons and endpoint records. A signature takes less than a
+//! Signs adverts, beacons and endpoint records. A signature takes less than a
 //! millisecond even with RSA, and there are only a few of these statements per second. So they need
 //! no thread pool, and stay in order.
 
 use antiphon_core::{AdvertContent, AdvertDraft, Beacon, Event};
 use antiphon_identity::{Credentials, ExpiryStage, UnixTime};
-use bytes::Bytes;
 
 use super::{Shell, expiry::ExpiryWarning, facts};
 
@@ -44,13 +43,6 @@ impl Shell {
         match self.notary.sign_beacon(beacon) {
             Ok(sealed) => self.broker.publish_beacon(subject, sealed),
             Err(error) => tracing::error!(%error, "cannot sign a beacon"),
-        }
-    }
-
-    pub(super) fn on_beacon(&mut self, sealed: Bytes) {
-        match self.notary.open_beacon(sealed) {
-            Ok(beacon) => self.drive(Event::BeaconHeard(beacon)),
-            Err(refused) => self.refused("beacon", refused.kind(), &refused.to_string()),
         }
     }
 
