@@ -11,6 +11,8 @@ const REFRESH: Duration = Duration::from_secs(3600);
 /// Limit on the nodes that are remembered for each region. The data of further nodes is always
 /// sent.
 const NODES_MAX: usize = 1 << 18;
+/// Least time between two searches for room, because each visits all nodes.
+const SWEEP: Duration = Duration::from_secs(10);
 
 /// The registration data that other regions have received, and data on its way to them.
 ///
@@ -21,6 +23,8 @@ pub(crate) struct Registrations {
     /// The data on its way, by the unit that carries it. This includes units in doubt, because they
     /// may still arrive.
     sent: BTreeMap<UnitId, Registered>,
+    /// The earliest second of the next search for room.
+    sweep_secs: u64,
 }
 
 /// The last data of a node that a region has received. There may be a hundred thousand of these, so
@@ -70,10 +74,14 @@ impl Registrations {
     /// Notes that a region has received this data.
     pub(crate) fn on_received(&mut self, data: Registered, now: Duration) {
         let now = now.as_secs();
-        let nodes = self.received.entry(data.region).or_default();
-        if nodes.len() >= NODES_MAX && !nodes.contains_key(&data.node) {
-            nodes.retain(|_, last| last.received_secs + REFRESH.as_secs() > now);
+        let is_full = self.received.get(&data.region).is_some_and(|nodes| nodes.len() >= NODES_MAX);
+        if is_full && self.sweep_secs <= now {
+            self.sweep_secs = now + SWEEP.as_secs();
+            for nodes in self.received.values_mut() {
+                nodes.retain(|_, last| last.received_secs + REFRESH.as_secs() > now);
+            }
         }
+        let nodes = self.received.entry(data.region).or_default();
         if nodes.len() < NODES_MAX || nodes.contains_key(&data.node) {
             let last = Received { digest: data.digest, received_secs: now, registered_secs: now };
             nodes.insert(data.node, last);

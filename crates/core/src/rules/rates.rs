@@ -11,10 +11,15 @@ use crate::model::policy::Rate;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Buckets {
     full_at: BTreeMap<String, Duration>,
+    /// The earliest time of the next search for full buckets.
+    sweep_at: Duration,
 }
 
 /// Limit on the buckets.
 pub(super) const BUCKETS_MAX: usize = 4096;
+
+/// Least time between two searches for full buckets. Otherwise each invented name would cause one.
+const SWEEP: Duration = Duration::from_millis(100);
 
 /// The name of the shared bucket. No real name is empty.
 const OTHERS: &str = "";
@@ -32,8 +37,9 @@ impl Buckets {
 
     /// Takes `count` messages out of a name's bucket.
     pub(crate) fn spend(&mut self, name: &str, rate: Rate, count: u64, now: Duration) {
-        if self.full_at.len() >= BUCKETS_MAX && !self.full_at.contains_key(name) {
+        if self.full_at.len() >= BUCKETS_MAX && self.sweep_at <= now {
             self.full_at.retain(|_, full_at| *full_at > now);
+            self.sweep_at = now + SWEEP;
         }
         let name = if self.is_admitted(name, now) { name } else { OTHERS };
         let count = u32::try_from(count).unwrap_or(u32::MAX);
@@ -44,11 +50,9 @@ impl Buckets {
         }
     }
 
-    /// Returns true if a name has its own bucket, or would get one.
+    /// Returns true if a name has its own bucket, or may get one.
     fn is_admitted(&self, name: &str, now: Duration) -> bool {
-        self.full_at.contains_key(name)
-            || self.full_at.len() < BUCKETS_MAX
-            || self.full_at.values().any(|full_at| *full_at <= now)
+        self.full_at.contains_key(name) || self.full_at.len() < BUCKETS_MAX || self.sweep_at <= now
     }
 }
 

@@ -14,6 +14,8 @@ const PART: Duration = Duration::from_secs(60);
 const PARTS_MAX: usize = 10;
 /// Limit on the kinds of request in one part.
 const KINDS_MAX: usize = 1000;
+/// Longest action of a kind, in bytes. The client chooses its length.
+const ACTION_BYTES_MAX: usize = 256;
 
 /// The requests of the last minutes, by kind. Limit: ten parts of one minute with 1000 kinds each.
 #[derive(Clone, Debug, Default)]
@@ -54,6 +56,10 @@ impl Recent {
             self.forget(number);
         }
         let Some(part) = self.parts.back_mut() else { return };
+        if matches!(asked.action, Action::Is(action) if action.len() > ACTION_BYTES_MAX) {
+            part.others += count;
+            return;
+        }
         let room = part.kinds.len() < KINDS_MAX;
         match part.kinds.get_mut(&digest(asked)) {
             Some((kind, counted)) if kind.is(asked) => *counted += count,

@@ -85,6 +85,15 @@ pub(crate) enum Undelivered<'a> {
         /// The size of its payload in bytes.
         size: u64,
     },
+    /// Targets of a federated request.
+    Targets {
+        /// The first of them.
+        subject: &'a str,
+        request: &'a str,
+        /// The size of the request in bytes.
+        size: u64,
+        count: u64,
+    },
     /// An event that may not go to a region.
     Event {
         subject: &'a str,
@@ -146,6 +155,10 @@ impl Gateway {
                 size,
                 count: 1,
             },
+            Undelivered::Targets { subject, request, size, count } => {
+                let request = Some(request.to_owned());
+                Dropped { reason, to: None, subject: cut(subject), request, size, count }
+            }
             Undelivered::Event { subject, to, size } => {
                 let to = Some(to.clone());
                 Dropped { reason, to, subject: cut(subject), request: None, size, count: 1 }

@@ -28,6 +28,10 @@ use crate::{
     },
 };
 
+/// Limit on the rejected targets of a request that are reported one by one. The others are only
+/// counted, because a target may take as little as three bytes of the message.
+const REPORTED_TARGETS_MAX: usize = 16;
+
 /// The request for which targets are checked, and the region that it goes to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TargetCheck<'a> {
@@ -99,17 +103,27 @@ impl Gateway {
         } else {
             self.charge_caller(&facts, head, messages);
         }
-        for (target, reason) in rejected {
-            self.traffic.record(head.id.as_str(), MessageOutcome::Rejected(reason), self.now);
-            let (subject, size) = (target.as_str(), request.payload.len() as u64);
-            let request = Some(head.id.as_str());
-            self.drop_message(Undelivered::Message { subject, request, size }, reason);
-        }
+        self.drop_targets(&request, &rejected);
         self.send_request_batch_of(&request.reply_to);
         for target in accepted {
             self.send_to_target(&request, target, region.clone());
         }
         Ok(())
+    }
+
+    fn drop_targets(&mut self, federated: &IncomingFederated, rejected: &[(&str, DropReason)]) {
+        let (request, size) = (federated.head.id.as_str(), federated.payload.len() as u64);
+        let mut groups: Vec<(&str, DropReason, u64)> = Vec::new();
+        for (target, reason) in rejected {
+            match groups.iter_mut().skip(REPORTED_TARGETS_MAX).find(|group| group.1 == *reason) {
+                Some((_, _, count)) => *count += 1,
+                None => groups.push((target, *reason, 1)),
+            }
+        }
+        for (subject, reason, count) in groups {
+            self.traffic.record(request, MessageOutcome::Rejected(reason), self.now);
+            self.drop_message(Undelivered::Targets { subject, request, size, count }, reason);
+        }
     }
 
     fn send_to_target(&mut self, federated: &IncomingFederated, target: Target, region: RegionId) {
@@ -136,11 +150,11 @@ impl Gateway {
 
     /// Splits targets into accepted ones, with the directed ones gathered, and rejected ones with
     /// their reasons.
-    fn sort_targets(
+    fn sort_targets<'a>(
         &self,
         check: TargetCheck<'_>,
-        targets: &[String],
-    ) -> (Vec<Target>, Vec<(String, DropReason)>) {
+        targets: &'a [String],
+    ) -> (Vec<Target>, Vec<(&'a str, DropReason)>) {
         let mut gathered: BTreeMap<usize, Vec<String>> = BTreeMap::new();
         let (mut accepted, mut rejected) = (Vec::new(), Vec::new());
         let mut directed = 0;
@@ -150,10 +164,14 @@ impl Gateway {
                     gathered.entry(directed / IDENTITIES_MAX).or_default().extend(identities);
                     directed += 1;
                 }
+                // Each repetition would cost a frame with the whole request.
+                Ok(repeated) if accepted.contains(&repeated) => {
+                    rejected.push((target.as_str(), DropReason::TargetRefused));
+                }
                 Ok(target @ (Target::Broadcast { .. } | Target::Service { .. })) => {
                     accepted.push(target);
                 }
-                Err(rejection) => rejected.push((target.clone(), rejection.reason())),
+                Err(rejection) => rejected.push((target.as_str(), rejection.reason())),
             }
         }
         accepted.extend(gathered.into_values().map(|identities| Target::Directed { identities }));

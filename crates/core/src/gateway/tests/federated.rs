@@ -41,3 +41,19 @@ fn targets_outside_the_exported_collectives_are_refused_one_by_one() {
     assert_eq!(bench.sent[0].units(), 2, "both identities in one frame");
     assert_eq!(bench.created().created, 2);
 }
+
+#[test]
+fn thousands_of_repeated_or_invalid_targets_cause_one_frame_and_few_drops() {
+    let mut settings = config("eu", "eu-1");
+    settings.federation = [("us".to_owned(), "us".parse().unwrap())].into();
+    let mut bench = Bench::with(settings);
+    let request = Transport::decode(golden("v1-federated-ping.json", 0).1).unwrap();
+    let mut federation = request.federation().unwrap().clone();
+    let targets = [federation.targets[0].clone(), "x".to_owned()];
+    federation.targets = targets.into_iter().cycle().take(4000).collect();
+    let payload = request.edit().federation(Some(&federation)).finish();
+    let actions = bench.publish("choria.federation.us.federation", payload);
+    assert_eq!((bench.created().created, dropped(&actions).len()), (1, 17));
+    let drops = bench.gateway.traffic.drops.dropped.counts(at(0).mono);
+    assert_eq!(drops.map(|(_, total, _)| total).sum::<u64>(), 3999);
+}
