@@ -40,7 +40,7 @@ pub use model::config::{
     VOUCH_RATE_DEFAULT,
 };
 pub use model::control::{
-    Accept, Ack, Control, Open, Outcome, Receipt, Receipts, Relayed, SealedMessage,
+    Accept, Ack, ArrivedRequest, Control, Open, Outcome, Receipt, Receipts, Relayed, SealedMessage,
 };
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;

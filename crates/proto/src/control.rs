@@ -1,9 +1,10 @@
 //! Messages of the control connection after the hello.
 
 use antiphon_core::{
-    ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, Control, Epoch, Incarnation, Open,
-    RECEIPTS_MAX, Stamp,
+    ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, ArrivedRequest, Control, Epoch, Incarnation,
+    Open, RECEIPTS_MAX, Stamp,
 };
+use antiphon_wire::Fingerprint;
 use bytes::Bytes;
 
 use crate::{
@@ -60,6 +61,10 @@ pub fn encode_control(message: &Control) -> v1::ControlMessage {
         Control::Registered(nodes) => {
             Body::Registered(v1::Registered { nodes: nodes.iter().map(Into::into).collect() })
         }
+        Control::Arrived(requests) => Body::Arrived(v1::Arrived {
+            requests: requests.iter().copied().map(Into::into).collect(),
+        }),
+        Control::ArrivedAck => Body::ArrivedAck(v1::ArrivedAck {}),
         Control::Probe(probe) => Body::Probe((&**probe).into()),
         Control::Question(question) => Body::Question(question.into()),
         Control::Answer(answer) => Body::Answer(answer.into()),
@@ -104,6 +109,11 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
                 let nodes = nodes.into_iter().map(TryInto::try_into);
                 Self::Message(Control::Registered(nodes.collect::<Result<_, _>>()?))
             }
+            Body::Arrived(arrived) => {
+                let requests = list("arrived.requests", arrived.requests, RECEIPTS_MAX)?;
+                Self::Message(Control::Arrived(requests.into_iter().map(Into::into).collect()))
+            }
+            Body::ArrivedAck(v1::ArrivedAck {}) => Self::Message(Control::ArrivedAck),
             Body::Probe(probe) => Self::Message(Control::Probe(Box::new(
                 probe.try_into().map_err(|error: FieldError| error.within("probe"))?,
             ))),
@@ -160,6 +170,18 @@ impl From<Ack> for v1::Ack {
 impl From<v1::Ack> for Ack {
     fn from(v1::Ack { epoch, next, granted }: v1::Ack) -> Self {
         Self { epoch: Epoch(epoch), next, granted }
+    }
+}
+
+impl From<ArrivedRequest> for v1::ArrivedRequest {
+    fn from(ArrivedRequest { fingerprint, seconds }: ArrivedRequest) -> Self {
+        Self { fingerprint: fingerprint.0, seconds }
+    }
+}
+
+impl From<v1::ArrivedRequest> for ArrivedRequest {
+    fn from(v1::ArrivedRequest { fingerprint, seconds }: v1::ArrivedRequest) -> Self {
+        Self { fingerprint: Fingerprint(fingerprint), seconds }
     }
 }
 

@@ -101,6 +101,7 @@ mod tests {
     fn head(version: Version, caller: &str) -> RequestHead {
         RequestHead {
             version,
+            fingerprint: crate::Fingerprint::default(),
             id: "r".try_into().unwrap(),
             caller: caller.try_into().unwrap(),
             collective: "mcollective".try_into().unwrap(),

@@ -51,8 +51,8 @@ pub use node_change::NodeChange;
 pub use registration::Registration;
 pub use reply::{NewReply, NewSecureReply, Reply, ReplyProof, SecureReply};
 pub use request::{
-    Credentials, FactFilter, Filter, NewRequest, NewSecureRequest, Proof, Request, RequestHead,
-    SchemaError,
+    Credentials, FactFilter, Filter, Fingerprint, NewRequest, NewSecureRequest, Proof, Request,
+    RequestHead, SchemaError,
 };
 pub use subject::{
     EventKind, EventSubject, NodeSubjects, ReplySubject, SUBJECT_BYTES_MAX, Subject, SubjectError,

@@ -1,22 +1,25 @@
 //! Registration data: the facts and other data that a node publishes about itself at regular
 //! intervals.
 
+mod gzip;
 mod lasting;
 
 use std::borrow::Cow;
-use std::io::Read as _;
 
 use bytes::Bytes;
-use flate2::read::GzDecoder;
 use sha2::{Digest as _, Sha256};
 
+use self::gzip::Work;
 use crate::base64;
 use crate::fault::{DecodeError, Layer};
 use crate::json::{Scanner, Span};
+use crate::request::Request;
 use crate::transport::Transport;
 
 /// Length of the longest content that is compared member by member, in bytes.
 const CONTENT_BYTES_MAX: u64 = 4 << 20;
+/// Limit on the packed content, as a multiple of the message's length. Real facts need about five.
+const RATIO_MAX: u64 = 64;
 
 /// The node and the content of a registration message, to find out whether the content has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,22 +29,55 @@ pub struct Registration {
     /// A digest of the content. It does not depend on the time of the message, nor on data that
     /// changes all the time, such as the uptime and the free memory in the facts.
     pub digest: u64,
+    /// The work of unpacking the content, in bytes of content.
+    pub unpacked: u64,
 }
 
 impl Registration {
-    /// Reads a registration message. Returns `None` if it is not a valid request. Its signature is
-    /// not verified.
-    pub fn read(payload: &Bytes) -> Option<Self> {
-        let request = Transport::decode(payload.clone()).ok()?.request().ok()?;
-        let digest = digest_of(request.head.collective.as_str(), &request.payload())?;
-        Some(Self { node: request.sender, digest })
+    /// Reads a registration message. Returns `None` if it is another message. Its signature is not
+    /// verified. Content that takes more than `unpacked_max` bytes is not unpacked, so all of it
+    /// counts for the digest.
+    pub fn read(payload: &Bytes, unpacked_max: u64) -> Option<Self> {
+        let request = read_request(payload)?;
+        let max = unpacked_max.min(CONTENT_BYTES_MAX).min(payload.len() as u64 * RATIO_MAX);
+        let mut work = Work { done: 0, max };
+        let digest = digest_of(request.head.collective.as_str(), &request.payload(), &mut work)?;
+        Some(Self { node: request.sender, digest, unpacked: work.done })
+    }
+
+    /// Returns the node of a registration message, or `None` if it is another message.
+    pub fn node(payload: &Bytes) -> Option<String> {
+        read_request(payload).map(|request| request.sender)
     }
 }
 
-fn digest_of(collective: &str, body: &[u8]) -> Option<u64> {
+/// Returns the request in a message, unless a node could run it. Nodes choose the agent by the
+/// envelope, whatever the subject, and an agent may be named `registration`.
+fn read_request(payload: &Bytes) -> Option<Request> {
+    let request = Transport::decode(payload.clone()).ok()?.request().ok()?;
+    let is_data = request.head.agent.as_str() == "registration" && !may_run(&request.payload());
+    is_data.then_some(request)
+}
+
+/// Returns true if a node might read an action in this body.
+fn may_run(body: &[u8]) -> bool {
+    if !body.trim_ascii_start().starts_with(b"{") {
+        return false;
+    }
+    // Go replaces bytes that are not UTF-8, and so does this.
+    let text = String::from_utf8_lossy(body);
+    let mut has_action = false;
+    let read = Scanner::new(Layer::Body, &text).object(&["action"], |_, value| {
+        has_action = true;
+        value.skip().map(drop)
+    });
+    has_action || read.is_err()
+}
+
+fn digest_of(collective: &str, body: &[u8], work: &mut Work) -> Option<u64> {
     let mut digest = Sha256::new();
     digest.update(collective);
-    if digest_content(body, &mut digest).is_none() {
+    if digest_content(body, &mut digest, work).is_none() {
         // Custom registration data has a format of its own, so all of it counts.
         digest.update(body);
     }
@@ -49,21 +85,21 @@ fn digest_of(collective: &str, body: &[u8]) -> Option<u64> {
 }
 
 /// Adds the content of Choria's own registration data. Returns `None` for other data.
-fn digest_content(body: &[u8], digest: &mut Sha256) -> Option<()> {
+fn digest_content(body: &[u8], digest: &mut Sha256, work: &mut Work) -> Option<()> {
     let text = std::str::from_utf8(body).ok()?;
     let Content { protocol, plain, packed } = Content::read(text).ok()?;
     digest.update(&protocol);
     if protocol == "choria:registration:inventorycontent:1" {
         let inventory = match plain {
             Some(plain) => Cow::Borrowed(plain.of(text)),
-            None => Cow::Owned(unpack(packed?.of(text))?),
+            None => Cow::Owned(unpack(packed?.of(text), work)?),
         };
         return lasting::digest_inventory(&inventory, digest).ok();
     }
     // A file. The other members are its name and its times.
     let file = match (plain, packed) {
         (Some(plain), _) => decode(plain.of(text)).and_then(|file| String::from_utf8(file).ok()),
-        (None, packed) => unpack(packed?.of(text)),
+        (None, packed) => unpack(packed?.of(text), work),
     };
     match file {
         Some(file) => lasting::digest_file(&file, digest),
@@ -105,12 +141,8 @@ fn decode(quoted: &str) -> Option<Vec<u8>> {
     base64::decode(quoted.trim_matches('"'))
 }
 
-fn unpack(quoted: &str) -> Option<String> {
-    let packed = decode(quoted)?;
-    let mut text = String::new();
-    let mut unpacked = GzDecoder::new(packed.as_slice()).take(CONTENT_BYTES_MAX + 1);
-    unpacked.read_to_string(&mut text).ok()?;
-    (text.len() as u64 <= CONTENT_BYTES_MAX).then_some(text)
+fn unpack(quoted: &str, work: &mut Work) -> Option<String> {
+    String::from_utf8(gzip::unpack(&decode(quoted)?, work)?).ok()
 }
 
 #[cfg(test)]
@@ -145,7 +177,7 @@ mod tests {
     }
 
     fn digest(body: &str) -> u64 {
-        Registration::read(&message(body)).unwrap().digest
+        Registration::read(&message(body), u64::MAX).unwrap().digest
     }
 
     fn gzip(content: &str) -> String {
@@ -169,8 +201,8 @@ mod tests {
             std::fs::read_to_string("tests/vectors/lifecycle-and-registration.json").unwrap();
         let file: serde_json::Value = serde_json::from_str(&text).unwrap();
         let payload = file["messages"][1]["payload"].as_str().unwrap().to_owned();
-        assert_eq!(Registration::read(&payload.into()).unwrap().node, "n5.example.net");
-        assert_eq!(Registration::read(&Bytes::from_static(b"{}")), None);
+        assert_eq!(Registration::read(&payload.into(), 0).unwrap().node, "n5.example.net");
+        assert_eq!(Registration::read(&Bytes::from_static(b"{}"), 0), None);
     }
 
     #[test]
@@ -224,6 +256,34 @@ mod tests {
                 assert_ne!(digest_with("ubuntu", 1), first, "{}", file("ubuntu", 1));
             }
         }
+    }
+
+    #[test]
+    fn a_body_with_an_action_is_not_registration_data() {
+        let deep = format!(r#"{{"data":{}{},"action":"run"}}"#, "[".repeat(99), "]".repeat(99));
+        let encoded = base64_of(br#"{"action":"run"}"#);
+        for body in [r#"{"action":"run"}"#, r#" {"ACTION":"run"}"#, &deep, &encoded] {
+            assert_eq!(Registration::node(&message(body)), None, "{body}");
+        }
+        assert!(Registration::node(&message(r#"{"facts":{"action":"run"}}"#)).is_some());
+    }
+
+    #[test]
+    fn content_out_of_proportion_to_its_message_is_not_unpacked() {
+        let unpacked = |bytes: usize, max: u64| {
+            let inventory = format!(r#"{{"facts":{{"a":"{}"}}}}"#, "x".repeat(bytes));
+            Registration::read(&message(&packed(&inventory)), max).unwrap().unpacked
+        };
+        assert!(unpacked(50_000, u64::MAX) > 50_000);
+        assert_eq!(unpacked(50_000, 10_000), 0);
+        assert_eq!(unpacked(3 << 20, u64::MAX), 0);
+    }
+
+    /// Each level that is compared member by member reads all levels below it again.
+    #[test]
+    fn facts_within_facts_are_not_read_member_by_member() {
+        let nested = |uptime: u32| format!(r#"{{"facts":{{"facts":{{"uptime":{uptime}}}}}}}"#);
+        assert_ne!(digest(&plain(&nested(1))), digest(&plain(&nested(2))));
     }
 
     #[test]

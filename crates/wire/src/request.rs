@@ -2,6 +2,7 @@
 
 mod encode;
 mod filter;
+mod fingerprint;
 mod renamed;
 mod rpc;
 mod schema;
@@ -14,6 +15,7 @@ use bytes::Bytes;
 pub use encode::{NewRequest, NewSecureRequest};
 pub use filter::{FactFilter, Filter};
 pub(crate) use filter::{FilterRead, FilterUse, read_filter};
+pub use fingerprint::Fingerprint;
 pub use schema::SchemaError;
 
 use crate::base64;
@@ -42,6 +44,8 @@ pub struct RequestHead {
     /// The creation time, since 1970-01-01 UTC. In seconds (v1) or nanoseconds (v2) on the wire.
     /// The sum of `time` and `ttl` does not overflow.
     pub time: Duration,
+    /// The fingerprint, which all copies of the signed request share.
+    pub fingerprint: Fingerprint,
 }
 
 /// A whole request. Nothing in it is verified. It needs at most about twelve times the memory of
@@ -111,7 +115,7 @@ impl RequestHead {
         let secure = decode_data(data)?;
         let secure = SignedRequest::read(version, utf8(Layer::SecureRequest, &secure)?)?;
         RequestParts::read(version, utf8(Layer::Request, &secure.signed)?, FilterUse::Check)?
-            .head(version)
+            .head(version, &secure.signature)
     }
 }
 
@@ -122,7 +126,7 @@ impl Request {
         let secure = SignedRequest::read(version, utf8(Layer::SecureRequest, &secure)?)?;
         let parts =
             RequestParts::read(version, utf8(Layer::Request, &secure.signed)?, FilterUse::Keep)?;
-        let head = parts.head(version)?;
+        let head = parts.head(version, &secure.signature)?;
         let sender = parts.sender.into_string();
         let message = message(Layer::Request, version, parts.message)?;
         let FilterRead { filter, absent } = parts.filter;
@@ -228,14 +232,16 @@ impl<'a> RequestParts<'a> {
         }
     }
 
-    fn head(&self, version: Version) -> Result<RequestHead, RequestError> {
+    fn head(&self, version: Version, signature: &RawText<'_>) -> Result<RequestHead, RequestError> {
         let (layer, id, caller) = match version {
             Version::V1 => (Layer::Envelope, "requestid", "callerid"),
             Version::V2 => (Layer::Request, "id", "caller"),
         };
+        let id = typed(layer, id, &self.id)?;
         Ok(RequestHead {
             version,
-            id: typed(layer, id, &self.id)?,
+            fingerprint: Fingerprint::of(&id, &signature.decode()),
+            id,
             caller: typed(layer, caller, &self.caller)?,
             collective: typed(layer, "collective", &self.collective)?,
             agent: typed(layer, "agent", &self.agent)?,

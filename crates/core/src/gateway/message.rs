@@ -50,6 +50,9 @@ pub(crate) mod origin;
 /// Publication of requests, and later of replies, on the region's broker.
 pub(crate) mod egress;
 
+/// Requests of other regions, which must not enter the fabric again in ours.
+mod replays;
+
 // Its reply, which then passes `create`, `frames`, `origin` and `egress` as well:
 
 /// Replies of nodes, which are collected by destination.
@@ -73,7 +76,8 @@ mod outcome;
 
 use self::{
     drops::Drops, hold::FormerTrips, node_events::NodeEvents, origin::UnverifiedFrames,
-    receipts::PendingReceipts, replies::ReplyDestination, request_batches::FirstCopy,
+    receipts::PendingReceipts, replays::Replays, replies::ReplyDestination,
+    request_batches::FirstCopy,
 };
 use crate::{
     Config,
@@ -98,6 +102,8 @@ pub(crate) struct Traffic {
     pub(crate) events: NodeEvents,
     /// Frames whose origin is not verified yet.
     pub(crate) unverified: UnverifiedFrames,
+    /// The requests of other regions that were published here, or are about to be.
+    pub(crate) replays: Replays,
     /// The units that this gateway created, and how they ended.
     pub(crate) account: Account,
     /// Receipts for other gateways, about units that they created.
@@ -119,6 +125,7 @@ impl Traffic {
             former_trips: FormerTrips::default(),
             events: NodeEvents::default(),
             unverified: UnverifiedFrames::default(),
+            replays: Replays::default(),
             account,
             receipts: PendingReceipts::default(),
             drops: Drops::default(),

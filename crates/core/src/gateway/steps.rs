@@ -29,7 +29,7 @@ enum When {
 use When::{Changed, Due, Event};
 
 /// The steps, in the order in which they run.
-const STEPS: [Step; 32] = [
+const STEPS: [Step; 34] = [
     // Remove what has expired.
     step(Gateway::expire_queues, Due(|gateway| gateway.traffic.queues.next_deadline())),
     step(
@@ -63,7 +63,9 @@ const STEPS: [Step; 32] = [
     step(Gateway::update_hints, Due(|gateway| gateway.hints.next_deadline())),
     step(Gateway::update_duplicates, Event),
     // Publish and send.
+    step(Gateway::publish_reported, Due(|gateway| gateway.traffic.replays.next_deadline())),
     step(Gateway::publish_waiting, Changed(|gateway| !gateway.local.broker.waiting.is_empty())),
+    step(Gateway::report_arrivals, Event),
     step(Gateway::publish_events, Event),
     step(Gateway::send_queued, Event),
     step(Gateway::ask_barrier, Event),

@@ -43,6 +43,7 @@ mod questions;
 mod random;
 mod records;
 mod relay;
+mod replays;
 mod replies;
 mod request_batches;
 mod services;

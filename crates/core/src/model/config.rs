@@ -76,6 +76,10 @@ pub struct Config {
     /// neither create nor read such frames.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub grouped_replies: bool,
+    /// True if requests of other regions cannot enter the fabric again in ours. False in recordings
+    /// of earlier releases.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refuses_replays: bool,
     /// Regions with their own CA whose callers our region vouches for: their requests are signed
     /// again for our nodes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -141,6 +145,7 @@ impl Config {
             hints: HintsConfig::default(),
             origin_key: None,
             grouped_replies: false,
+            refuses_replays: false,
             vouch_for: BTreeSet::new(),
             vouch_rate: VOUCH_RATE_DEFAULT,
             transit_trust: Some(BTreeSet::new()),
@@ -225,8 +230,7 @@ pub struct Limits {
     pub accounts_max: usize,
     /// Limit on the gateways whose adverts and flap penalties are kept.
     pub gateways_max: usize,
-    /// Limit on the filters with other regions' identities, in bytes. Default 64 MiB: about 40
-    /// million identities.
+    /// Limit on the hints of all regions, in bytes. Default 64 MiB: about 40 million identities.
     pub hint_bytes_max: u64,
     /// Limit on the requests to service agents that wait for an answer of the brokers, in bytes.
     pub service_bytes_max: u64,

@@ -1,5 +1,6 @@
 //! Messages that two gateways exchange on the control connection.
 
+use antiphon_wire::Fingerprint;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -67,9 +68,23 @@ pub enum Control {
     /// Registration data that other regions have received. The gateways of a region report this to
     /// each other, so that none of them sends the same data again.
     Registered(Vec<Registered>),
+    /// Requests of other regions that are published in ours, at most [`crate::RECEIPTS_MAX`]. The
+    /// gateways of a region report them to each other, so that none lets them enter the fabric again.
+    Arrived(Vec<ArrivedRequest>),
+    /// The answer to [`Control::Arrived`]. The next report on the link follows only after it.
+    ArrivedAck,
     /// Receipts, a question, a roll call or one of their answers, signed because a third region
     /// carries it.
     Relayed(Relayed),
+}
+
+/// A request of another region that is published in ours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArrivedRequest {
+    /// The fingerprint of the request as our nodes get it.
+    pub fingerprint: Fingerprint,
+    /// The seconds for which nodes may still accept it.
+    pub seconds: u32,
 }
 
 /// A signed message. The gateways of other regions that carry it can neither forge nor change it.

@@ -73,10 +73,13 @@ drop_reasons! {
     /// The transport is valid, but the signed request inside it cannot be read.
     RequestUnreadable = "request-unreadable",
     // Valid messages that this gateway does not carry.
-    /// The subject and the signed envelope name different collectives or agents.
+    /// The subject and the signed envelope name different collectives or agents. Or a request has
+    /// the subject of an event.
     SubjectMismatch = "subject-mismatch",
     /// The message has the header of Choria Federation but arrived on an ordinary subject.
     AlreadyFederated = "already-federated",
+    /// The request came from another region, and was then published again in this one.
+    Replayed = "replayed",
     /// The message contains registration data that no other region needs: the region does not send
     /// it, or the others have received the same data.
     Registration = "registration",

@@ -11,17 +11,17 @@ use std::{
 };
 
 use antiphon_core::{
-    Accept, Ack, AdvertContent, AdvertDraft, Answer, AnswerPart, Beacon, Body, Control, Creator,
-    DropReason, EndToEnd, Epoch, Frame, GatewayState, Hello, Hop, IdentityHash, Incarnation,
-    Member, NodeEvent, Offer, Order, Orders, Outcome, Question, QuestionKey, Reach, Receipt,
-    Receipts, Registered, ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target, Topology, UnitId,
-    WantedEvents,
+    Accept, Ack, AdvertContent, AdvertDraft, Answer, AnswerPart, ArrivedRequest, Beacon, Body,
+    Control, Creator, DropReason, EndToEnd, Epoch, Frame, GatewayState, Hello, Hop, IdentityHash,
+    Incarnation, Member, NodeEvent, Offer, Order, Orders, Outcome, Question, QuestionKey, Reach,
+    Receipt, Receipts, Registered, ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target,
+    Topology, UnitId, WantedEvents,
 };
 use antiphon_proto::{
     ControlIn, Greeting, Statement, StatementBody, decode_sequenced, encode_control,
     encode_sequenced, v1,
 };
-use antiphon_wire::EventKind;
+use antiphon_wire::{EventKind, Fingerprint};
 use bytes::Bytes;
 use prost::Message;
 
@@ -217,6 +217,11 @@ fn controls() -> Vec<(&'static str, Control)> {
         ("control-goodbye", Control::Goodbye),
         ("control-undrain", Control::Undrain),
         ("control-registered", Control::Registered(vec![registered])),
+        (
+            "control-arrived",
+            Control::Arrived(vec![ArrivedRequest { fingerprint: Fingerprint(7), seconds: 120 }]),
+        ),
+        ("control-arrived-ack", Control::ArrivedAck),
         ("control-question", Control::Question(question())),
         ("control-answer", Control::Answer(answer())),
     ]

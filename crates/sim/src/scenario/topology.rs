@@ -114,6 +114,7 @@ impl Topology {
             origin_key: Some(key(&gateway)),
             vouch_for,
             grouped_replies: is_current,
+            refuses_replays: is_current,
             events: if is_current { events } else { NodeEventsConfig::default() },
             ..Config::new(fabric, id, gateway, Incarnation(0))
         })

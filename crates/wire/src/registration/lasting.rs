@@ -7,6 +7,9 @@ use crate::json::Scanner;
 
 /// The indentation of the members of a fact in YAML files that Facter writes.
 const INDENTATION: usize = 2;
+/// Least average length of the lines of a text that is read line by line, in bytes. Each line costs
+/// as much as dozens of bytes.
+const LINE_BYTES_MIN: usize = 6;
 
 /// Adds the members of an inventory.
 pub(super) fn digest_inventory(text: &str, digest: &mut Sha256) -> Result<(), DecodeError> {
@@ -54,7 +57,9 @@ fn digest_members(object: &str, text: &str, digest: &mut Sha256) -> Result<(), D
         }
         digest.update(member.key);
         let value = member.value.of(text);
-        if !changing_in(member.key).is_empty() && value.starts_with('{') {
+        let is_part =
+            matches!((object, member.key), ("inventory", "facts") | ("facts", "processors"));
+        if is_part && value.starts_with('{') {
             digest_members(member.key, value, digest)?;
         } else {
             digest.update(value);
@@ -66,6 +71,9 @@ fn digest_members(object: &str, text: &str, digest: &mut Sha256) -> Result<(), D
 /// Adds the lines of a text. If it is YAML with a fact for each key, leaves out those that change all
 /// the time.
 fn digest_lines(text: &str, digest: &mut Sha256) {
+    if memchr::memchr_iter(b'\n', text.as_bytes()).count() > text.len() / LINE_BYTES_MIN {
+        return digest.update(text);
+    }
     let (mut fact, mut member) = ("", "");
     for line in text.lines() {
         let content = line.trim_start();

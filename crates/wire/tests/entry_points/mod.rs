@@ -126,7 +126,9 @@ fn request_of(transport: Transport) {
     let _accepted = request.check_schema();
     let _action = request.action();
     let rebuilt = decode(wrap(request.head.version, &rebuild(&request))).request().unwrap();
-    assert_eq!(rebuilt.head, request.head);
+    // A signature that is not base64 cannot be rebuilt.
+    let fingerprint = request.head.fingerprint;
+    assert_eq!(antiphon_wire::RequestHead { fingerprint, ..rebuilt.head }, request.head);
     assert_eq!(rebuilt.sender, request.sender);
     assert_eq!(rebuilt.filter, request.filter);
     assert_eq!(rebuilt.message, request.message);

@@ -39,6 +39,7 @@ fn every_recorded_request_changes_in_its_caller_alone() {
         );
         let mut expected = request.clone();
         expected.head.caller = caller.clone();
+        expected.head.fingerprint = again.head.fingerprint;
         expected.proof = again.proof.clone();
         assert_eq!(again, expected);
         assert_eq!(changed.reply_to(), transport.reply_to());
@@ -77,7 +78,9 @@ fn a_long_ttl_is_shortened_in_both_versions() {
         let changed = Transport::decode(transport.with_request(&secure).unwrap()).unwrap();
         let mut expected = request.head.clone();
         expected.ttl = ttl_max;
-        assert_eq!(changed.request().unwrap().head, expected, "{}", recorded.file);
+        let head = changed.request().unwrap().head;
+        expected.fingerprint = head.fingerprint;
+        assert_eq!(head, expected, "{}", recorded.file);
     }
 }
 

@@ -36,6 +36,7 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::RequestUnreadable => "the signed request cannot be read",
         DropReason::SubjectMismatch => "subject and signed request disagree",
         DropReason::AlreadyFederated => "belongs to Choria's own Federation Broker",
+        DropReason::Replayed => "a node or client repeated a request of another region",
         DropReason::Registration => "registration data that no other region needs",
         DropReason::ReplyToMissing => "no reply subject, so nodes could not answer",
         DropReason::NotExported => "this region does not export the collective",

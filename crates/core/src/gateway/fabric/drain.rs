@@ -197,6 +197,7 @@ impl Gateway {
             && self.traffic.reply_batches.is_empty()
             && self.traffic.queues.is_empty()
             && self.traffic.unverified.is_empty()
+            && self.traffic.replays.holds_nothing()
             && self.rules.verification.is_empty()
             && self.local.services.waiting() == 0;
         all_in && acknowledged && nothing_held && self.local.broker.is_quiet()

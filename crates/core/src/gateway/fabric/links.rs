@@ -146,6 +146,7 @@ impl Gateway {
         for message in [Control::Open(open), Control::Digest(digest)] {
             self.actions.push(send(link, message));
         }
+        self.begin_reports(link);
     }
 
     /// Returns the reason if a link with this peer has to be rejected.
@@ -242,6 +243,8 @@ impl Gateway {
             Control::Undrain => self.on_peer_undrains(link),
             Control::Goodbye => self.on_goodbye(link),
             Control::Registered(received) => self.on_registered(link, received),
+            Control::Arrived(requests) => self.on_arrived(link, &requests),
+            Control::ArrivedAck => self.on_arrived_ack(link),
             Control::Relayed(relayed) => self.on_relayed(relayed),
             message @ (Control::Receipts(_)
             | Control::Question(_)

@@ -196,6 +196,8 @@ impl Gateway {
             | Control::Undrain
             | Control::Goodbye
             | Control::Registered(_)
+            | Control::Arrived(_)
+            | Control::ArrivedAck
             | Control::Relayed(_) => {}
         }
     }
@@ -299,6 +301,8 @@ impl Control {
             | Self::Undrain
             | Self::Goodbye
             | Self::Registered(_)
+            | Self::Arrived(_)
+            | Self::ArrivedAck
             | Self::Relayed(_) => return None,
         };
         Some(Addressing { to, maker: Some(maker), said_by: None })

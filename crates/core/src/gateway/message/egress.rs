@@ -73,6 +73,13 @@ impl Gateway {
             Ok(edited) => edited,
             Err(reason) => return self.drop_message(Undelivered::Frame(frame), reason),
         };
+        self.publish_or_hold(queued, edited);
+    }
+
+    /// Publishes the copies of a request that has passed all checks.
+    pub(crate) fn publish_request(&mut self, end: &EndToEnd, edited: &Bytes) {
+        let Body::Request(request) = &end.body else { return };
+        let mark = self.local.broker.mark(&end.creator);
         let subjects = subjects(request).into_iter();
         let units = subjects.map(|subject| Ok((subject?, edited.clone()))).collect();
         self.publish(end, &mark, units);
@@ -135,6 +142,10 @@ impl Gateway {
         let head = read_head(&transport)?;
         check_caller(&head)?;
         check_matches_subject(&head, &collective, &request.target)?;
+        // Consumers would take it for registration data, which only `[events.receive]` admits.
+        if matches!(&request.target, Target::Broadcast { agent } if agent == "registration") {
+            return Err(DropReason::SubjectMismatch);
+        }
         check_reply_subject(&request.reply_to)?;
         self.check_halts_at_exit(end, &head)?;
         let creator = (end.creator.region.clone(), end.creator.gateway.clone());
@@ -146,7 +157,10 @@ impl Gateway {
         if !self.vouches_for(&end.creator.region) {
             return Ok(match self.check_accept(end, &head, proof)? {
                 CallerCheck::Needed => Checked::Unverified(flow),
-                CallerCheck::NotNeeded => Checked::Ready(Box::new(transport)),
+                CallerCheck::NotNeeded => {
+                    self.note_arrival(&end.creator.region, &head);
+                    Checked::Ready(Box::new(transport))
+                }
             });
         }
         match proof {
@@ -162,6 +176,7 @@ impl Gateway {
                 Err(DropReason::CallerUnproved)
             }
             CallerProof::Verified => {
+                self.note_proved(&end.creator.region, head.caller_name());
                 self.check_accept(end, &head, proof)?;
                 let signed = self.rules.verification.signed(&flow, &request.payload, self.now.mono);
                 let signed = read_transport(signed.ok_or(DropReason::CallerUnproved)?)?;
@@ -174,6 +189,7 @@ impl Gateway {
                     seen_as: &seen.caller,
                 };
                 self.traffic.record(request.request.as_str(), outcome, self.now);
+                self.note_arrival(&end.creator.region, &seen);
                 Ok(Checked::Ready(Box::new(signed)))
             }
         }

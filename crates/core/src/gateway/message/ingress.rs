@@ -185,6 +185,7 @@ impl Gateway {
         Arrived { subject, purpose }: Arrived<'_>,
         to: Destinations<'_>,
     ) -> Result<Option<RequestFacts>, DropReason> {
+        self.note_entry(request.head);
         let flow = FlowKey { creator: None, flow: self.flow(request.reply_to) };
         let proof = self.recall_proof(request);
         let mut facts = RequestFacts::head(proof, self.now);

@@ -11,7 +11,7 @@
 //! - They go to the regions that advertise that they want them, and only over gateways that
 //!   advertise whether their region wants any. So gateways of the previous release get none.
 
-use antiphon_wire::{EventKind, EventSubject, NodeChange, Registration};
+use antiphon_wire::{EventKind, EventSubject, NodeChange, Registration, Transport};
 
 use crate::{
     Body, Control, DropReason, EndToEnd, Frame, FromBroker, Gateway, IdentityHash, LinkId,
@@ -37,12 +37,19 @@ pub(crate) const EVENTS: &str = "events";
 /// The burst that the rate limit allows, as the number of seconds in which it would be sent at that
 /// rate.
 const BURST_SECONDS: u32 = 10;
+/// The registration data that is always unpacked, as a multiple of the message's length.
+const UNPACKED_RATIO: u64 = 2;
+/// The rate at which more than that is unpacked, in bytes. Beyond it, data counts as changed.
+const UNPACKED_RATE: Rate = Rate { per_second: 16 << 20, burst: 4 << 20 };
+const UNPACKED: &str = "unpacked";
 
 /// The state of the events that pass this gateway.
 #[derive(Debug, Default)]
 pub(crate) struct NodeEvents {
     /// The rates at which events are sent, by destination region.
     rates: Buckets,
+    /// The use of [`UNPACKED_RATE`].
+    unpacking: Buckets,
     registrations: Registrations,
     /// Starts, stops and new states of our region's nodes, for operators.
     pub(crate) changes: NodeChanges,
@@ -102,7 +109,14 @@ impl Gateway {
         if regions.is_empty() {
             return self.keep_local(local, DropReason::NoRegion);
         }
-        let Some(mut regions) = self.needing_regions(event, regions) else {
+        let registration = match self.read_event(event) {
+            Ok(registration) => registration,
+            Err(reason) => {
+                let message = Undelivered::Message { subject, request: None, size };
+                return self.drop_message(message, reason);
+            }
+        };
+        let Some(mut regions) = self.needing_regions(registration, regions) else {
             return self.keep_local(local, DropReason::Registration);
         };
         regions.retain(|(to, _)| match self.check_event_leaves(event, to) {
@@ -156,18 +170,27 @@ impl Gateway {
         regions
     }
 
+    /// Checks that an event of our region matches its subject. Returns its registration data.
+    fn read_event(&mut self, event: &NodeEvent) -> Result<Option<Registration>, DropReason> {
+        if event.subject.kind() != EventKind::Registration {
+            return check_event_content(event).map(|()| None);
+        }
+        let (unpacking, now) = (&mut self.traffic.events.unpacking, self.now.mono);
+        let free = event.payload.len() as u64 * UNPACKED_RATIO;
+        let max = if unpacking.has(UNPACKED, UNPACKED_RATE, now) { u64::MAX } else { free };
+        let data = Registration::read(&event.payload, max).ok_or(DropReason::SubjectMismatch)?;
+        unpacking.spend(UNPACKED, UNPACKED_RATE, data.unpacked.saturating_sub(free), now);
+        Ok(Some(data))
+    }
+
     /// Returns the regions that need an event, each with the registration data that it then
     /// receives. Returns `None` if all of them have received the same data.
     fn needing_regions(
         &mut self,
-        event: &NodeEvent,
+        registration: Option<Registration>,
         regions: Vec<RegionId>,
     ) -> Option<Vec<(RegionId, Option<Registered>)>> {
-        let registration = match event.subject.kind() {
-            EventKind::Registration => Registration::read(&event.payload),
-            EventKind::Lifecycle | EventKind::Machine => None,
-        };
-        let Some(Registration { node, digest }) = registration else {
+        let Some(Registration { node, digest, .. }) = registration else {
             return Some(regions.into_iter().map(|region| (region, None)).collect());
         };
         let node = IdentityHash::of(&node);
@@ -227,7 +250,8 @@ impl Gateway {
         if !self.wants_event(subject, from) {
             return Err(DropReason::NotAccepted);
         }
-        self.check_event(Direction::Accept, from, &end.to, subject)
+        self.check_event(Direction::Accept, from, &end.to, subject)?;
+        check_event_content(event)
     }
 
     /// Returns true if our region wants an event of another one.
@@ -256,8 +280,7 @@ impl Gateway {
 
     /// Handles a sibling's report that regions have received registration data.
     pub(crate) fn on_registered(&mut self, link: LinkId, received: Vec<Registered>) {
-        let peer = self.peers.speaking(link);
-        if peer.is_none_or(|peer| peer.hello.region != self.me.region) {
+        if !self.is_from_sibling(link) {
             return;
         }
         for data in received {
@@ -266,4 +289,15 @@ impl Gateway {
             }
         }
     }
+}
+
+/// Checks that an event matches its subject. A request would bypass halts and rules this way.
+fn check_event_content(event: &NodeEvent) -> Result<(), DropReason> {
+    let is_event = match event.subject.kind() {
+        EventKind::Registration => Registration::node(&event.payload).is_some(),
+        EventKind::Lifecycle | EventKind::Machine => {
+            Transport::decode(event.payload.clone()).is_err()
+        }
+    };
+    if is_event { Ok(()) } else { Err(DropReason::SubjectMismatch) }
 }

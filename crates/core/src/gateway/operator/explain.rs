@@ -378,6 +378,7 @@ fn assumed_request(
         agent: agent.parse().map_err(illegal)?,
         ttl: Duration::from_secs(60),
         time: Duration::ZERO,
+        fingerprint: antiphon_wire::Fingerprint::default(),
     };
     Ok(IncomingRequest { head, target, reply_to: REPLY_TO.to_owned(), payload: Bytes::new() })
 }

@@ -149,7 +149,7 @@ impl Broker {
         self.unconfirmed.push_back(publication);
     }
 
-    fn has_room(&self, limits: &crate::Limits) -> bool {
+    pub(crate) fn has_room(&self, limits: &crate::Limits) -> bool {
         self.unconfirmed_messages < limits.publish_messages_max
             && self.unconfirmed_bytes < limits.publish_bytes_max
     }
@@ -244,6 +244,7 @@ impl Gateway {
         for lost in std::mem::take(&mut self.local.broker.unconfirmed) {
             self.confirm(&lost, Outcome::InDoubt);
         }
+        self.reroute_unreported();
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
             if let Some(credit) = credit {
                 self.release(&credit);
@@ -261,7 +262,10 @@ impl Gateway {
 
     /// Publishes waiting frames, as far as the limits on unconfirmed messages allow.
     pub(crate) fn publish_waiting(&mut self) {
-        while self.local.broker.is_up() && self.local.broker.has_room(&self.config.limits) {
+        while self.local.broker.is_up()
+            && self.local.broker.has_room(&self.config.limits)
+            && self.traffic.replays.has_room(&self.config.limits)
+        {
             let Some(WaitingFrame { queued, credit }) = self.local.broker.waiting.pop() else {
                 return;
             };

@@ -19,13 +19,9 @@ use crate::{
         },
         rules::facts::{CallerCheck, PolicyCheck, RequestFacts},
     },
-    model::policy::{CallerProof, Direction, Effect, Policy, PolicyRequest, Rate, Verdict},
-    rules::{rates::Buckets, recent::Recent},
+    model::policy::{CallerProof, Direction, Effect, Policy, PolicyRequest, Verdict},
+    rules::{rates::Buckets, recent::Recent, verifying::Verifying},
 };
-
-/// The requests that we verify for each one that we may sign. Verifying takes a tenth of the time,
-/// so both take at most the same share of a processor. One caller may use half of it.
-const VERIFIED_PER_SIGNED: u32 = 10;
 
 /// The policy in force, with its counters and rates.
 ///
@@ -41,9 +37,8 @@ pub(crate) struct Policing {
     regions: Buckets,
     /// Rates at which our region signs requests for each other region.
     vouched: Buckets,
-    /// Rates at which our region verifies such requests, for each region and for each caller that
-    /// they name.
-    verified: Buckets,
+    /// Rates at which our region verifies such requests.
+    verifying: Verifying,
     recent: Recent,
 }
 
@@ -294,24 +289,15 @@ impl Gateway {
         caller: &str,
     ) -> Result<(), DropReason> {
         let (now, signing) = (self.now.mono, self.config.vouch_rate);
-        let times = |factor| Rate {
-            per_second: signing.per_second.saturating_mul(factor),
-            burst: signing.burst.saturating_mul(factor),
-        };
         let policing = &mut self.rules.policing;
-        let verifying = [
-            (region.to_string(), times(VERIFIED_PER_SIGNED)),
-            (format!("{region} {caller}"), times(VERIFIED_PER_SIGNED / 2)),
-        ];
-        let may_verify =
-            verifying.iter().all(|(name, rate)| policing.verified.has(name, *rate, now));
-        if !may_verify || !policing.vouched.has(region.as_str(), signing, now) {
-            return Err(DropReason::RateLimited);
-        }
-        for (name, rate) in verifying {
-            policing.verified.spend(&name, rate, 1, now);
-        }
-        Ok(())
+        let may_verify = policing.vouched.has(region.as_str(), signing, now)
+            && policing.verifying.charge(region, caller, signing, now);
+        if may_verify { Ok(()) } else { Err(DropReason::RateLimited) }
+    }
+
+    /// Notes that a signature has proved a caller of a region that ours vouches for.
+    pub(crate) fn note_proved(&mut self, region: &RegionId, caller: &str) {
+        self.rules.policing.verifying.on_proved(region, caller, self.now.mono);
     }
 
     /// Charges one signature to the rate at which we sign for a region.

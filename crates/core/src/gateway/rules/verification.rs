@@ -50,6 +50,13 @@ pub(crate) struct FlowKey {
     pub(crate) flow: u64,
 }
 
+impl FlowKey {
+    /// Returns the region of the frames, or `None` for messages that enter the fabric here.
+    fn region(&self) -> Option<&RegionId> {
+        self.creator.as_ref().map(|(region, _)| region)
+    }
+}
+
 /// The result of a verification.
 #[derive(Debug)]
 pub(crate) struct VerifiedCaller {
@@ -174,21 +181,22 @@ impl Verification {
         Ok(Some(verify))
     }
 
-    /// Returns true if another region has used up its share of the room: a quarter, once half of
-    /// the room is taken. The rest is for other regions and for our own clients.
+    /// Returns true if a region has used up its share of the room: a quarter, once half of the room
+    /// is taken. Our own region has three quarters, because any of its nodes can publish requests.
     fn has_its_share(&self, flow: &FlowKey) -> bool {
-        let crowded = self.flows.len() >= TICKETS_MAX / 2 || self.bytes >= WAITING_BYTES_MAX / 2;
-        let Some((region, _)) = flow.creator.as_ref().filter(|_| crowded) else { return false };
-        let same = |flow: &FlowKey| flow.creator.as_ref().is_some_and(|(other, _)| other == region);
-        let theirs = self.flows.iter().filter(|(flow, _)| same(flow));
+        if self.flows.len() < TICKETS_MAX / 2 && self.bytes < WAITING_BYTES_MAX / 2 {
+            return false;
+        }
+        let theirs = self.flows.iter().filter(|(other, _)| other.region() == flow.region());
         let (flows, bytes) =
             theirs.fold((0, 0), |(flows, bytes), (_, waiting)| (flows + 1, bytes + waiting.bytes));
-        flows >= TICKETS_MAX / 4 || bytes >= WAITING_BYTES_MAX / 4
+        let quarters = if flow.region().is_some() { 1 } else { 3 };
+        flows >= TICKETS_MAX / 4 * quarters || bytes >= WAITING_BYTES_MAX / 4 * quarters
     }
 
     /// Returns the region whose gateway created the messages that wait with this ticket.
     fn region_of(&self, ticket: TicketId) -> Option<&RegionId> {
-        self.tickets.get(&ticket)?.creator.as_ref().map(|(region, _)| region)
+        self.tickets.get(&ticket)?.region()
     }
 
     /// Removes and returns all messages that wait with this ticket, and remembers the result for
@@ -340,6 +348,13 @@ mod tests {
         assert_eq!(flows_held(&mut verification, None), TICKETS_MAX / 4);
         assert_eq!(verification.expire(PATIENCE).len(), TICKETS_MAX);
         assert_eq!(verification.bytes, 0);
+    }
+
+    #[test]
+    fn a_flooding_node_leaves_room_for_other_regions() {
+        let mut verification = Verification::default();
+        assert_eq!(flows_held(&mut verification, None), TICKETS_MAX / 4 * 3);
+        assert_eq!(flows_held(&mut verification, Some("us")), TICKETS_MAX / 4);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Events of nodes: where they go, what they must not delay, and which registration data is sent
 //! again.
 
-use antiphon_wire::{EventKind, EventSubject};
+use antiphon_wire::{EventKind, EventSubject, NewSecureRequest};
 
 use super::*;
 use crate::{
@@ -43,6 +43,18 @@ fn offer(gateway: &str, region: &str, events: Option<WantedEvents>) -> Advert {
 fn publish(bench: &mut Bench, message: usize) -> Vec<Action> {
     let (subject, payload) = golden(VECTORS, message);
     bench.publish(&subject, payload)
+}
+
+/// Returns a message to the agent `registration` with this body.
+fn registration(body: &str) -> Bytes {
+    let transport = Transport::decode(golden(VECTORS, REGISTRATION).1).unwrap();
+    let signed = transport.request().unwrap().proof.signed;
+    let mut request: serde_json::Value = serde_json::from_slice(&signed).unwrap();
+    request["message"] = body.into();
+    let request = request.to_string();
+    let secure =
+        NewSecureRequest::X509 { request: request.as_bytes(), signature: b"x", pubcert: "x" };
+    transport.with_request(&secure).unwrap()
 }
 
 fn event_frame(unit: u64, subject: &str) -> Frame {
@@ -261,14 +273,14 @@ fn few_events_are_on_a_link_and_requests_pass_the_others() {
 #[test]
 fn registration_data_waits_for_other_events() {
     let mut bench = bench(Some(wanted(&EventKind::ALL, &[])));
-    let data = Bytes::from(vec![b'x'; 10_000]);
+    let data = registration(&"x".repeat(7401));
     let mut first = None;
     for _ in 0..30 {
         let actions = bench.publish("mcollective.broadcast.agent.registration", data.clone());
         first = first.or(sent_epoch(&actions));
     }
     let sent = bench.sent.len() as u64;
-    bench.publish("choria.machine.transition", data);
+    bench.publish("choria.machine.transition", vec![b'x'; 10_000].into());
     assert_eq!(bench.sent.len() as u64, sent, "the link holds enough events");
 
     let view = bench.gateway.snapshot(at(0));
@@ -373,7 +385,7 @@ fn registration_data_goes_only_to_regions_that_export_its_collective() {
     let mut bench = bench(Some(wanted(&[EventKind::Registration], &[])));
     for (collective, sent) in [("choria", 0), ("mcollective", 1)] {
         let subject = format!("{collective}.broadcast.agent.registration");
-        let actions = bench.publish(&subject, Bytes::from_static(b"{}"));
+        let actions = bench.publish(&subject, registration("{}"));
         assert_eq!((bench.sent.len(), unsent(&actions).len()), (sent, 1 - sent), "{collective}");
     }
 }
@@ -420,4 +432,37 @@ fn a_report_to_siblings_is_no_longer_than_they_can_read() {
         _ => None,
     });
     assert_eq!(reports.collect::<Vec<_>>(), [RECEIPTS_MAX, 1]);
+}
+
+#[test]
+fn a_request_with_the_subject_of_an_event_is_dropped_at_both_ends() {
+    let (registrations, _) = golden(VECTORS, REGISTRATION);
+    let (_, ping) = golden("v1-ping.json", 0);
+    for (subject, payload) in [
+        (registrations.as_str(), ping.clone()),
+        (registrations.as_str(), registration(r#"{"agent":"registration","action":"run"}"#)),
+        ("choria.machine.transition", ping),
+    ] {
+        let mut bench = bench(Some(wanted(&EventKind::ALL, &[])));
+        bench.gateway.config.events.receive = wanted(&EventKind::ALL, &[]);
+        assert_eq!(
+            dropped(&bench.publish(subject, payload.clone())),
+            [DropReason::SubjectMismatch]
+        );
+        let mut frame = reply_frame("us", "eu", 1);
+        let subject = EventSubject::try_from(subject).unwrap();
+        frame.end.body = Body::NodeEvent(NodeEvent { subject, payload });
+        let actions = bench.frame(0, frame);
+        assert_eq!(dropped(&actions), [DropReason::SubjectMismatch]);
+        assert!(bench.sent.is_empty() && published(&actions).is_empty());
+    }
+}
+
+#[test]
+fn registration_data_does_not_arrive_as_a_request() {
+    let mut bench = bench(None);
+    let mut frame = request_frame(1, Target::Broadcast { agent: "registration".to_owned() }, None);
+    let Body::Request(request) = &mut frame.end.body else { panic!() };
+    request.payload = golden(VECTORS, REGISTRATION).1;
+    assert_eq!(dropped(&bench.frame(0, frame)), [DropReason::SubjectMismatch]);
 }

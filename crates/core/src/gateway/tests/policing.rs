@@ -230,7 +230,7 @@ fn requests_are_dropped_if_too_many_wait_for_verification() {
     let reply_to = Transport::decode(payload.clone()).unwrap().reply_to().unwrap().to_owned();
     let (stem, _) = reply_to.rsplit_once('.').unwrap();
     let mut refused = Vec::new();
-    for number in 0..=crate::gateway::rules::verification::TICKETS_MAX {
+    for number in 0..=crate::gateway::rules::verification::TICKETS_MAX / 4 * 3 {
         let other = text.replace(&reply_to, &format!("{stem}.{number:032x}"));
         let message = FromBroker {
             subject: subject.clone(),
@@ -310,7 +310,8 @@ fn sign(bench: &mut Bench, actions: &[Action]) -> Vec<Action> {
         panic!("{actions:?}")
     };
     assert_eq!(vouch_for.as_ref().map(RegionId::as_str), Some("us"));
-    let signed = Some(rewritten(payload, "alice.mcollective", "alice.mcollective.us"));
+    let head = Transport::decode(payload.clone()).unwrap().request_head().unwrap();
+    let signed = Some(rewritten(payload, head.caller.as_str(), &format!("{}.us", head.caller)));
     bench.handle(Event::Verified { ticket: *ticket, proof: CallerProof::Verified, signed })
 }
 
@@ -400,6 +401,30 @@ fn a_client_without_a_valid_signature_does_not_use_up_the_rate_of_its_region() {
     assert_eq!(published(&sign(&mut bench, &actions)).len(), 1);
     let more = bench.frame(7, of_caller(8, "alice.mcollective"));
     assert_eq!(dropped(&more), [DropReason::RateLimited], "one signature a second");
+}
+
+#[test]
+fn a_caller_with_a_recent_valid_signature_keeps_its_share_of_the_rate() {
+    let vouch_for = ["us".parse().unwrap()].into();
+    let vouch_rate = Rate { per_second: 1, burst: 3 };
+    let mut bench = Bench::with(Config { vouch_for, vouch_rate, ..config("eu", "eu-1") });
+    let mut units = 0..;
+    let mut send = |bench: &mut Bench, caller: &str| {
+        let unit = units.next().unwrap();
+        bench.frame(unit, of_caller(unit + 1, caller))
+    };
+    for caller in ["alice.mcollective", "bob.mcollective"] {
+        let actions = send(&mut bench, caller);
+        sign(&mut bench, &actions);
+    }
+    // A node invents two names, and then claims one that was proved.
+    for caller in ["x.mcollective", "y.mcollective", "bob.mcollective"] {
+        let verified = (0..20).flat_map(|_| ordered(&send(&mut bench, caller))).count();
+        assert!(verified <= 15, "{caller}: {verified}");
+    }
+    assert_eq!(dropped(&send(&mut bench, "z.mcollective")), [DropReason::RateLimited]);
+    let actions = send(&mut bench, "alice.mcollective");
+    assert_eq!(published(&sign(&mut bench, &actions)).len(), 1);
 }
 
 /// Returns a request that names another caller than its certificate does. Nothing is verified here.
