@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antiphon_errors::with_sources;
+use rustix::process::Signal;
 use serde_json::{Map, Value, json};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -21,8 +22,11 @@ const SHELL: &str = "/bin/sh";
 /// reply.
 const TIMEOUT: Duration = Duration::from_secs(170);
 
-/// The time for a command to end after it was killed.
-const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time for a command to end after SIGTERM. Then it gets SIGKILL.
+const GRACE: Duration = Duration::from_secs(5);
+
+/// The time for a command to end after SIGKILL.
+const KILL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The limit in bytes for each of the outputs in a reply. It is lowered until the reply fits into a
 /// message.
@@ -97,20 +101,33 @@ async fn run_command(call: &Call, jobs: &Jobs, node: &Arc<Node>) -> Result<Answe
     let mut job = start(call, jobs).await?;
     let handle = job.handle.to_string();
     let in_time = timeout(limit, job.wait()).await.is_ok();
+    let mut is_killed = false;
     if !in_time {
         let handle = handle.clone();
         let kill = move |question: &Question<'_>| question.kill(&handle);
         blocking(call, jobs, node, kill).await?;
+        is_killed = job.kill_after(GRACE).await;
         timeout(KILL_TIMEOUT, job.wait()).await.ok();
     }
     let report = move |question: &Question<'_>| {
         let command = question.find(&handle)?;
+        let is_running = command.progress == Progress::Runs;
         let answer = question.fitting(|bytes_max| {
-            let (stdout, stderr) = output(&command, bytes_max);
-            let code = exit_code(&command);
+            let (stdout, mut stderr) = output(&command, bytes_max);
+            if is_running {
+                stderr.push_str(&format!(
+                    "the command could not be killed; its handle is {handle}\n"
+                ));
+            }
+            // SIGKILL also ends the shell that records the exit code.
+            let killed =
+                (is_killed && !is_running).then(|| SIGNALLED + i64::from(Signal::KILL.as_raw()));
+            let code = exit_code(&command).or(killed);
             json!({ "stdout": stdout, "stderr": stderr, "success": in_time, "exitcode": code })
         });
-        command.remove().ok();
+        if !is_running {
+            command.remove().ok();
+        }
         Ok(answer)
     };
     blocking(call, jobs, node, report).await

@@ -212,6 +212,12 @@ impl Started {
         self.running.wait().await;
     }
 
+    /// Waits until the command and the processes that it started have ended, and kills those that
+    /// remain after `grace`. Returns true if there were any.
+    pub(crate) async fn kill_after(&mut self, grace: Duration) -> bool {
+        self.running.kill_after(grace).await
+    }
+
     /// Waits until the command has ended. Returns its exit code and the end of its output, where
     /// programs state their errors.
     pub(crate) async fn output(&mut self) -> io::Result<Output> {

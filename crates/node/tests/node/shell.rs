@@ -65,6 +65,37 @@ async fn a_command_that_takes_too_long_is_killed_with_its_children() {
 }
 
 #[tokio::test]
+async fn processes_that_ignore_sigterm_are_killed_after_the_timeout() {
+    let mut machine = Machine::start(REAL, &[]).await;
+    let stubborn = "trap '' TERM; echo $$; exec sleep 60";
+    // In the second command, only a process in the background remains.
+    let background = "(trap '' TERM; exec sleep 60) & echo $!; wait";
+    let commands = [(stubborn.to_owned(), 137), (background.to_owned(), 143)];
+    for (number, (command, _)) in commands.iter().enumerate() {
+        let data = json!({"command": command, "timeout": 2});
+        machine.caller.ask(&format!("{number:032x}"), "shell", "run", &data).await;
+    }
+    machine.node.wait_finished(2).await;
+    let mut replies = Vec::new();
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while replies.len() < commands.len() {
+        assert!(Instant::now() < deadline, "{replies:?}");
+        replies.extend(machine.caller.answers().await);
+    }
+    replies.sort_by(|reply, other| reply.subject.cmp(&other.subject));
+    for (reply, (_, code)) in replies.iter().zip(commands) {
+        let data = &reply.body()["data"];
+        assert_eq!((&data["success"], &data["exitcode"]), (&json!(false), &json!(code)), "{data}");
+        let pid: u32 = data["stdout"].as_str().unwrap().trim().parse().unwrap();
+        // A process that has ended has no command line, even before its parent has waited for it.
+        let has_ended =
+            || std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default().is_empty();
+        wait_for("the end of the process", has_ended).await;
+    }
+    machine.node.stop().await;
+}
+
+#[tokio::test]
 async fn a_command_outlives_its_node_and_its_output_can_be_read_in_parts() {
     let mut machine = Machine::start(REAL, &[]).await;
     let gate = machine.server.file("gate");

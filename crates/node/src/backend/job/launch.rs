@@ -6,12 +6,18 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
 use tokio::process::{Child, Command};
+use tokio::time::{sleep, timeout};
 
 use super::User;
 
 const SHELL: &str = "/bin/sh";
+
+/// The interval at which the node looks for remaining processes of a job that it stops.
+const POLL: Duration = Duration::from_millis(20);
 
 /// The search path for programs if the node has none.
 const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
@@ -54,7 +60,11 @@ pub(crate) struct Job {
 
 /// A running program. It continues to run when this value is dropped.
 #[derive(Debug)]
-pub(crate) struct Running(Child);
+pub(crate) struct Running {
+    shell: Child,
+    /// The process group of the shell, the program and the processes that it starts.
+    group: Option<Pid>,
+}
 
 impl Job {
     /// Starts the program. Must be called within a Tokio runtime.
@@ -82,7 +92,9 @@ impl Job {
             // Signals that interrupt the node must not reach the program.
             .process_group(0)
             .kill_on_drop(false);
-        command.spawn().map(Running)
+        let shell = command.spawn()?;
+        let group = shell.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
+        Ok(Running { shell, group })
     }
 }
 
@@ -91,7 +103,21 @@ impl Running {
     pub(crate) async fn wait(&mut self) {
         // The result of the shell does not matter, because the program's exit code is in the folder
         // of the job.
-        self.0.wait().await.ok();
+        self.shell.wait().await.ok();
+    }
+
+    /// Waits until all processes of the job have ended, and kills those that remain after `grace`.
+    /// Returns true if there were any.
+    pub(crate) async fn kill_after(&mut self, grace: Duration) -> bool {
+        let Some(group) = self.group else { return false };
+        let ended = async {
+            self.wait().await;
+            // The id of a group is not reused while the group has a process.
+            while test_kill_process_group(group).is_ok() {
+                sleep(POLL).await;
+            }
+        };
+        timeout(grace, ended).await.is_err() && kill_process_group(group, Signal::KILL).is_ok()
     }
 }
 
