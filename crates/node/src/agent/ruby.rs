@@ -143,7 +143,8 @@ impl Ruby {
     async fn ask(&self, request: &Value) -> Result<Reply, ShimError> {
         let RubyShim { program, config } = &self.shim;
         let failed = |source| ShimError::Run { program: program.clone(), source };
-        let mut command = Command::new(program);
+        // A name without a folder is a file in the working folder, not a program in `PATH`.
+        let mut command = Command::new(std::path::absolute(program).map_err(failed)?);
         command.arg("--config").arg(config).process_group(0);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut shim = command.spawn().map_err(failed)?;

@@ -130,3 +130,59 @@ async fn ruby_agents_run_through_the_shim_and_are_named_without_it() {
     assert_eq!((&request["ttl"], &request["collective"]), (&json!(60), &json!("mcollective")));
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn relative_paths_start_at_the_working_folder_as_in_choria() {
+    let server = NatsServer::start(&[N1, CLIENT]).await;
+    let agents = server.file("lib/mcollective/agent");
+    std::fs::create_dir_all(&agents).unwrap();
+    let ddl = json!({
+        "metadata": {"name": "echo", "timeout": 5, "version": "1.0.0"},
+        "actions": [{"action": "say", "input": {}}],
+    });
+    let cas = [server.file("ca.pem"), vectors::key("ca.pem")];
+    let cas = cas.map(|path| std::fs::read_to_string(path).unwrap()).concat();
+    for (name, text) in [
+        ("lib/mcollective/agent/echo.json", &*ddl.to_string()),
+        ("lib/mcollective/agent/echo.rb", ""),
+        ("shim.cfg", ""),
+        ("cas.pem", &cas),
+        ("facts.yaml", "country: mt\n"),
+        ("classes.txt", "one\n"),
+    ] {
+        std::fs::write(server.file(name), text).unwrap();
+    }
+    write_program(&server.file("shim"), r#"cat "$2" - >/dev/null && echo '{"statuscode":0}'"#);
+    let folder = server.file("shim").parent().unwrap().display().to_string();
+    let key = "plugin.choria.agent_provider.mcorpc";
+    let text = server_conf(&server)
+        + &format!(
+            "plugin.security.file.ca = {folder}/cas.pem\n{key}.libdir = {folder}/lib\n\
+             {key}.agent_shim = {folder}/shim\n{key}.config = {folder}/shim.cfg\n\
+             rpcaudit = true\nplugin.rpcaudit.logfile = {folder}/audit.log\n\
+             plugin.antiphon.shell = true\nplugin.antiphon.jobs = {folder}/jobs\n"
+        );
+    // From the folder of the file, which is deeper than the working folder, these paths lead nowhere.
+    let depth = std::env::current_dir().unwrap().components().count();
+    let relative = format!("{}{}", "../".repeat(depth - 1), folder.trim_start_matches('/'));
+    let path = server.file(&"deep/".repeat(depth)).join("server.conf");
+    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+    std::fs::write(&path, text.replace(&folder, &relative)).unwrap();
+
+    let mut caller = Caller::connect(&server).await;
+    let node = TestNode::start(path, Caller::AT_MS).await;
+    caller.wait_for_startup().await;
+
+    let inventory = caller.call("rpcutil", "inventory", &json!({})).await["data"].take();
+    assert_eq!(
+        (&inventory["facts"]["country"], &inventory["classes"]),
+        (&json!("mt"), &json!(["one"]))
+    );
+    let echoed = caller.call("echo", "say", &json!({})).await;
+    assert_eq!(echoed["statuscode"], 0, "{echoed}");
+    let ran = caller.call("shell", "run", &json!({"command": "echo hello"})).await;
+    assert_eq!(ran["data"]["stdout"], "hello\n", "{ran}");
+    node.stop().await;
+    assert_eq!(status(&server)["identity"], N1);
+    assert_eq!(std::fs::read_to_string(server.file("audit.log")).unwrap().lines().count(), 3);
+}
