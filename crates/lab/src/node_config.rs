@@ -35,6 +35,8 @@ struct NodeConfig<'a> {
     status_file: &'a Path,
     facts_file: &'a Path,
     classes_file: &'a Path,
+    /// True, so that a doubled request shows as a second answer.
+    run_copies: bool,
     broker: Broker<'a>,
     security: Security<'a>,
     backends: Backends,
@@ -172,6 +174,7 @@ impl Node<'_> {
             status_file: &files.status,
             facts_file: &files.facts,
             classes_file: &files.classes,
+            run_copies: true,
             broker: Broker { servers: self.servers, tls: self.tls },
             security: self.security(),
             backends: Backends { simulated: true },

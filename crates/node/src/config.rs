@@ -62,6 +62,9 @@ pub struct NodeConfig {
     pub classes_file: Option<PathBuf>,
     /// The rules for calls of actions.
     pub authorization: Authorization,
+    /// True if a signed message runs each time that it arrives, as on Choria's nodes. Tests need this
+    /// to see messages that were doubled.
+    pub run_copies: bool,
     /// The audit log for calls, if there is one.
     pub audit: Option<AuditLog>,
     /// The settings for registration, if the node registers.

@@ -1,7 +1,7 @@
 //! One node: its configuration, agents and counters, and the handling of accepted requests.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use antiphon_broker::Publication;
@@ -15,6 +15,7 @@ use crate::agent::{self, Agents};
 use crate::audit;
 use crate::clock::Clock;
 use crate::config::{Authorization, NodeConfig};
+use crate::copies::Seen;
 use crate::filter::Profile;
 use crate::inventory::{Inventory, InventoryFiles};
 use crate::policy::Authorizer;
@@ -43,6 +44,7 @@ pub struct Node {
     /// The time of its start, since 1970-01-01 UTC.
     pub(crate) started: Duration,
     rules: Rules,
+    seen: Mutex<Seen>,
     files: Arc<InventoryFiles>,
     authorizer: Arc<Authorizer>,
     signer: Option<Arc<ReplySigner>>,
@@ -104,6 +106,7 @@ impl Node {
             files: parts.files,
             authorizer: parts.authorizer,
             rules,
+            seen: Mutex::default(),
             config,
         }
     }
@@ -121,8 +124,13 @@ impl Node {
     /// Checks a received payload, and returns the request if the node accepts it. Blocks while it
     /// checks the signature or reads changed files.
     pub(crate) fn check(&self, payload: Bytes) -> Option<Box<Accepted>> {
-        let verdict = self.rules.check(payload, &self.files.load(), self.clock.now());
-        match verdict {
+        let now = self.clock.now();
+        match self.rules.check(payload, &self.files.load(), now) {
+            Verdict::Run(accepted) if self.is_copy(&accepted, now) => {
+                let detail = format!("request {} of {}", accepted.id, accepted.caller);
+                self.refuse(RefusalReason::Copy, &detail);
+                None
+            }
             Verdict::Run(accepted) => {
                 self.stats.accepted();
                 Some(accepted)
@@ -132,6 +140,17 @@ impl Node {
                 None
             }
         }
+    }
+
+    /// Remembers a request. Returns true if the node has accepted the same signed message before, and
+    /// must not run it again.
+    fn is_copy(&self, request: &Accepted, now: Duration) -> bool {
+        // A ping runs nothing, and its repeated answers show operators that messages are doubled.
+        if self.config.run_copies || request.agent.as_str() == agent::DISCOVERY {
+            return false;
+        }
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        !seen.admit(&request.fingerprint, now.min(request.time))
     }
 
     /// Counts a refusal and logs it. Only the first, second, fourth, eighth … refusal of a kind is

@@ -1,8 +1,8 @@
 //! The checks of a received message, in the order of Choria's nodes and without I/O.
 //!
 //! The order is: transport, request and its schema, credentials, signature, filter, collective,
-//! time, agent. If a check fails, the node does not reply. Requests are not remembered, so the same
-//! bytes run twice if they are received twice.
+//! time, agent. If a check fails, the node does not reply. These checks have no memory: the node itself
+//! refuses copies of a request that passed them.
 
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use antiphon_wire::{
 };
 use bytes::Bytes;
 
+use crate::copies::Fingerprint;
 use crate::filter::Profile;
 use crate::inventory::Inventory;
 use crate::refusal::RefusalReason;
@@ -48,6 +49,8 @@ pub struct Accepted {
     pub time: Duration,
     /// The agent's payload.
     pub payload: Bytes,
+    /// The identity of the signed message.
+    pub fingerprint: Fingerprint,
     /// The rights that the caller's token grants. `None` in v1.
     pub rights: Option<Rights>,
     /// The information for the reply.
@@ -171,6 +174,7 @@ fn check_time(request: &Request, now: Duration) -> Result<(), Refusal> {
 fn accepted(request: Request, rights: Option<Rights>, reply: ReplyTarget) -> Accepted {
     let payload = Bytes::copy_from_slice(&request.payload());
     Accepted {
+        fingerprint: Fingerprint::of(&request),
         id: request.head.id,
         caller: request.head.caller.as_str().to_owned(),
         sender: request.sender,

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// The reason why a request got no reply.
 ///
-/// Choria's nodes do not reply in any of these cases, so to the client the node seems to be down.
+/// Choria's nodes do not reply in these cases either, so to the client the node seems to be down.
 /// Only the counters and the log show the reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RefusalReason {
@@ -34,6 +34,8 @@ pub enum RefusalReason {
     Expired,
     /// The node has no such agent.
     UnknownAgent,
+    /// The node has accepted the same signed message before. Choria's nodes run it again.
+    Copy,
     /// The payload for `discovery` is not a ping.
     NotPing,
     /// The limit for running actions is reached.
@@ -47,7 +49,7 @@ pub enum RefusalReason {
 
 impl RefusalReason {
     /// All reasons, in the order of their checks.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Transport,
         Self::Version,
         Self::ReplyTo,
@@ -60,6 +62,7 @@ impl RefusalReason {
         Self::Collective,
         Self::Expired,
         Self::UnknownAgent,
+        Self::Copy,
         Self::NotPing,
         Self::Busy,
         Self::Timeout,
@@ -81,6 +84,7 @@ impl RefusalReason {
             Self::Collective => "collective",
             Self::Expired => "expired",
             Self::UnknownAgent => "unknown_agent",
+            Self::Copy => "copy",
             Self::NotPing => "not_ping",
             Self::Busy => "busy",
             Self::Timeout => "timeout",

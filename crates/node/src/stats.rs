@@ -54,7 +54,10 @@ impl Stats {
 
     /// Counts a request that gets no reply.
     pub fn refused(&self, refusal: RefusalReason) {
-        if matches!(refusal, RefusalReason::Collective | RefusalReason::Expired) {
+        if matches!(
+            refusal,
+            RefusalReason::Collective | RefusalReason::Expired | RefusalReason::Copy
+        ) {
             add(&self.passed);
         }
         if let Some(counter) = self.refused.get(refusal.index()) {

@@ -92,6 +92,7 @@ fn read(keys: &Keys, path: &Path, problems: &mut Problems) -> Option<NodeConfig>
         facts_files: keys.paths("plugin.yaml"),
         classes_file: keys.path("classesfile").or_else(|| Some(Layout::installed().classes())),
         authorization,
+        run_copies: keys.flag("plugin.antiphon.run_copies", false, problems),
         audit,
         registration,
         agents,

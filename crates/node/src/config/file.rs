@@ -75,6 +75,7 @@ fn read(root: &Table<'_>, path: &Path) -> Option<NodeConfig> {
         facts_files: root.path("facts_file").optional().into_iter().collect(),
         classes_file: root.path("classes_file").optional(),
         authorization: authorization(root, &agents),
+        run_copies: root.flag("run_copies").or(false),
         audit: root.path("audit_file").optional().map(AuditLog::at),
         registration: registration
             .and_then(|table| self::registration(&table, main_collective.as_ref())),

@@ -18,6 +18,7 @@ fn call(caller: &str, action: &str) -> Call {
         ttl: Duration::from_secs(60),
         time: Duration::ZERO,
         payload: Bytes::new(),
+        fingerprint: crate::Fingerprint::new(b"", Duration::ZERO),
         rights: None,
         reply,
     };

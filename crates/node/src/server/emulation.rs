@@ -23,7 +23,7 @@ impl Emulation {
     /// Creates the configurations of the nodes. They differ in their names: `n1.example.net`
     /// becomes `n1-1.example.net` and so on.
     ///
-    /// Only the first node writes a status file.
+    /// Only the first node writes a status file. All run copies of a request, so that tests see them.
     pub(super) fn configs(&self, config: &NodeConfig) -> Result<Vec<NodeConfig>, StartError> {
         let refused = |reason| {
             let identity = config.identity.to_string();
@@ -39,6 +39,7 @@ impl Emulation {
             let mut node = config.clone();
             node.identity = numbered(config.identity.as_str(), number).map_err(too_long)?;
             node.items.insert("identity".to_owned(), node.identity.to_string());
+            node.run_copies = true;
             if number > 1 {
                 node.status_file = None;
             }

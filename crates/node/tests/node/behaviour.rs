@@ -5,6 +5,7 @@ use crate::harness::broker::NatsServer;
 use crate::harness::client::{CLIENT, Client, Received};
 use crate::harness::nodes::{N1, TestNode, status, write_config};
 use crate::harness::vectors::{self, Case};
+use antiphon_node::RefusalReason;
 use serde_json::Value;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -19,7 +20,7 @@ async fn a_node_answers_what_a_real_node_answered() {
     let mut sent = 0;
     for case in &cases {
         node.set_clock(case.at_ms);
-        let copies = if case.case == "twice the same bytes" { 2 } else { 1 };
+        let copies = if case.case == vectors::TWICE { 2 } else { 1 };
         for _ in 0..copies {
             client.publish("mcollective.broadcast.agent.rpcutil", case.payload.clone()).await;
         }
@@ -47,6 +48,7 @@ fn check_counters(node: &TestNode, cases: u64) {
     let counts = node.node().stats().counts();
     assert_eq!(counts.total, cases + 1);
     assert_eq!(counts.ttlexpired, 2);
+    assert_eq!(node.node().stats().refusals(RefusalReason::Copy), 1);
 }
 
 fn differences(case: &Case, replies: &[Received]) -> Option<String> {

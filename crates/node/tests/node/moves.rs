@@ -51,6 +51,7 @@ fn write_config(folder: &Path, broker: &NatsServer) -> PathBuf {
         collectives = ["mcollective"]
         status_file = "status.json"
         broker = {{ servers = ["{broker}"], insecure_plain_tcp = true }}
+        run_copies = true
         security.v1.ca = {ca:?}
         "#
     );

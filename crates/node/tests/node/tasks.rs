@@ -159,7 +159,10 @@ async fn a_task_answers_as_choria_s_agent_does_and_its_id_is_that_of_the_request
             "stdout": r#"{"setting":"modulepath","a":1}"#, "stderr": "", "completed": true,
             "start_time": Caller::AT_MS / 1000})
     );
-    // The same id is never run twice, even by another action.
+    // The same id is never run twice, even by another action. A message that is signed again differs
+    // from the first, so it is not refused as a copy.
+    let mut data = data.clone();
+    data["input_method"] = json!("stdin");
     for action in ["run_no_wait", "run_and_wait"] {
         let again = machine.caller.call_as(&id, "bolt_tasks", action, &data).await;
         assert_eq!(again["statuscode"], 5, "{again}");

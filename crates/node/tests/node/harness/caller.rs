@@ -104,6 +104,11 @@ impl Caller {
         self.publish(id, &subject, agent, action, data).await;
     }
 
+    /// Sends a request for `rpcutil` on `subject`, without waiting for the reply.
+    pub(crate) async fn ask_on(&self, subject: &str, id: &str, action: &str, data: &Value) {
+        self.publish(id, subject, "rpcutil", action, data).await;
+    }
+
     async fn publish(&self, id: &str, subject: &str, agent: &str, action: &str, data: &Value) {
         let body = json!({"agent": agent, "action": action, "data": data}).to_string();
         let payload = self.sign(id, agent, &body, &reply_to(id));

@@ -31,6 +31,9 @@ pub(crate) struct Message {
 /// because with such an id Alice could avoid a policy that denies `choria=alice.mcollective`.
 const OTHER_KIND: &str = "envelope: callerid other prefix";
 
+/// The request that is published twice. Choria's own node answers both copies.
+pub(crate) const TWICE: &str = "twice the same bytes";
+
 /// Returns the cases of the table of requests, which were written by hand, as our node has to
 /// decide them.
 pub(crate) fn node_behaviour() -> Vec<Case> {
@@ -41,6 +44,7 @@ pub(crate) fn node_behaviour() -> Vec<Case> {
     let mut cases = read::<File>("node-behaviour.json").cases;
     let stricter = cases.iter_mut().find(|case| case.case == OTHER_KIND).unwrap();
     (stricter.answered, stricter.replies) = (false, 0);
+    cases.iter_mut().find(|case| case.case == TWICE).unwrap().replies = 1;
     cases
 }
 
