@@ -1,17 +1,16 @@
 //! Documents for programs, as JSON and YAML.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::ops::RangeInclusive;
 
 use serde::Serialize;
 use serde_json::{Map, Serializer, ser::PrettyFormatter};
 use serde_yaml_ng::Value;
 
-/// Words that YAML 1.1 reads as booleans and YAML 1.2 as strings. Our library writes YAML 1.2
-/// without quotes around them, so we add the quotes. `no` is also the code of a country.
-const TRUTHS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
-/// The placeholders for the quotes around such a word, until the document is written. They are
-/// characters for private use, which have no meaning of their own.
-const QUOTES: [char; 2] = ['\u{e000}', '\u{e001}'];
+/// Words that YAML 1.1 does not read as texts; Ruby ignores their case. `no` is also the code of a
+/// country.
+const KEYWORDS: [&str; 11] =
+    ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "=", "<<"];
 
 /// The reason why a document can always be written.
 const WRITABLE: &str = "documents have text keys, and go to memory";
@@ -82,43 +81,37 @@ fn escaped(json: String) -> String {
 pub fn yaml(document: &impl Serialize) -> String {
     let json = serde_json::to_string(document).expect(WRITABLE);
     let document: Value = serde_json::from_str(&json).expect("it was just written");
-    let mut text = serde_yaml_ng::to_string(&marked(&document)).expect(WRITABLE);
-    for word in TRUTHS {
-        for word in [word.to_owned(), word.to_uppercase(), capital(word)] {
-            text = text.replace(&mark(&word), &format!("'{word}'"));
-        }
-    }
-    text
+    // Our library writes YAML 1.2, so we add the quotes that readers of YAML 1.1 need. Their
+    // placeholder is random, so that no text of the document can contain it.
+    let quote = format!("q{:016x}q", RandomState::new().hash_one(()));
+    serde_yaml_ng::to_string(&marked(&document, &quote)).expect(WRITABLE).replace(&quote, "'")
 }
 
-/// Returns the document with every such word marked, in keys too.
-fn marked(value: &Value) -> Value {
+/// Returns the document with `quote` around every text that needs quotes, in keys too.
+fn marked(value: &Value, quote: &str) -> Value {
+    let inner = |value| marked(value, quote);
     match value {
-        Value::String(text) => Value::String(marked_text(text)),
-        Value::Sequence(list) => Value::Sequence(list.iter().map(marked).collect()),
+        Value::String(text) if needs_quotes(text) => Value::String(format!("{quote}{text}{quote}")),
+        Value::Sequence(list) => Value::Sequence(list.iter().map(inner).collect()),
         Value::Mapping(map) => {
-            Value::Mapping(map.iter().map(|(key, value)| (marked(key), marked(value))).collect())
+            Value::Mapping(map.iter().map(|(key, value)| (inner(key), inner(value))).collect())
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Tagged(_) => value.clone(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Tagged(_) => {
+            value.clone()
+        }
     }
 }
 
-fn marked_text(text: &str) -> String {
-    let is = |word: &&str| [text == *word, text == word.to_uppercase(), text == capital(word)];
-    match TRUTHS.iter().any(|word| is(word).contains(&true)) {
-        true => mark(text),
-        false => text.to_owned(),
-    }
-}
-
-fn mark(word: &str) -> String {
-    let [open, close] = QUOTES;
-    format!("{open}{word}{close}")
-}
-
-fn capital(word: &str) -> String {
-    let (first, rest) = word.split_at(1);
-    first.to_uppercase() + rest
+/// Returns true if a reader of YAML 1.1 may take a text for a keyword, a number (`1_000`, `1:30`,
+/// `0x1_f`), a date, or a symbol of Ruby.
+fn needs_quotes(text: &str) -> bool {
+    let is_keyword = KEYWORDS.iter().any(|word| text.eq_ignore_ascii_case(word));
+    let unsigned = text.trim_start_matches(['+', '-']);
+    let is_number = unsigned.starts_with(|c: char| c.is_ascii_digit())
+        && text.matches('.').count() <= 1
+        && text.chars().all(|c| c.is_ascii_hexdigit() || "x_:.,+-".contains(c));
+    let is_word = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
+    is_keyword || is_number || text.strip_prefix(':').is_some_and(is_word)
 }
 
 #[cfg(test)]
@@ -131,6 +124,14 @@ mod tests {
     fn texts_are_not_written_as_booleans() {
         let text = yaml(&json!({ "b": [1, null], "no": "Yes" }));
         assert_eq!(text, "b:\n- 1\n- null\n'no': 'Yes'\n");
+    }
+
+    #[test]
+    fn texts_are_not_written_as_numbers_dates_or_symbols() {
+        for text in ["1_000", "1:30", "0x1_f", "2024-01-31", "yEs", "nUll", ":name", "<<"] {
+            assert_eq!(yaml(&[text]), format!("- '{text}'\n"));
+        }
+        assert_eq!(yaml(&["10.0.0.1", "1a.example.net"]), "- 10.0.0.1\n- 1a.example.net\n");
     }
 
     #[test]
