@@ -188,6 +188,11 @@ mod tests {
             ("name;ip\nn1;10.0.0.1\n", "a file with a table must have a name that ends in .csv"),
             ("{\"a\": 1}", "no node name in"),
             ("{", "line 1"),
+            ("targets:\n- n1\n- name: shop\n", "its host is unknown (line 3)"),
+            (
+                "groups:\n- name: db\n- name: web\n  groups:\n  - name: a\n    targets:\n    - n1\n    - db\n",
+                "list the targets of the group instead (line 8)",
+            ),
         ] {
             let found = names(text, ListFormat::Text).unwrap_err();
             assert!(found.starts_with("node list nodes: ") && found.contains(error), "{found}");

@@ -19,13 +19,28 @@ const TRANSPORT_DEFAULT: &str = "ssh";
 /// The content of an inventory.
 #[derive(Default)]
 struct Inventory<'v> {
-    /// The targets in order: names, aliases and URIs.
-    listed: Vec<&'v str>,
+    /// The targets in order: names, aliases and URIs. Each has its place.
+    listed: Vec<(&'v str, Place)>,
+    /// The indices of the group that is being read, from the outermost group on.
+    path: Vec<usize>,
     /// The hosts of the targets with a name or settings. `None` if none is known yet.
     hosts: BTreeMap<&'v str, Option<&'v str>>,
     /// The names of targets, by alias.
     aliases: BTreeMap<&'v str, &'v str>,
     groups: BTreeSet<&'v str>,
+}
+
+/// The place of a target: the indices of the nested groups, and its own index.
+struct Place {
+    groups: Vec<usize>,
+    index: usize,
+}
+
+impl Place {
+    fn mistake(&self, reason: String) -> Mistake {
+        let mistake = Mistake::from(reason).at(self.index).at("targets");
+        self.groups.iter().rev().fold(mistake, |mistake, index| mistake.at(index).at("groups"))
+    }
 }
 
 /// Returns true if an object is an inventory: it has targets, or groups that are objects.
@@ -42,18 +57,19 @@ pub(super) fn is_inventory(fields: &Fields) -> bool {
 pub(super) fn hosts(inventory: &Fields) -> Result<Vec<String>, Mistake> {
     let mut found = Inventory::default();
     found.add_group(inventory, &[])?;
-    if let Some(group) = found.listed.iter().find(|listed| found.groups.contains(*listed)) {
-        return Err(format!(
-            "target {group:?} is the name of a group; OpenBolt does not accept groups as targets: \
-             list the targets of the group instead"
-        )
-        .into());
-    }
-    let host = |listed: &&str| {
+    let host = |(listed, place): &(&str, Place)| {
+        if found.groups.contains(listed) {
+            return Err(place.mistake(format!(
+                "target {listed:?} is the name of a group; OpenBolt does not accept groups as targets: \
+                 list the targets of the group instead"
+            )));
+        }
         let name = found.aliases.get(listed).unwrap_or(listed);
         match found.hosts.get(name) {
             Some(Some(host)) => Ok((*host).to_owned()),
-            Some(None) => Err(format!("target {name:?} has no uri, so its host is unknown").into()),
+            Some(None) => {
+                Err(place.mistake(format!("target {name:?} has no uri, so its host is unknown")))
+            }
             None => Ok(host_of(name).to_owned()),
         }
     };
@@ -74,23 +90,27 @@ impl<'v> Inventory<'v> {
         let elements = |key| elements(group, key).map_err(|reason| Mistake::from(reason).at(key));
         for (index, target) in elements("targets")?.iter().enumerate() {
             let here = |reason: String| Mistake::from(reason).at(index).at("targets");
-            match target {
-                Value::String(listed) => self.listed.push(listed),
+            let listed = match target {
+                Value::String(listed) => listed,
                 Value::Object(fields) => self.add_target(fields, &config).map_err(here)?,
                 Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => {
                     return Err(here(format!("{target} is not a target")));
                 }
-            }
+            };
+            self.listed.push((listed, Place { groups: self.path.clone(), index }));
         }
         for (index, inner) in elements("groups")?.iter().enumerate() {
             let inner = inner.as_object().ok_or_else(|| format!("{inner} is not a group").into());
+            self.path.push(index);
             let added = inner.and_then(|inner| self.add_group(inner, &config));
+            self.path.pop();
             added.map_err(|mistake| mistake.at(index).at("groups"))?;
         }
         Ok(())
     }
 
-    fn add_target(&mut self, fields: &'v Fields, around: &[&'v Value]) -> Result<(), String> {
+    /// Adds the host and the aliases of a target. Returns its name.
+    fn add_target(&mut self, fields: &'v Fields, around: &[&'v Value]) -> Result<&'v str, String> {
         check_plugin(fields)?;
         let text = |key: &str| fields.get(key).and_then(Value::as_str);
         let uri = text("uri");
@@ -113,8 +133,7 @@ impl<'v> Inventory<'v> {
             }
             Some(_) | None => {}
         }
-        self.listed.push(name);
-        Ok(())
+        Ok(name)
     }
 }
 
