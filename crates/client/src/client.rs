@@ -9,18 +9,20 @@ use antiphon_wire::{
     Transport,
 };
 use bytes::Bytes;
+use futures_util::stream::{FuturesOrdered, StreamExt as _};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::sources::SourceSettings;
 use crate::config::{Config, Profile};
 use crate::connection::{Connection, ConnectionError, ConnectionEvent};
+use crate::groups::{groups, only_for};
 use crate::regions::Regions;
 use crate::request::{Ask, RequestError, Route, SignedRequest, new_request_id, reply_subject};
 use crate::signer::Signer;
 
-/// The maximum number of targets in one message to a federation broker, as in Choria.
-const FEDERATION_TARGETS_MAX: usize = 200;
+/// The maximum number of signatures that are created at the same time.
+const SIGNING_MAX: usize = 8;
 
 /// A caller with a broker connection. Only one exchange can be open at a time.
 pub struct Client {
@@ -43,7 +45,8 @@ pub enum Targets<'a> {
     Broadcast,
     /// Any single node with the service. The request is one message.
     Service,
-    /// These nodes. The request is one message for each node.
+    /// These nodes. The request is one message for each node. Unless its filter has identities, the
+    /// names of up to 100 of the nodes are signed as part of it, so that other nodes refuse the message.
     Nodes(&'a [Identity]),
 }
 
@@ -183,7 +186,7 @@ impl Exchange<'_> {
     }
 
     /// Signs the request with the current time and publishes it to its targets. Returns the time at
-    /// which publishing began.
+    /// which publishing began. Publishes nothing if the user interrupts the signing.
     ///
     /// # Errors
     /// Returns [`ExchangeError`] if the request cannot be signed or sent.
@@ -196,40 +199,72 @@ impl Exchange<'_> {
         if targets == Targets::Broadcast {
             client.check_filter(ask.filter)?;
         }
-        let request =
-            SignedRequest::new(ask, &self.id, &client.config.identity, &client.signer).await?;
-        let subjects = subjects(ask.collective, ask.agent, targets);
+        let groups = match targets {
+            Targets::Nodes(nodes) => groups(nodes, &client.regions),
+            Targets::Broadcast | Targets::Service => vec![Vec::new()],
+        };
+        // All groups are signed first, so that no node acts if a signature fails.
+        let requests = tokio::select! {
+            biased;
+            () = client.stop.cancelled() => return Ok(Instant::now()),
+            requests = self.sign(ask, &groups) => requests?,
+        };
         let begin = Instant::now();
-        if client.config.federations.is_empty() {
-            let payload = self.transport(&request, None);
-            for subject in subjects {
-                self.client.connection.publish(subject, payload.clone()).await?;
+        for (request, group) in requests.iter().zip(&groups) {
+            let targets = if group.is_empty() { targets } else { Targets::Nodes(group) };
+            let subjects = subjects(ask.collective, ask.agent, targets);
+            if self.client.config.federations.is_empty() {
+                let payload = self.transport(request, None);
+                for subject in subjects {
+                    self.client.connection.publish(subject, payload.clone()).await?;
+                }
+            } else {
+                self.send_federated(request, subjects).await?;
             }
-        } else {
-            self.send_federated(&request, &subjects).await?;
         }
         Ok(begin)
     }
 
-    /// Sends every group of targets to every federation cluster, because the client does not know
-    /// which cluster a node belongs to.
+    /// Returns a signed request for each group.
+    async fn sign(
+        &self,
+        ask: &Ask<'_>,
+        groups: &[Vec<Identity>],
+    ) -> Result<Vec<SignedRequest>, RequestError> {
+        let Client { config, signer, .. } = &*self.client;
+        let start = Instant::now();
+        let (mut signing, mut signed) = (FuturesOrdered::new(), Vec::new());
+        let mut waiting = groups.iter();
+        loop {
+            for group in waiting.by_ref().take(SIGNING_MAX - signing.len()) {
+                signing.push_back(async move {
+                    let ask = Ask { filter: &only_for(group, ask.filter), ..*ask };
+                    SignedRequest::new(&ask, &self.id, &config.identity, signer).await
+                });
+            }
+            let Some(request) = signing.next().await else { return Ok(signed) };
+            signed.push(request?);
+            // Nodes would silently refuse the first groups as expired.
+            if signed.len() < groups.len() && start.elapsed() > ask.ttl / 2 {
+                return Err(RequestError::SlowSigner { signed: signed.len(), of: groups.len() });
+            }
+        }
+    }
+
+    /// Sends a group of targets to every federation cluster, because the client does not know which
+    /// cluster a node belongs to.
     async fn send_federated(
         &mut self,
         request: &SignedRequest,
-        subjects: &[String],
+        targets: Vec<String>,
     ) -> Result<(), ExchangeError> {
-        for targets in subjects.chunks(FEDERATION_TARGETS_MAX) {
-            let federation = Federation {
-                request: self.id.to_string(),
-                reply_to: String::new(),
-                targets: targets.to_vec(),
-            };
-            let payload = self.transport(request, Some(&federation));
-            let clusters: Vec<Cluster> = self.client.config.federations.clone();
-            for cluster in clusters {
-                let subject = Subject::FederationRequest { cluster }.to_string();
-                self.client.connection.publish(subject, payload.clone()).await?;
-            }
+        let federation =
+            Federation { request: self.id.to_string(), reply_to: String::new(), targets };
+        let payload = self.transport(request, Some(&federation));
+        let clusters: Vec<Cluster> = self.client.config.federations.clone();
+        for cluster in clusters {
+            let subject = Subject::FederationRequest { cluster }.to_string();
+            self.client.connection.publish(subject, payload.clone()).await?;
         }
         Ok(())
     }

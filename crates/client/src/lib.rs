@@ -16,6 +16,7 @@ mod environment;
 mod error;
 mod expression;
 mod filter;
+mod groups;
 mod limit;
 pub mod playbook;
 mod program;

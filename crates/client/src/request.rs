@@ -39,6 +39,16 @@ pub enum RequestError {
     /// A name is invalid, or the names do not match.
     #[error(transparent)]
     Id(#[from] IdError),
+    /// The signatures for all groups of nodes took more than half of the request's time to live.
+    #[error(
+        "signing is too slow: {signed} of {of} signatures took half of the time to live; use --batch, or raise ttl"
+    )]
+    SlowSigner {
+        /// The number of signatures that were created.
+        signed: usize,
+        /// The number of signatures that are needed.
+        of: usize,
+    },
     /// The system returned no random bytes for the request id.
     #[error("the system returned no random bytes for a request id")]
     NoRandomness,

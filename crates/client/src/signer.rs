@@ -4,6 +4,7 @@ mod error;
 mod remote;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use antiphon_identity::Credentials;
 use antiphon_identity::v1::SigningKey;
@@ -26,7 +27,7 @@ pub struct Signer {
 
 enum Key {
     /// The credentials for protocol v1. There is no key if an AAA service signs.
-    X509 { key: Option<Box<SigningKey>>, pubcert: String },
+    X509 { key: Option<Arc<SigningKey>>, pubcert: String },
     /// The credentials for protocol v2.
     Jwt { seed: Seed, token: String },
 }
@@ -91,9 +92,12 @@ impl Signer {
         }
         let secure = match &self.key {
             Key::X509 { key, pubcert } => {
-                let key = key.as_ref().expect("without an AAA service the key is read");
-                let signature =
-                    key.sign(request).map_err(|error| SignError::Key(error.to_string()))?;
+                let key = key.clone().expect("without an AAA service the key is read");
+                // A signature takes milliseconds, and a request to many nodes needs hundreds.
+                let bytes = request.to_vec();
+                let signature = tokio::task::spawn_blocking(move || key.sign(&bytes)).await;
+                let signature = signature.map_err(|error| SignError::Key(error.to_string()))?;
+                let signature = signature.map_err(|error| SignError::Key(error.to_string()))?;
                 NewSecureRequest::X509 { request, signature: &signature, pubcert }.encode()
             }
             Key::Jwt { seed, token } => {
@@ -132,7 +136,7 @@ fn own_x509(
     let caller = caller_id(&format!("choria={wanted}"), certificate)?;
     let pubcert = read(certificate)?;
     let key = SigningKey::from_file(key)?;
-    Ok((caller, Key::X509 { key: Some(Box::new(key)), pubcert }))
+    Ok((caller, Key::X509 { key: Some(Arc::new(key)), pubcert }))
 }
 
 fn own_jwt(token: &Path, seed: &Path) -> Result<(CallerId, Key), SignerError> {

@@ -132,7 +132,7 @@ async fn a_federated_client_sends_targets_to_every_cluster_in_groups() {
     let mut config = config();
     config.federations = ["london", "paris"].map(|name| Cluster::try_from(name).unwrap()).to_vec();
     let mut client = client(config, bus.connect("alice"), &CancellationToken::new()).await;
-    let nodes: Vec<_> = (0..201).map(|n| format!("n{n}")).collect();
+    let nodes: Vec<_> = (0..101).map(|n| format!("n{n}")).collect();
 
     let ended = run_with(&mut client, "req rpcutil ping --nodes -", &nodes.join("\n")).await;
 
@@ -149,8 +149,8 @@ async fn a_federated_client_sends_targets_to_every_cluster_in_groups() {
     }
     let subject = |name| format!("choria.federation.{name}.federation");
     let groups = [
-        (subject("london"), 200),
-        (subject("paris"), 200),
+        (subject("london"), 100),
+        (subject("paris"), 100),
         (subject("london"), 1),
         (subject("paris"), 1),
     ];

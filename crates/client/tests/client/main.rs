@@ -21,4 +21,5 @@ mod secrets;
 mod signing;
 mod sources;
 mod support;
+mod targets;
 mod tasks;
