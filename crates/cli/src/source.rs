@@ -138,6 +138,19 @@ pub(crate) fn others(report: &Report) -> Vec<Target> {
     others.map(Target::from).collect()
 }
 
+/// Returns the gateways that have stopped in order, or only those of one region. What they remembered
+/// is lost.
+pub(crate) fn stopped(report: &Report, region: Option<&RegionId>) -> Vec<Silent> {
+    let members = report.core.gateways.iter().filter(|member| {
+        member.gateway != report.core.gateway
+            && member.state == Some(GatewayState::Left)
+            && region.is_none_or(|region| *region == member.region)
+    });
+    members
+        .map(|member| Silent::new(member.into(), "it has stopped, and its records are lost"))
+        .collect()
+}
+
 /// Returns the gateway of a report and the others that have not left, or only those of one region.
 pub(crate) fn gateways(report: &Report, region: Option<&RegionId>) -> Vec<Target> {
     let mut gateways = others(report);

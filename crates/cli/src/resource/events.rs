@@ -1,6 +1,6 @@
 //! `antiphon events`: starts and stops of nodes, and new states of their autonomous agents.
 
-use antiphon_admin::Answer;
+use antiphon_admin::{Answer, Report};
 use antiphon_core::{NodeChangeView, NodeChangesView, RegionId};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -10,6 +10,7 @@ use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},
 };
+use crate::source::archive::Silent;
 
 /// Returns a row for each event, the oldest first.
 #[must_use]
@@ -33,6 +34,10 @@ pub struct Document<'a> {
     header: Header<'a>,
     /// The events.
     events: Vec<Event<'a>>,
+    /// The gateways whose events are missing, in a document without events. Left out if there are none.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    silent: &'a [Silent],
 }
 
 /// One event.
@@ -54,7 +59,12 @@ pub fn document(answer: &Answer<NodeChangesView>) -> Document<'_> {
         node: event.node.as_str(),
         event: &event.text,
     });
-    Document { header: answer.into(), events: events.collect() }
+    Document { header: answer.into(), events: events.collect(), silent: &[] }
+}
+
+/// Returns the document that names the gateways whose events are missing.
+pub(crate) fn silence<'a>(report: &'a Report, silent: &'a [Silent]) -> Document<'a> {
+    Document { header: report.into(), events: Vec::new(), silent }
 }
 
 fn by_time(answers: &[Answer<NodeChangesView>]) -> Vec<(&RegionId, &NodeChangeView)> {

@@ -4,7 +4,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::document::Header;
-use crate::drawing::{Link, Region, Topology};
+use crate::{
+    drawing::{Link, Region, Topology},
+    source::archive::Silent,
+};
 
 /// The topology of the fabric, as known to the gateways that were asked.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -16,10 +19,14 @@ pub struct Document<'a> {
     regions: &'a [Region],
     /// Ordered by the names of their gateways.
     links: &'a [Link],
+    /// The gateways that did not answer. Left out if there are none.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    pub(crate) silent: &'a [Silent],
 }
 
 /// Returns the topology for programs.
 #[must_use]
 pub fn document<'a>(header: Header<'a>, topology: &'a Topology) -> Document<'a> {
-    Document { header, regions: &topology.regions, links: &topology.links }
+    Document { header, regions: &topology.regions, links: &topology.links, silent: &[] }
 }

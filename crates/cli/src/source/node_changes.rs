@@ -6,7 +6,7 @@ use antiphon_admin::{Answer, Report, UNKNOWN_TOPIC};
 use antiphon_core::{GatewayId, NodeChangesQuery, NodeChangesView, RegionId};
 use antiphon_wire::Identity;
 
-use super::{admin::AdminConnection, archive::Silent, ask_all, gateways};
+use super::{admin::AdminConnection, archive::Silent, ask_all, gateways, stopped};
 use crate::Failure;
 
 /// A series of queries, each for the changes since the one before.
@@ -52,6 +52,7 @@ impl NodeChanges {
         for gateway in silent.iter_mut().filter(|gateway| gateway.reason == UNKNOWN_TOPIC) {
             gateway.reason = "its release does not remember events".to_owned();
         }
+        silent.extend(stopped(report, self.region.as_ref()));
         Ok((answers, silent))
     }
 }

@@ -44,7 +44,8 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     for silent in &archive.silent {
         message(format_args!("{} of {}: {}", silent.gateway, silent.region, silent.reason));
     }
-    Ok(if archive.silent.is_empty() { Exit::Good } else { Exit::Problem })
+    let is_complete = archive.silent.is_empty() && archive.requests.len() >= archive.reports.len();
+    Ok(if is_complete { Exit::Good } else { Exit::Problem })
 }
 
 async fn gather(args: &Args) -> Result<Archive, Failure> {

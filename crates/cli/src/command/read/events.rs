@@ -65,7 +65,11 @@ impl Args {
             if is_first {
                 self.report_missing(&report, &answers);
             }
-            report_silent(&silent, &mut reported);
+            if report_silent(&silent, &mut reported)
+                && let Some(format) = self.output.of_document()
+            {
+                format.show_next(&events::silence(&report, &silent))?;
+            }
             has_header |= self.show(&answers, has_header)?;
             is_first = false;
             if self.no_follow {
@@ -124,12 +128,14 @@ impl Args {
     }
 }
 
-/// Prints which gateways do not answer, once until they answer again.
-fn report_silent(silent: &[Silent], reported: &mut BTreeSet<GatewayId>) {
+/// Prints which gateways do not answer, once until they answer again. Returns true if it printed any.
+fn report_silent(silent: &[Silent], reported: &mut BTreeSet<GatewayId>) -> bool {
     reported.retain(|gateway| silent.iter().any(|other| other.gateway == *gateway));
+    let before = reported.len();
     for Silent { gateway, region, reason } in silent {
         if reported.insert(gateway.clone()) {
             message(format_args!("{gateway} of {region}: {reason}"));
         }
     }
+    reported.len() > before
 }

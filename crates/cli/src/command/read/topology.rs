@@ -68,7 +68,9 @@ fn show(view: &View, output: Output) -> Result<(), Failure> {
 
 fn show_document(topology: &Topology, view: &View, format: Format) -> Result<(), Failure> {
     if let Some(report) = view.asked_first().next() {
-        format.show(&document(report.into(), topology))?;
+        let mut document = document(report.into(), topology);
+        document.silent = &view.silent;
+        format.show(&document)?;
     }
     Ok(())
 }

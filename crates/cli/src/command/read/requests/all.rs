@@ -11,7 +11,7 @@ use crate::{
     Exit, Failure,
     output::{document::sorted, screen::message},
     resource::{document::AllGateways, requests},
-    source::{admin::AdminConnection, archive::Silent, ask_others},
+    source::{admin::AdminConnection, archive::Silent, ask_others, stopped},
 };
 
 /// Shows one row for each request, merged from the records of all gateways. JSON and YAML output
@@ -45,9 +45,7 @@ pub(super) async fn show(args: &Args) -> Result<Exit, Failure> {
         };
         args.output.screen().show_tables(&tables)?;
     }
-    // Without the option, the queried gateway's records are enough.
-    let is_complete = silent.is_empty() || !args.all_gateways;
-    Ok(if is_complete { Exit::Good } else { Exit::Problem })
+    Ok(if silent.is_empty() { Exit::Good } else { Exit::Problem })
 }
 
 /// The requests that several gateways remember.
@@ -79,11 +77,12 @@ pub(crate) async fn query_all(
     timeout: Duration,
 ) -> Result<Records, Failure> {
     let report = asked.report().await?;
-    let (mut answers, silent) = ask_others(asked, &report, |asked, target| {
+    let (mut answers, mut silent) = ask_others(asked, &report, |asked, target| {
         let wanted = wanted.clone();
         async move { asked.ask(&target, &wanted, timeout).await }
     })
     .await?;
+    silent.extend(stopped(&report, None));
     answers.push(asked.requests(wanted).await?);
     answers.sort_by(|answer, other| answer.gateway.cmp(&other.gateway));
     Ok(Records { asked: report.core.gateway, answers, silent })

@@ -3,12 +3,18 @@
 
 use std::path::Path;
 
-use antiphon_admin::Answer;
+use antiphon_admin::{Answer, Report};
 use antiphon_core::{RequestsQuery, RequestsView};
 use anyhow::Context;
 
 use super::all::Records;
-use crate::{simulation::snapshot::SimulatedFabric, source::archive::Archive};
+use crate::{
+    simulation::snapshot::SimulatedFabric,
+    source::{
+        archive::{Archive, Silent},
+        target::Target,
+    },
+};
 
 /// Returns the requests that one gateway remembered: the one that was queried for the archive.
 pub(super) fn of_one(file: &Path, wanted: &RequestsQuery) -> anyhow::Result<Answer<RequestsView>> {
@@ -31,5 +37,11 @@ pub(super) fn of_all(file: &Path, wanted: &RequestsQuery) -> anyhow::Result<Reco
         let names = archive.reports.iter().map(|report| &report.core.gateway);
         answers = names.map(|name| moment.requests(name, wanted)).collect::<anyhow::Result<_>>()?;
     }
-    Ok(Records { asked: archive.asked, answers, silent: archive.silent })
+    let mut silent = archive.silent;
+    for Report { core, .. } in &archive.reports {
+        if answers.iter().all(|answer| answer.gateway != core.gateway) {
+            silent.push(Silent::new(Target::of(core), "the archive lacks its requests"));
+        }
+    }
+    Ok(Records { asked: archive.asked, answers, silent })
 }
