@@ -22,6 +22,7 @@ mod observe;
 mod operator;
 mod outage;
 mod own_cas;
+mod partial;
 mod permissions;
 mod playbooks;
 mod policy;

@@ -5,6 +5,7 @@ pub mod archive;
 pub(crate) mod arrivals;
 pub(crate) mod node_changes;
 pub mod nodes;
+pub mod reach;
 pub mod target;
 pub mod view;
 

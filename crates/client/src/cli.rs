@@ -10,11 +10,13 @@ mod error;
 mod facts;
 mod find;
 mod missing;
+mod names;
 mod options;
 mod ping;
 mod piped;
 mod playbook;
 mod progress;
+mod reach;
 mod region;
 mod req;
 mod tasks;
@@ -33,6 +35,7 @@ pub use playbook::{
     RunPlaybookArgs, RunsDocument, ShowRunArgs, SimulatePlaybookArgs, SimulationDocument, StopArgs,
     TasksFromArgs, UndoArgs, VirtualRegion,
 };
+pub use reach::ReachArgs;
 pub use req::{BatchArgs, DisplayArg, ReqArgs};
 pub use tasks::{
     ListArgs, RunArgs, ShowArgs, StatusArgs, TaskDocument, TaskSourceArgs, TasksCommand,
@@ -74,7 +77,7 @@ async fn client(
     environment: &Environment,
 ) -> Result<Client, CommandError> {
     let profile = profile(options, console, environment)?;
-    connected(profile, console).await
+    connected(profile, options, console, environment).await
 }
 
 /// Reads the configuration, and prints what the user should know about it.
@@ -97,11 +100,22 @@ fn profile(
     Ok(profile)
 }
 
-async fn connected(profile: Profile, console: &Console) -> Result<Client, CommandError> {
-    tokio::select! {
-        client = connect(profile, console.stop.clone()) => Ok(client?),
-        () = console.stop.cancelled() => Err(CommandError::Interrupted),
+async fn connected(
+    profile: Profile,
+    options: &ConnectArgs,
+    console: &Console,
+    environment: &Environment,
+) -> Result<Client, CommandError> {
+    let mut client = tokio::select! {
+        client = connect(profile, console.stop.clone()) => client?,
+        () = console.stop.cancelled() => return Err(CommandError::Interrupted),
+    };
+    if let Some(fabric) = &environment.fabric {
+        // A configuration in a pipe cannot be read again, which is no reason to stop.
+        let region = options.configured_region(&client.config, environment).ok().flatten();
+        client.set_fabric(fabric.clone(), region);
     }
+    Ok(client)
 }
 
 /// Checks the filter, and looks for a list of nodes from another request on standard input.

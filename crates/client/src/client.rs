@@ -1,6 +1,7 @@
 //! A client: the caller's identity and a broker connection.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use antiphon_broker::SubscriptionId;
@@ -16,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::config::sources::SourceSettings;
 use crate::config::{Config, Profile};
 use crate::connection::{Connection, ConnectionError, ConnectionEvent};
+use crate::fabric::Fabric;
 use crate::groups::{groups, only_for};
 use crate::regions::Regions;
 use crate::request::{Ask, RequestError, Route, SignedRequest, new_request_id, reply_subject};
@@ -30,6 +32,10 @@ pub struct Client {
     pub config: Config,
     /// The sources in which nodes can be found without asking them.
     pub(crate) sources: SourceSettings,
+    pub(crate) fabric: Option<Arc<dyn Fabric>>,
+    /// The client's own region, if it has a fabric and its configuration names the region.
+    pub(crate) own_region: Option<String>,
+    pub(crate) allow_missing_regions: Vec<String>,
     require_filter: bool,
     signer: Signer,
     connection: Connection,
@@ -109,9 +115,25 @@ impl Client {
         connection: Connection,
         stop: CancellationToken,
     ) -> Self {
-        let Profile { config, sources, require_filter, .. } = profile.into();
+        let Profile { config, sources, require_filter, allow_missing_regions, .. } = profile.into();
         let regions = Regions::default();
-        Self { config, sources, require_filter, signer, connection, regions, stop }
+        Self {
+            config,
+            sources,
+            fabric: None,
+            own_region: None,
+            allow_missing_regions,
+            require_filter,
+            signer,
+            connection,
+            regions,
+            stop,
+        }
+    }
+
+    /// Sets the source from which commands learn of regions that they did not reach.
+    pub fn set_fabric(&mut self, fabric: Arc<dyn Fabric>, own_region: Option<String>) {
+        (self.fabric, self.own_region) = (Some(fabric), own_region);
     }
 
     /// Checks that requests to the nodes of this filter are allowed.

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::fabric::Fabric;
 
 /// Environment variables, the working folder, and whether the user is root. They are read once, so
 /// that tests can set them.
@@ -14,12 +17,14 @@ pub struct Environment {
     pub root: bool,
     /// True if the standard input of the process may contain a list of nodes.
     own_input: bool,
+    /// The source from which commands learn of regions that they did not reach.
+    pub fabric: Option<Arc<dyn Fabric>>,
 }
 
 impl Environment {
     /// Creates an environment with these variables and this working folder.
     pub fn new(variables: impl IntoIterator<Item = (String, String)>, folder: PathBuf) -> Self {
-        Self { variables: variables.into_iter().collect(), folder, root: false, own_input: false }
+        Self { variables: variables.into_iter().collect(), folder, ..Self::default() }
     }
 
     /// Returns the environment of this process. Omits variables that are not UTF-8.
@@ -44,6 +49,13 @@ impl Environment {
     /// Returns true if a variable is `true` or `1`.
     pub fn is_on(&self, variable: &str) -> bool {
         self.get(variable).is_some_and(|value| matches!(value, "true" | "1"))
+    }
+
+    /// Returns the folder for what commands keep between runs. `None` without a home folder.
+    pub(crate) fn state_folder(&self) -> Option<PathBuf> {
+        let state = self.get("XDG_STATE_HOME").map(PathBuf::from);
+        let home = || self.get("HOME").map(|home| Path::new(home).join(".local/state"));
+        Some(state.filter(|state| state.is_absolute()).or_else(home)?.join("antiphon"))
     }
 
     /// Replaces a leading `~/` in `path` with the home folder.

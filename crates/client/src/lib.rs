@@ -1,7 +1,7 @@
 //! A Choria client: finds nodes, sends them requests, and shows their replies.
 //!
-//! The client does not know about the fabric. It sends requests to one broker, and accepts
-//! replies from any node.
+//! The client sends requests to one broker, and accepts replies from any node. It needs no gateway.
+//! With a [`Fabric`], its commands also name the regions that they did not reach.
 
 mod aggregate;
 pub mod cli;
@@ -15,6 +15,7 @@ pub mod discovery;
 mod environment;
 mod error;
 mod expression;
+mod fabric;
 mod filter;
 mod groups;
 mod limit;
@@ -38,6 +39,7 @@ pub use console::Console;
 pub use environment::Environment;
 pub use error::one_line;
 pub use expression::ExpressionError;
+pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery};
 pub use filter::{
     FactFilterError, FilterError, FilterWords, RegexError, literal_identities, parse_fact,
 };

@@ -13,6 +13,13 @@ pub(crate) fn message_line(text: &str) -> String {
     clean_line(&line).into_owned()
 }
 
+/// Returns true if a shell, `xargs` or `ssh` can only take this text for the name of one host, and not
+/// for an option, a path, a pattern or a URI.
+pub(crate) fn is_plain_name(name: &str) -> bool {
+    let is_plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+    !name.is_empty() && !name.starts_with(['-', '.']) && name.chars().all(is_plain)
+}
+
 /// Returns the width of a column for these texts, in characters. Longer texts are not cut.
 pub(crate) fn column<T: AsRef<str>>(texts: impl Iterator<Item = T>) -> usize {
     texts.map(|text| text.as_ref().chars().count()).max().unwrap_or(0).min(COLUMN_MAX)

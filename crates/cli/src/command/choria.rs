@@ -1,6 +1,8 @@
 //! The commands for users of Choria: `ping`, `find`, `req`, `facts`, `playbook`, `tasks`.
 
-use std::{process::ExitCode, time::Duration};
+mod gateways;
+
+use std::{process::ExitCode, sync::Arc, time::Duration};
 
 use antiphon_admin::{Report, nodes::NodesQuery};
 use antiphon_client::{
@@ -12,6 +14,7 @@ use antiphon_client::{
 };
 use tokio::time::timeout;
 
+use self::gateways::Gateways;
 use super::runtime;
 use crate::{
     Failure,
@@ -44,6 +47,23 @@ pub enum Ask {
     Playbook(PlaybookCommand),
     /// A command for Puppet's tasks.
     Tasks(TasksCommand),
+}
+
+impl Ask {
+    /// Returns the options that choose the client, if the command looks for nodes.
+    fn connect(&self) -> Option<&ConnectArgs> {
+        match self {
+            Self::Ping(args) => Some(&args.connect),
+            Self::Find(args) => Some(&args.connect),
+            Self::Req(args) => Some(&args.connect),
+            Self::Facts(args) => Some(&args.connect),
+            Self::Playbook(PlaybookCommand::Plan(args)) => Some(&args.connect),
+            Self::Playbook(PlaybookCommand::Run(args)) => Some(&args.connect),
+            Self::Tasks(TasksCommand::Run(args)) => Some(&args.connect),
+            Self::Tasks(TasksCommand::Status(args)) => Some(&args.connect),
+            Self::Playbook(_) | Self::Tasks(_) => None,
+        }
+    }
 }
 
 /// Returns the arguments for a gateway of the client's fabric: the lab's, or the one that the saved
@@ -105,21 +125,21 @@ async fn missing_nodes(admin: AdminArgs, pinged: PingedNodes) -> Option<String> 
 /// # Errors
 /// Fails if the Tokio runtime cannot be started.
 pub fn run(ask: Ask) -> Result<ExitCode, Failure> {
-    let environment = Environment::of_process();
+    let mut environment = Environment::of_process();
+    let context = Contexts::chosen().ok().flatten();
+    let admin = ask.connect().map(|connect| gateway_of(connect, context.as_ref()));
+    let admin = admin.unwrap_or_default();
+    environment.fabric = Some(Arc::new(Gateways(admin.clone())));
     let asked = async {
         let mut console = Console::of_process();
         match ask {
             Ask::Ping(args) => {
-                let context = Contexts::chosen().ok().flatten();
-                let admin = gateway_of(&args.connect, context.as_ref());
                 let expected = expected_regions(admin.clone());
                 let explain = async |pinged| missing_nodes(admin, pinged).await;
                 Box::pin(args.run_explaining(&mut console, &environment, expected, explain)).await
             }
             Ask::Find(mut args) => {
                 if args.is_inventory() {
-                    let context = Contexts::chosen().ok().flatten();
-                    let admin = gateway_of(&args.connect, context.as_ref());
                     args.gateway_region = gateway_region(admin).await;
                 }
                 Box::pin(args.run(&mut console, &environment)).await

@@ -12,6 +12,7 @@ mod examples;
 mod findings;
 mod golden;
 mod identity;
+mod lost_region;
 mod machine;
 mod manual;
 mod schemas;

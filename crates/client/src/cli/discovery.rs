@@ -1,6 +1,6 @@
 //! The options that choose how nodes are found, and discovery with them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::answering::answering;
 use super::options::seconds;
 use super::piped::{self, Piped};
-use super::{CommandError, Verdict};
+use super::reach::{Inquiry, Purpose, Reach};
+use super::{CommandError, ReachArgs, Verdict};
 use crate::client::{Client, is_empty};
 use crate::config::Config;
 use crate::config::sources::{SourceSettings, command_line};
@@ -21,6 +22,7 @@ use crate::discovery::{
     Discovered, GROUP, ListFormat, Method, Source, Validation, Wanted, discover,
 };
 use crate::environment::Environment;
+use crate::fabric::Missing;
 use crate::filter::literal_identities;
 
 /// The options for discovery.
@@ -46,6 +48,9 @@ pub struct DiscoveryArgs {
     /// A file with a list of nodes, as text, .csv, .json or .yaml; - is standard input
     #[arg(long, value_name = "FILE")]
     pub nodes: Option<PathBuf>,
+    /// The regions that may be missing.
+    #[command(flatten)]
+    pub reach: ReachArgs,
     /// The folder at which relative paths in `options` start. By default the working folder.
     #[arg(skip)]
     pub folder: PathBuf,
@@ -58,6 +63,10 @@ pub(super) struct Found {
     pub(super) nodes: Vec<Identity>,
     /// A message for each source that did not answer.
     pub(super) missing: Vec<String>,
+    /// The regions that were not reached.
+    pub(super) reach: Reach,
+    /// True if the nodes answered. Otherwise they were only named.
+    have_answered: bool,
     pub(super) duration: Duration,
 }
 
@@ -71,12 +80,26 @@ pub(super) struct Way {
 
 impl Found {
     /// Returns the verdict of a command that used these nodes. It is partial if a source did not
-    /// answer.
+    /// answer, or if a region was not reached.
     pub(super) fn verdict(&self, verdict: Verdict) -> Verdict {
         match verdict {
             Verdict::Good if !self.missing.is_empty() => Verdict::Partial,
-            Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => verdict,
+            Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => {
+                self.reach.verdict(verdict)
+            }
         }
+    }
+
+    /// Returns what the result lacks.
+    pub(super) fn lacks(&self) -> Missing {
+        let mut lacks = self.reach.missing.clone();
+        lacks.sources.extend(self.missing.iter().cloned());
+        lacks
+    }
+
+    /// Returns the error for the case that there are no nodes.
+    pub(super) fn no_nodes(&self) -> CommandError {
+        self.reach.nothing(CommandError::NoNodes)
     }
 }
 
@@ -120,7 +143,8 @@ impl Way {
         }
         print_warnings(&discovered, console);
         let Discovered { nodes, missing, .. } = discovered;
-        Found { method: self.method, nodes, missing, duration: start.elapsed() }
+        let (reach, duration) = (Reach::default(), start.elapsed());
+        Found { method: self.method, nodes, missing, reach, have_answered: false, duration }
     }
 }
 
@@ -176,21 +200,53 @@ impl DiscoveryArgs {
             client.check_filter(&wanted.filter)?;
         }
         let mut found = way.named(wanted, console).await?;
+        let Wanted { collective, filter, agent, .. } = wanted;
+        let is_broadcast = way.asks_nodes(wanted) && literal_identities(filter, agent).is_none();
+        let mut inquiry = is_broadcast.then(|| self.inquire(client, wanted));
+        let mut heard = Vec::new();
         if way.asks_nodes(wanted) {
             let broadcast = self.broadcast(&client.config);
-            let Wanted { collective, filter, agent, .. } = wanted;
             let answered = discover(client, &broadcast, collective, filter, agent).await?;
+            if have_all_answered(found.as_ref(), filter, &answered) {
+                inquiry = None;
+            }
+            heard.clone_from(&answered.nodes);
             match &mut found {
                 Some(named) => named.narrow(&answered),
                 None => found = Some(answered),
             }
         }
-        let found = way.found(found.unwrap_or_default(), start, console);
+        let mut found = way.found(found.unwrap_or_default(), start, console);
+        found.have_answered = is_broadcast;
+        if let Some(inquiry) = inquiry {
+            found.reach = inquiry.finish(heard.iter().map(Identity::as_str), client, console).await;
+        }
         // After an interrupt during discovery, the nodes must not be asked.
         if client.stop.is_cancelled() {
             return Err(CommandError::Interrupted);
         }
         Ok(found)
+    }
+
+    /// Starts to ask the gateway which regions do not get the request.
+    pub(super) fn inquire(&self, client: &Client, wanted: &Wanted) -> Inquiry {
+        let action = wanted.action.as_deref().map(|action| (wanted.agent.as_str(), action));
+        let timeout = self.discovery_timeout.unwrap_or(client.config.discovery_timeout);
+        self.reach.inquire(client, Purpose { collective: &wanted.collective, action, timeout })
+    }
+
+    /// Adds the regions that were not reached, after some of the nodes did not answer. For nodes that
+    /// were only named, the gateway is not asked earlier: if all of them answer, nothing is missing.
+    pub(super) async fn explain_silence(
+        &self,
+        found: &mut Found,
+        wanted: &Wanted,
+        (client, console): (&Client, &mut Console),
+    ) {
+        if !found.have_answered {
+            let inquiry = self.inquire(client, wanted);
+            found.reach = inquiry.finish(std::iter::empty(), client, console).await;
+        }
     }
 
     /// Finds nodes like [`Self::nodes`], and pings those that were only named. Returns the nodes that
@@ -210,6 +266,9 @@ impl DiscoveryArgs {
         let named = std::mem::take(&mut found.nodes);
         let (here, silent) = answering(named, &wanted.collective, client, console).await?;
         found.nodes = here;
+        if !silent.is_empty() {
+            self.explain_silence(&mut found, wanted, (client, console)).await;
+        }
         Ok((found, silent))
     }
 
@@ -330,6 +389,20 @@ impl DiscoveryArgs {
             .content;
         Ok(Source::List { text, format: ListFormat::of_file(&path), origin: path })
     }
+}
+
+/// Returns true if a list or the filter names the only nodes that can match, and all of them have
+/// answered. No region can then add a node.
+fn have_all_answered(named: Option<&Discovered>, filter: &Filter, answered: &Discovered) -> bool {
+    let answered: BTreeSet<_> = answered.nodes.iter().map(Identity::as_str).collect();
+    named.is_some_and(|named| named.nodes.iter().all(|node| answered.contains(node.as_str())))
+        || names_only(filter, &answered)
+}
+
+/// Returns true if the filter selects nodes by name, and all of them are among `answered`.
+pub(super) fn names_only(filter: &Filter, answered: &BTreeSet<&str>) -> bool {
+    let has_answered = |name: &String| !name.starts_with('/') && answered.contains(name.as_str());
+    !filter.identity.is_empty() && filter.identity.iter().all(has_answered)
 }
 
 fn stdin(console: &mut Console) -> Result<Source, CommandError> {

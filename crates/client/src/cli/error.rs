@@ -165,6 +165,9 @@ pub enum CommandError {
     /// No node answered.
     #[error("no responses received")]
     NoResponses,
+    /// The command found nothing, but did not reach all regions.
+    #[error("{0}, but regions may be missing")]
+    Incomplete(Box<Self>),
     /// The user interrupted the command before it had results.
     #[error("interrupted")]
     Interrupted,
@@ -237,6 +240,7 @@ impl CommandError {
             | Self::Call(_)
             | Self::Task(_)
             | Self::TaskSource(_)
+            | Self::Incomplete(_)
             | Self::Interrupted
             | Self::Output(_) => Verdict::Partial,
         }

@@ -74,7 +74,7 @@ impl FactsArgs {
     ) -> Result<Verdict, CommandError> {
         let (results, found) = self.gather(client, console).await?;
         if results.stats.responses() == 0 {
-            return Err(CommandError::NoResponses);
+            return Err(found.reach.nothing(CommandError::NoResponses));
         }
         for reply in results.replies.iter().filter(|reply| !reply.status.is_ok()) {
             console.warn(&format!("{} failed: {}", reply.sender, reply.message));
@@ -89,7 +89,7 @@ impl FactsArgs {
                 true => verbose_footer(&results.stats, console.style),
                 false => footer(&results.stats, console.style),
             };
-            console.print(&format!("{report}{footer}"))?;
+            console.print(&format!("{report}{footer}{}", found.lacks().footer()))?;
         }
         Ok(found.verdict(Verdict::of(&results.stats)))
     }
@@ -99,10 +99,10 @@ impl FactsArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<(Results, Found), CommandError> {
-        let wanted = self.filter.wanted(AGENT, &client.config)?;
-        let found = self.discovery.nodes(client, &wanted, console).await?;
+        let wanted = self.filter.wanted_for(AGENT, ACTION, &client.config)?;
+        let mut found = self.discovery.nodes(client, &wanted, console).await?;
         if found.nodes.is_empty() {
-            return Err(CommandError::NoNodes);
+            return Err(found.no_nodes());
         }
         let ddl = find(AGENT, &[])?;
         let listen = self.discovery.discovery_timeout.unwrap_or(client.config.discovery_timeout);
@@ -118,6 +118,9 @@ impl FactsArgs {
         let bar = !self.format.is_document();
         let mut results = call_with_bar(client, &request, bar, console).await?;
         results.stats.discover_time = found.duration;
+        if !results.stats.no_responses.is_empty() {
+            self.discovery.explain_silence(&mut found, &wanted, (client, console)).await;
+        }
         Ok((results, found))
     }
 }

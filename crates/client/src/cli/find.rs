@@ -84,7 +84,7 @@ impl FindArgs {
         let found = match way.asks_nodes(&wanted) {
             false => way.look_up(&wanted, console).await,
             true => {
-                let mut client = connected(profile, console).await?;
+                let mut client = connected(profile, &self.connect, console, environment).await?;
                 let found = self.discovery.follow(way, &mut client, &wanted, console).await;
                 client.close().await;
                 found
@@ -129,7 +129,7 @@ impl FindArgs {
             console.warn(&format!("left out {node}, which does not answer"));
         }
         match (nodes.is_empty(), silent.is_empty()) {
-            (true, _) => Err(CommandError::NoNodes),
+            (true, _) => Err(found.no_nodes()),
             (false, true) => Ok(found.verdict(Verdict::Good)),
             (false, false) => Ok(Verdict::Partial),
         }
@@ -165,7 +165,7 @@ impl FindArgs {
             ));
         }
         match nodes.is_empty() {
-            true => Err(CommandError::NoNodes),
+            true => Err(found.no_nodes()),
             false => Ok(found.verdict(Verdict::Good)),
         }
     }

@@ -91,9 +91,20 @@ impl FilterArgs {
         Ok(Wanted {
             collective: config.collective(self.target.as_deref())?,
             agent: agent.to_owned(),
+            action: None,
             filter: self.filter(Some(agent))?,
             written: self.words().written(Some(agent))?,
         })
+    }
+
+    /// Returns the nodes that these options select, for an action of `agent`.
+    pub(super) fn wanted_for(
+        &self,
+        agent: &str,
+        action: &str,
+        config: &Config,
+    ) -> Result<Wanted, CommandError> {
+        Ok(Wanted { action: Some(action.to_owned()), ..self.wanted(agent, config)? })
     }
 
     fn words(&self) -> FilterWords {

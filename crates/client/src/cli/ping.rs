@@ -7,17 +7,21 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::Instant;
 
+use super::discovery::names_only;
+use super::names::plain_names;
 use super::options::seconds;
+use super::reach::{Purpose, Reach};
 use super::{
-    CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
-    conclude, with_client,
+    CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, ReachArgs,
+    Verdict, conclude, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
 use crate::discovery::{Continue, Pong, WINDOW, ping};
 use crate::environment::Environment;
+use crate::fabric::{Missing, MissingRegion};
 use crate::render::{PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
-use crate::text::clean_line;
+use crate::text::{clean_line, is_plain_name};
 
 /// Options of `antiphon ping`.
 #[derive(Clone, Debug, Default, Args)]
@@ -31,6 +35,9 @@ pub struct PingArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
+    /// The regions that may be missing.
+    #[command(flatten)]
+    pub reach: ReachArgs,
     /// Stop after this number of replies
     #[arg(long, value_name = "N")]
     pub expect: Option<usize>,
@@ -77,14 +84,13 @@ impl PingArgs {
             return conclude(Err(error), console);
         }
         let work = async |client: &mut Client, console: &mut Console| {
-            let outcome = self.collect(client, console, start).await?;
-            let verdict = self.conclude(&outcome, console)?;
+            let (outcome, mut reach) = self.collect_all(client, console, start).await?;
             let asked_all = self.expect.is_none()
                 && !client.stop.is_cancelled()
                 && client.config.federations.is_empty()
                 && self.filter.filter(None)?.is_empty();
-            if verdict != Verdict::Good || !asked_all {
-                return Ok(verdict);
+            if outcome.answers.is_empty() || !asked_all {
+                return self.conclude(&outcome, &reach, console);
             }
             let region = |answer: &PingAnswer| client.region(&answer.sender).map(str::to_owned);
             let senders = outcome.answers.iter().map(region).collect();
@@ -92,13 +98,13 @@ impl PingArgs {
             let mut expected = expected.await;
             let own = self.connect.configured_region(&client.config, environment);
             expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
-            let missing = expected.missing(&collective, &senders);
-            let verdict = if missing.is_empty() { verdict } else { Verdict::Partial };
-            if !missing.is_empty() {
-                let regions = if missing.len() == 1 { "region" } else { "regions" };
-                let missing = missing.join(", ");
-                console
-                    .say(&format!("no node of {regions} {missing} answered: see antiphon check"));
+            let silent = expected.missing(&collective, &senders);
+            reach.missing.add(without_answers(&silent));
+            let verdict = self.conclude(&outcome, &reach, console)?;
+            if !silent.is_empty() {
+                let regions = if silent.len() == 1 { "region" } else { "regions" };
+                let silent = silent.join(", ");
+                console.say(&format!("no node of {regions} {silent} answered: see antiphon check"));
             }
             let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
             let last = outcome.answers.iter().map(|answer| answer.delay).max();
@@ -122,8 +128,30 @@ impl PingArgs {
         console: &mut Console,
         start: Instant,
     ) -> Result<Verdict, CommandError> {
+        let (outcome, reach) = self.collect_all(client, console, start).await?;
+        self.conclude(&outcome, &reach, console)
+    }
+
+    /// Pings the nodes, and finds out which regions were not reached, unless all nodes that the user
+    /// expects have answered.
+    async fn collect_all(
+        &self,
+        client: &mut Client,
+        console: &mut Console,
+        start: Instant,
+    ) -> Result<(PingOutcome, Reach), CommandError> {
+        let collective = &client.config.collective(self.filter.target.as_deref())?;
+        let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
+        let inquiry = self.reach.inquire(client, Purpose { collective, action: None, timeout });
         let outcome = self.collect(client, console, start).await?;
-        self.conclude(&outcome, console)
+        let answered = outcome.answers.iter().map(|answer| answer.sender.as_str()).collect();
+        let is_enough = self.expect.is_some_and(|expected| outcome.answers.len() >= expected);
+        let reach = if is_enough || names_only(&self.filter.filter(None)?, &answered) {
+            Reach::default()
+        } else {
+            inquiry.finish(answered.into_iter(), client, console).await
+        };
+        Ok((outcome, reach))
     }
 
     /// Pings the nodes. Prints each answer at once, unless a document is wanted.
@@ -159,6 +187,8 @@ impl PingArgs {
     fn show(&self, answer: &PingAnswer, console: &mut Console) -> std::io::Result<()> {
         match (self.format.is_document() || self.silent, self.names) {
             (true, _) => Ok(()),
+            // The warning follows at the end.
+            (false, true) if !is_plain_name(&answer.sender) => Ok(()),
             (false, true) => console.print(&format!("{}\n", answer.sender)),
             (false, false) => console.print(&ping_line(answer)),
         }
@@ -167,17 +197,32 @@ impl PingArgs {
     fn conclude(
         &self,
         outcome: &PingOutcome,
+        reach: &Reach,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
+        let is_short = self.expect.is_some_and(|expected| outcome.answers.len() < expected);
+        let mut verdict = if is_short { Verdict::Partial } else { reach.verdict(Verdict::Good) };
         if self.format.is_document() {
-            console.print(&self.format.write(&ping_document(outcome), 3))?;
-        } else if !self.names {
+            console.print(&self.format.write(&ping_document(outcome, reach.missing.clone()), 3))?;
+        } else if self.names {
+            let names = outcome.answers.iter().map(|answer| answer.sender.as_str());
+            (_, verdict) = plain_names(names, verdict, console);
+        } else {
             console.print(&ping_summary(outcome))?;
         }
-        match (outcome.answers.len(), self.expect) {
-            (0, _) => Err(CommandError::NoResponses),
-            (count, Some(expected)) if count < expected => Ok(Verdict::Partial),
-            _ => Ok(Verdict::Good),
+        if outcome.answers.is_empty() {
+            return Err(reach.nothing(CommandError::NoResponses));
         }
+        Ok(verdict)
     }
+}
+
+/// Returns the entries for regions that were reached, but whose nodes did not answer.
+fn without_answers(regions: &[&str]) -> Missing {
+    let missing = |region: &&str| MissingRegion {
+        region: (*region).to_owned(),
+        reason: "none of its nodes answered".to_owned(),
+        is_in_doubt: false,
+    };
+    Missing { regions: regions.iter().map(missing).collect(), ..Missing::default() }
 }

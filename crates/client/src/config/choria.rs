@@ -78,6 +78,7 @@ impl Reader<'_> {
                 .boolean("plugin.security.support_legacy_certificates", false)
                 || settings.text("plugin.security.provider").is_none_or(|name| name == "puppet"),
             require_filter: settings.boolean("plugin.choria.require_client_filter", false),
+            allow_missing_regions: settings.list("plugin.antiphon.allow_missing_regions"),
             colour: settings.boolean("color", true),
             sources: SourceSettings::of_choria(settings, config.tls.as_ref(), self.environment),
             ignored_lines: settings.ignored_lines().to_vec(),

@@ -33,6 +33,8 @@ pub struct Profile {
     pub legacy_certificates: bool,
     /// True if every request to all nodes needs a filter.
     pub require_filter: bool,
+    /// The regions that may be missing from results, or `all`.
+    pub allow_missing_regions: Vec<String>,
     /// True if the output may be coloured.
     pub colour: bool,
     /// The sources in which nodes can be found without asking them.
@@ -52,6 +54,7 @@ impl From<Config> for Profile {
             handshake_first: false,
             legacy_certificates: false,
             require_filter: false,
+            allow_missing_regions: Vec::new(),
             colour: true,
             sources: SourceSettings::default(),
             ignored_lines: Vec::new(),
@@ -107,6 +110,7 @@ impl Profile {
     pub(super) fn into_config(self) -> Result<Config, ConfigError> {
         let plain = Self {
             colour: self.colour,
+            allow_missing_regions: self.allow_missing_regions.clone(),
             legacy_certificates: self.legacy_certificates,
             sources: self.sources.clone(),
             ignored_lines: self.ignored_lines.clone(),

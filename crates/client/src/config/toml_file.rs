@@ -87,6 +87,7 @@ fn profile(root: &Table<'_>, path: &Path, environment: &Environment) -> Option<P
     let discovery_window = discovery.flag("window").or(false);
     let sources = SourceSettings::of_toml(root, tls.as_ref());
     let require_filter = root.flag("require_filter").or(false);
+    let allow_missing_regions = root.texts("allow_missing_regions").or_default();
     let config = Config {
         origin: path.to_owned(),
         identity: identity.unwrap_or_else(|| host_name(environment)),
@@ -111,6 +112,7 @@ fn profile(root: &Table<'_>, path: &Path, environment: &Environment) -> Option<P
     Some(Profile {
         credentials,
         require_filter,
+        allow_missing_regions,
         handshake_first,
         legacy_certificates,
         sources,

@@ -40,6 +40,8 @@ pub(crate) struct Wanted {
     pub(crate) collective: Collective,
     /// An agent that the nodes need.
     pub(crate) agent: String,
+    /// The action that the nodes will run. `None` if they are only looked for.
+    pub(crate) action: Option<String>,
     /// The conditions in the form that nodes read correctly.
     pub(crate) filter: Filter,
     /// The conditions as the user wrote them, for other sources of nodes.
@@ -53,7 +55,7 @@ impl Source {
     /// # Errors
     /// Returns an error if the source cannot be read or does not answer.
     pub(crate) async fn find(&self, wanted: &Wanted) -> Result<Discovered, DiscoveryError> {
-        let Wanted { collective, agent, filter, written } = wanted;
+        let Wanted { collective, agent, filter, written, .. } = wanted;
         match self {
             Self::List { text, format, origin } => Ok(parse_list(text, *format, origin)?),
             Self::PuppetDb { sources, query: Some(query) } => {

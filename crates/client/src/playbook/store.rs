@@ -157,10 +157,7 @@ impl Store {
     /// # Errors
     /// Returns [`StoreError::NoPlace`] if neither `XDG_STATE_HOME` nor `HOME` is set.
     pub fn of(environment: &Environment) -> Result<Self, StoreError> {
-        let state = environment.get("XDG_STATE_HOME").map(PathBuf::from);
-        let home = || environment.get("HOME").map(|home| Path::new(home).join(".local/state"));
-        let state = state.filter(|state| state.is_absolute()).or_else(home);
-        Ok(Self(state.ok_or(StoreError::NoPlace)?.join("antiphon")))
+        environment.state_folder().map(Self).ok_or(StoreError::NoPlace)
     }
 
     fn runs(&self) -> PathBuf {

@@ -6,6 +6,7 @@ use antiphon_output::document::json;
 use serde::Serialize;
 
 use super::duration::whole_ms;
+use crate::fabric::Missing;
 
 /// One answer to a discovery ping.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +32,8 @@ struct Document<'a> {
     count: usize,
     overhead: u64,
     replies: Vec<Reply<'a>>,
+    #[serde(flatten)]
+    missing: Missing,
 }
 
 #[derive(Serialize)]
@@ -68,11 +71,11 @@ pub fn ping_summary(outcome: &PingOutcome) -> String {
 ///
 /// Choria's own `ping` has no JSON output. The keys are those of Choria's other commands.
 pub fn ping_json(outcome: &PingOutcome) -> String {
-    json(&ping_document(outcome), 3)
+    json(&ping_document(outcome, Missing::default()), 3)
 }
 
 /// Returns the document that [`ping_json`] writes.
-pub(crate) fn ping_document(outcome: &PingOutcome) -> impl Serialize {
+pub(crate) fn ping_document(outcome: &PingOutcome, missing: Missing) -> impl Serialize {
     let replies = outcome
         .answers
         .iter()
@@ -81,6 +84,7 @@ pub(crate) fn ping_document(outcome: &PingOutcome) -> impl Serialize {
         count: outcome.answers.len(),
         overhead: nanoseconds(outcome.overhead),
         replies: replies.collect(),
+        missing,
     }
 }
 

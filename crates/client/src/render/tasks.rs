@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::style::Style;
+use crate::fabric::Missing;
 use crate::tasks::{Outcome, State, TaskId};
 
 /// The states in the order of the columns in the summary.
@@ -58,6 +59,8 @@ pub struct TaskRunDocument<'a> {
     regions: BTreeMap<&'a str, Tally>,
     /// The number of nodes in each state.
     total: Tally,
+    #[serde(flatten)]
+    missing: Missing,
 }
 
 /// One node.
@@ -117,11 +120,11 @@ impl TaskRun<'_> {
 
     /// Returns the run as a JSON document.
     pub fn json(&self) -> String {
-        json(&self.document(), 2)
+        json(&self.document(Missing::default()), 2)
     }
 
     /// Returns the document that [`json`](Self::json) writes.
-    pub(crate) fn document(&self) -> TaskRunDocument<'_> {
+    pub(crate) fn document(&self, missing: Missing) -> TaskRunDocument<'_> {
         let (total, regions) = self.tally();
         let nodes = self.outcomes.iter().map(|(region, outcome)| Node {
             node: outcome.node.as_str(),
@@ -142,6 +145,7 @@ impl TaskRun<'_> {
             nodes: nodes.collect(),
             regions,
             total,
+            missing,
         }
     }
 

@@ -15,6 +15,7 @@ mod golden;
 mod keys;
 mod nodes;
 mod playbook;
+mod reach;
 mod real;
 mod req;
 mod secrets;

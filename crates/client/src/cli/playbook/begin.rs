@@ -13,7 +13,7 @@ use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
-use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client};
+use crate::cli::{CommandError, ConnectArgs, FormatArgs, ReachArgs, Verdict, client};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
@@ -37,6 +37,9 @@ pub struct RunPlaybookArgs {
     /// The fact that contains a node's region [default: the region that its gateway reports]
     #[arg(long, value_name = "FACT")]
     pub region_fact: Option<String>,
+    /// The regions that may be missing.
+    #[command(flatten)]
+    pub reach: ReachArgs,
     /// The source of tasks.
     #[command(flatten)]
     pub tasks: TasksFromArgs,
@@ -139,6 +142,7 @@ impl RunPlaybookArgs {
             folder: &prepared.folder,
             own_region: &own_region(&self.connect, &prepared.config, environment)?,
             region_fact: self.region_fact.as_deref(),
+            reach: &self.reach,
         };
         let found = find(&prepared, &context, &mut client, console).await?;
         let begun = prepared.begun(found, (&self.connect, &self.tasks), &client, environment)?;

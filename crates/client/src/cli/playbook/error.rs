@@ -27,6 +27,11 @@ pub(super) enum PlaybookError {
     /// The nodes of a node set cannot be found, or do not meet its requirements.
     #[error("node set {set}: {detail}")]
     Nodes { set: String, detail: String },
+    /// A region that may have nodes of a node set was not reached.
+    #[error(
+        "node set {set} may lack nodes of other regions; to go on without them, add --allow-missing-regions {allow}"
+    )]
+    Unreached { set: String, allow: String },
     /// The nodes cannot be divided into waves.
     #[error("step {step:?}, rollout: {detail}")]
     Waves { step: String, detail: String },
@@ -95,6 +100,7 @@ impl PlaybookError {
             Self::Read { .. }
             | Self::Origin(_)
             | Self::Nodes { .. }
+            | Self::Unreached { .. }
             | Self::Waves { .. }
             | Self::Store(_)
             | Self::NobodyToAsk { .. }
@@ -108,7 +114,7 @@ impl PlaybookError {
         match self {
             Self::Command(error) => error.verdict(),
             Self::Masked { verdict, .. } => *verdict,
-            Self::Drive { .. } => Verdict::Partial,
+            Self::Drive { .. } | Self::Unreached { .. } => Verdict::Partial,
             Self::Store(StoreError::Running { .. } | StoreError::Locked { .. }) => Verdict::Partial,
             Self::Read { .. }
             | Self::Wrong { .. }

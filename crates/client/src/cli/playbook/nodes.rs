@@ -11,9 +11,11 @@ use serde_json::Map;
 
 use super::PlaybookError;
 use crate::cli::answering::answering;
-use crate::cli::{DiscoveryArgs, FilterArgs};
+use crate::cli::reach::Reach;
+use crate::cli::{DiscoveryArgs, FilterArgs, ReachArgs};
 use crate::client::Client;
 use crate::console::Console;
+use crate::fabric::Missing;
 use crate::limit::{Limit, Pick};
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
 use crate::program::{Program, Variables};
@@ -35,6 +37,8 @@ pub(super) struct Found {
     pub(super) fleet: Fleet,
     /// The collectives of nodes that are not asked in the main collective.
     pub(super) collectives: BTreeMap<Name, String>,
+    /// The regions that were not reached, which the user accepts.
+    pub(super) missing: Missing,
 }
 
 /// The settings for finding nodes.
@@ -45,6 +49,8 @@ pub(super) struct SearchContext<'a> {
     pub(super) own_region: &'a str,
     /// The name of a fact that contains the region instead.
     pub(super) region_fact: Option<&'a str>,
+    /// The regions that may be missing.
+    pub(super) reach: &'a ReachArgs,
 }
 
 /// Finds all nodes that the steps of a playbook use.
@@ -61,11 +67,15 @@ pub(super) async fn find_nodes(
     for (name, set) in playbook.nodes.iter().filter(|(name, _)| used.contains(name)) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
-        let mut nodes =
+        let (mut nodes, reach) =
             one_set(&set, context, client, console).await.map_err(|error| match error {
                 SetError::Wrong(detail) => wrong(detail),
                 SetError::Command(error) => error.into(),
             })?;
+        if reach.is_partial() {
+            return Err(PlaybookError::Unreached { set: name.clone(), allow: reach.to_allow() });
+        }
+        found.missing.add(reach.missing);
         if nodes.len() < set.at_least {
             let detail = format!("found {} nodes, but at_least is {}", nodes.len(), set.at_least);
             return Err(wrong(detail));
@@ -100,7 +110,7 @@ async fn one_set(
     context: &SearchContext<'_>,
     client: &mut Client,
     console: &mut Console,
-) -> Result<Vec<Identity>, SetError> {
+) -> Result<(Vec<Identity>, Reach), SetError> {
     let wrong = SetError::Command;
     let words = FilterArgs {
         facts: set.facts.clone(),
@@ -112,11 +122,16 @@ async fn one_set(
         ..FilterArgs::default()
     };
     let wanted = words.wanted(AGENT, &client.config).map_err(wrong)?;
+    let way = DiscoveryArgs { reach: context.reach.clone(), ..DiscoveryArgs::default() };
     if !set.command.is_empty() {
         let names = printed(&set.command, context.folder).await.map_err(SetError::Wrong)?;
         let answered =
             answering(names, &wanted.collective, client, console).await.map_err(wrong)?;
-        return Ok(without_silent(answered, console));
+        let mut reach = Reach::default();
+        if !answered.1.is_empty() {
+            reach = way.inquire(client, &wanted).finish(std::iter::empty(), client, console).await;
+        }
+        return Ok((without_silent(answered, console), reach));
     }
     let method = match set.source {
         NodeSource::Nodes => "broadcast",
@@ -130,12 +145,12 @@ async fn one_set(
         query: set.query.clone(),
         nodes: set.list.as_ref().map(|list| context.folder.join(list)),
         folder: context.folder.to_owned(),
-        ..DiscoveryArgs::default()
+        ..way
     };
     let (found, silent) = way.answering_nodes(client, &wanted, console).await.map_err(wrong)?;
     // A run would not notice the nodes that are missing.
     match &*found.missing {
-        [] => Ok(without_silent((found.nodes, silent), console)),
+        [] => Ok((without_silent((found.nodes, silent), console), found.reach)),
         missing => Err(SetError::Wrong(missing.join("; "))),
     }
 }

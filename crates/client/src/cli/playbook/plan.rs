@@ -13,9 +13,10 @@ use serde_json::{Map, Value};
 use super::begin::{Prepared, find, own_region};
 use super::nodes::SearchContext;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
-use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
+use crate::cli::{ConnectArgs, FormatArgs, ReachArgs, Verdict, client};
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::fabric::Missing;
 use crate::playbook::{Playbook, Secrets, Setup, check, some_nodes};
 use crate::text::clean;
 
@@ -48,6 +49,9 @@ pub struct PlanArgs {
     /// The fact that contains a node's region [default: the region that its gateway reports]
     #[arg(long, value_name = "FACT")]
     pub region_fact: Option<String>,
+    /// The regions that may be missing.
+    #[command(flatten)]
+    pub reach: ReachArgs,
     /// The source of tasks.
     #[command(flatten)]
     pub tasks: TasksFromArgs,
@@ -67,6 +71,8 @@ pub struct PlanDocument<'a> {
     playbook: &'a str,
     /// All steps. Nested steps follow their outer step.
     steps: &'a [Planned],
+    #[serde(flatten)]
+    missing: Missing,
 }
 
 /// The plan for one step.
@@ -151,8 +157,10 @@ impl PlanArgs {
             folder: &prepared.folder,
             own_region: &own_region(&self.connect, &prepared.config, environment)?,
             region_fact: self.region_fact.as_deref(),
+            reach: &self.reach,
         };
         let found = find(&prepared, &context, &mut client, console).await;
+        let missing = found.as_ref().map(|found| found.missing.clone()).unwrap_or_default();
         let begun = match found {
             Ok(found) => prepared.begun(found, (&self.connect, &self.tasks), &client, environment),
             Err(error) => Err(error),
@@ -162,12 +170,13 @@ impl PlanArgs {
         warn_of_missing_facts(&planned, console);
         match self.format.is_document() {
             true => {
-                let document = PlanDocument { playbook: &prepared.playbook.name, steps: &planned };
+                let document =
+                    PlanDocument { playbook: &prepared.playbook.name, steps: &planned, missing };
                 console.print(&self.format.write(&sorted(&document), 2))?;
             }
             false => {
                 let named = if self.verbose { usize::MAX } else { NAMED };
-                console.print(&clean(&text(&planned, named)))?;
+                console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
             }
         }
         Ok(Verdict::Good)

@@ -4,6 +4,7 @@ use antiphon_wire::{Filter, Identity};
 use serde_json::{Map, Value};
 
 use super::super::discovery::Found;
+use super::super::names::plain_names;
 use super::super::progress::call_with_bar;
 use super::super::{CommandError, Verdict};
 use super::ReqArgs;
@@ -12,8 +13,9 @@ use crate::config::Config;
 use crate::console::Console;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
+use crate::fabric::Missing;
 use crate::limit::Limit;
-use crate::render::{self, Show};
+use crate::render::{self, Show, Style};
 use crate::results::Results;
 use crate::rpc::{Call, send_only};
 
@@ -45,7 +47,7 @@ impl ReqArgs {
         Ok(Plan {
             data: action.inputs(&self.inputs)?,
             action,
-            wanted: self.filter.wanted(&self.agent, config)?,
+            wanted: self.filter.wanted_for(&self.agent, &self.action, config)?,
             limit: self.batch.limit()?,
             ddl,
         })
@@ -58,7 +60,7 @@ impl ReqArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
-        let found = match plan.ddl.metadata.service {
+        let mut found = match plan.ddl.metadata.service {
             true => None,
             false => Some(self.nodes(plan, client, console).await?),
         };
@@ -66,7 +68,7 @@ impl ReqArgs {
         if let Some(reply_to) = &self.reply_to {
             let id = send_only(client, &request, reply_to).await?;
             console.print(&format!("{id}\n"))?;
-            return Ok(Verdict::Good);
+            return Ok(found.map_or(Verdict::Good, |found| found.verdict(Verdict::Good)));
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut results = call_with_bar(client, &request, bar, console).await?;
@@ -75,8 +77,15 @@ impl ReqArgs {
         if self.sort {
             results.replies.sort_by(|a, b| a.sender.cmp(&b.sender));
         }
-        console.print(&self.text(&results, &plan.action, console))?;
-        let verdict = Verdict::of(&results.stats);
+        if let Some(found) = found.as_mut().filter(|_| !results.stats.no_responses.is_empty()) {
+            self.discovery.explain_silence(found, &plan.wanted, (client, console)).await;
+        }
+        let mut verdict = Verdict::of(&results.stats);
+        let mut text = self.text(&results, &plan.action, found.as_ref(), console.style);
+        if self.senders {
+            (text, verdict) = plain_names(text.lines(), verdict, console);
+        }
+        console.print(&text)?;
         Ok(found.map_or(verdict, |found| found.verdict(verdict)))
     }
 
@@ -95,7 +104,7 @@ impl ReqArgs {
         if let Some(limit) = plan.limit {
             found.nodes = limit.apply(found.nodes, self.batch.pick(client.config.limit_random));
         }
-        if found.nodes.is_empty() { Err(CommandError::NoNodes) } else { Ok(found) }
+        if found.nodes.is_empty() { Err(found.no_nodes()) } else { Ok(found) }
     }
 
     fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {
@@ -116,21 +125,27 @@ impl ReqArgs {
         self.format.is_document() || self.senders
     }
 
-    fn text(&self, results: &Results, action: &Action, console: &Console) -> String {
+    fn text(
+        &self,
+        results: &Results,
+        action: &Action,
+        found: Option<&Found>,
+        style: Style,
+    ) -> String {
+        let missing: Missing = found.map(Found::lacks).unwrap_or_default();
         if self.senders {
             let show = if self.display.is_some() { self.show() } else { Show::All };
             return render::senders(results, action, show);
         }
         if self.format.is_document() {
-            return self.format.write(&render::results_document(results, action), 3);
+            return self.format.write(&render::results_document(results, action, missing), 3);
         }
-        let style = console.style;
         let footer = match self.verbose {
             true => render::verbose_footer(&results.stats, style),
             false => render::footer(&results.stats, style),
         };
         let replies = render::replies(results, action, self.show(), self.verbose, style);
         let summaries = render::summaries(results, action, style);
-        format!("{replies}{summaries}\n{footer}")
+        format!("{replies}{summaries}\n{footer}{}", missing.footer())
     }
 }

@@ -5,6 +5,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use super::super::{CommandError, FormatArgs, Verdict};
 use crate::client::Client;
 use crate::console::Console;
+use crate::fabric::Missing;
 use crate::render::TaskRun;
 use crate::tasks::{Event, Outcome, State, TaskId};
 
@@ -73,10 +74,12 @@ impl Bar {
 }
 
 /// The options for the report.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Display {
     pub(super) format: FormatArgs,
     pub(super) all: bool,
+    /// The parts that the result lacks.
+    pub(super) missing: Missing,
 }
 
 /// Prints the output of nodes and a summary. If tasks are still running, also prints the command
@@ -94,12 +97,16 @@ pub(super) fn report(
     let count = |state| outcomes.iter().filter(|outcome| outcome.state == state).count();
     let running = count(State::Running);
     if display.format.is_document() {
-        console.print(&display.format.write(&run.document(), 2))?;
+        console.print(&display.format.write(&run.document(display.missing), 2))?;
     } else {
         let style = console.style;
         let nodes = run.nodes(display.all, style);
         let between = if nodes.is_empty() { "" } else { "\n" };
-        console.print(&format!("{nodes}{between}{}", run.summary(style)))?;
+        console.print(&format!(
+            "{nodes}{between}{}{}",
+            run.summary(style),
+            display.missing.footer()
+        ))?;
     }
     if running > 0 {
         console.say(&format!(

@@ -147,7 +147,7 @@ impl RunArgs {
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
         let Plan { task, inputs, limit, region } = plan;
-        let wanted = self.filter.wanted(AGENT, &client.config)?;
+        let wanted = self.filter.wanted_for(AGENT, "run_no_wait", &client.config)?;
         let run = Run {
             id: TaskId::random().map_err(tasks::TaskError::from)?,
             task,
@@ -166,13 +166,13 @@ impl RunArgs {
         nodes.sort();
         let count = nodes.len();
         if count == 0 && silent.is_empty() {
-            return Err(CommandError::NoNodes);
+            return Err(found.no_nodes());
         }
         console.say(&format!("Running {} on {count} nodes, task id {}", task.name, run.id));
         let mut outcomes = self.all(&run, &nodes, client, console).await?;
         mask(&mut outcomes, inputs);
         outcomes.extend(silent.into_iter().map(Outcome::absent));
-        let display = Display { format: self.format, all: self.verbose };
+        let display = Display { format: self.format, all: self.verbose, missing: found.lacks() };
         let verdict = report(&run.id, &outcomes, region, display, (client, console))?;
         Ok(found.verdict(verdict))
     }

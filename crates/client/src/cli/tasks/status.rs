@@ -63,11 +63,11 @@ impl StatusArgs {
         environment: &Environment,
     ) -> Result<Verdict, CommandError> {
         let region = self.connect.own_region(&client.config, environment)?;
-        let wanted = self.filter.wanted(AGENT, &client.config)?;
-        let found = self.discovery.nodes(client, &wanted, console).await?;
+        let wanted = self.filter.wanted_for(AGENT, "task_status", &client.config)?;
+        let mut found = self.discovery.nodes(client, &wanted, console).await?;
         let (collective, nodes) = (&wanted.collective, &found.nodes);
         if nodes.is_empty() {
-            return Err(CommandError::NoNodes);
+            return Err(found.no_nodes());
         }
         let mut trouble = |event: Event<'_>| {
             if let Event::Trouble(trouble) = event {
@@ -75,10 +75,14 @@ impl StatusArgs {
             }
         };
         let mut outcomes = tasks::look(client, &self.id, collective, nodes, &mut trouble).await?;
+        if outcomes.iter().any(|outcome| outcome.state == State::Silent) {
+            self.discovery.explain_silence(&mut found, &wanted, (client, console)).await;
+        }
         let asked = outcomes.len();
         outcomes.retain(|outcome| outcome.state != State::NotRun);
         if outcomes.is_empty() {
-            return Err(CommandError::UnknownTask { id: self.id.clone(), nodes: asked });
+            let unknown = CommandError::UnknownTask { id: self.id.clone(), nodes: asked };
+            return Err(found.reach.nothing(unknown));
         }
         let running = outcomes.iter().filter(|outcome| outcome.state == State::Running);
         let running: Vec<_> = running.map(|outcome| outcome.node.clone()).collect();
@@ -92,7 +96,7 @@ impl StatusArgs {
             outcomes.extend(followed?);
             outcomes.sort_by(|outcome, other| outcome.node.cmp(&other.node));
         }
-        let display = Display { format: self.format, all: self.verbose };
+        let display = Display { format: self.format, all: self.verbose, missing: found.lacks() };
         let verdict = report(&self.id, &outcomes, &region, display, (client, console))?;
         Ok(found.verdict(verdict))
     }

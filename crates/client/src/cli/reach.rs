@@ -1,0 +1,133 @@
+//! Finds out which regions a command did not reach, and whether the user accepts that.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antiphon_wire::Collective;
+use clap::Args;
+use tokio::task::JoinSet;
+
+use super::{CommandError, Verdict};
+use crate::client::Client;
+use crate::console::Console;
+use crate::fabric::{Missing, MissingRegion, ReachQuery};
+
+/// The name that accepts every missing region, and a gateway that does not answer.
+const ALL: &str = "all";
+
+/// The option that accepts missing regions.
+#[derive(Clone, Debug, Default, Args)]
+pub struct ReachArgs {
+    /// Accept that these regions cannot be reached, or all [default: as configured]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    pub allow_missing_regions: Vec<String>,
+}
+
+/// The request whose way to other regions is examined.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Purpose<'a> {
+    pub(super) collective: &'a Collective,
+    /// The agent and its action. `None` for a discovery ping.
+    pub(super) action: Option<(&'a str, &'a str)>,
+    pub(super) timeout: Duration,
+}
+
+/// A question to the gateway, which runs while the nodes are asked. Dropping it cancels the question.
+pub(super) struct Inquiry {
+    answer: JoinSet<Result<Vec<MissingRegion>, String>>,
+    allowed: Vec<String>,
+}
+
+/// The regions that a command did not reach.
+#[derive(Debug, Default)]
+pub(super) struct Reach {
+    pub(super) missing: Missing,
+    allowed: Vec<String>,
+}
+
+impl ReachArgs {
+    /// Starts to ask the gateway, if the client has one.
+    pub(super) fn inquire(&self, client: &Client, purpose: Purpose<'_>) -> Inquiry {
+        let mut answer = JoinSet::new();
+        // A client of Choria Federation names the regions itself.
+        if let Some(fabric) =
+            client.fabric.as_ref().filter(|_| client.config.federations.is_empty())
+        {
+            let (agent, action) = purpose.action.unzip();
+            answer.spawn(fabric.unreached(ReachQuery {
+                region: client.own_region.clone(),
+                caller: client.signer().caller().to_string(),
+                collective: purpose.collective.clone(),
+                agent: agent.unwrap_or("discovery").to_owned(),
+                action: action.map(str::to_owned),
+                timeout: purpose.timeout,
+            }));
+        }
+        let allowed = self.allow_missing_regions.iter().chain(&client.allow_missing_regions);
+        Inquiry { answer, allowed: allowed.cloned().collect() }
+    }
+}
+
+impl Inquiry {
+    /// Waits for the gateway's answer, and prints a warning for each missing region. `answered`
+    /// contains the nodes that answered the request.
+    pub(super) async fn finish<'a>(
+        mut self,
+        answered: impl Iterator<Item = &'a str>,
+        client: &Client,
+        console: &mut Console,
+    ) -> Reach {
+        let heard: BTreeSet<_> = answered.filter_map(|node| client.region(node)).collect();
+        let answer = tokio::select! {
+            answer = self.answer.join_next() => answer,
+            () = client.stop.cancelled() => None,
+        };
+        let mut missing = Missing::default();
+        match answer.map(|joined| joined.unwrap_or_else(|error| Err(error.to_string()))) {
+            None => {}
+            Some(Ok(regions)) => missing.regions = regions,
+            Some(Err(why)) => {
+                missing.sources.push(format!("cannot find out whether regions are missing: {why}"));
+            }
+        }
+        missing.regions.retain(|lost| !(lost.is_in_doubt && heard.contains(lost.region.as_str())));
+        for MissingRegion { region, reason, .. } in &missing.regions {
+            console.warn(&format!("region {region} was not reached: {reason}"));
+        }
+        missing.sources.iter().for_each(|source| console.warn(source));
+        Reach { missing, allowed: self.allowed }
+    }
+}
+
+impl Reach {
+    /// Returns true if the user accepts that this region is missing.
+    pub(super) fn allows(&self, region: &str) -> bool {
+        self.allowed.iter().any(|name| name == ALL || name.eq_ignore_ascii_case(region))
+    }
+
+    /// Returns true if something is missing that the user does not accept.
+    pub(super) fn is_partial(&self) -> bool {
+        self.missing.regions.iter().any(|missing| !self.allows(&missing.region))
+            || !(self.missing.sources.is_empty() || self.allows(ALL))
+    }
+
+    /// Returns the value of the option that accepts what is missing.
+    pub(super) fn to_allow(&self) -> String {
+        if self.missing.sources.is_empty() { self.missing.region_names(",") } else { ALL.into() }
+    }
+
+    /// Returns the verdict of a command. "No node answered" is a partial result too, because nodes
+    /// of a missing region may have answered.
+    pub(super) fn verdict(&self, verdict: Verdict) -> Verdict {
+        match verdict {
+            Verdict::Good | Verdict::Nobody if self.is_partial() => Verdict::Partial,
+            Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => verdict,
+        }
+    }
+
+    /// Returns the error of a command that found nothing, with the [verdict](Self::verdict) of a
+    /// partial result if it is one.
+    pub(super) fn nothing(&self, error: CommandError) -> CommandError {
+        if self.is_partial() { CommandError::Incomplete(Box::new(error)) } else { error }
+    }
+}

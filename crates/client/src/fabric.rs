@@ -1,0 +1,88 @@
+//! The regions that a request does not reach. A broker does not report them, so the program that
+//! uses the client asks a gateway.
+
+use std::fmt::Debug;
+use std::pin::Pin;
+use std::time::Duration;
+
+use antiphon_wire::Collective;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+/// The source of knowledge about other regions.
+pub trait Fabric: Debug + Send + Sync {
+    /// Returns the regions that should get a request, but do not. The error is a message that names
+    /// the gateway that could not be asked. The future must end by itself.
+    fn unreached(&self, query: ReachQuery) -> ReachFuture;
+}
+
+/// The answer of [`Fabric::unreached`].
+pub type ReachFuture = Pin<Box<dyn Future<Output = Result<Vec<MissingRegion>, String>> + Send>>;
+
+/// A request to all nodes of a collective.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReachQuery {
+    /// The client's own region, if its configuration names it.
+    pub region: Option<String>,
+    /// The caller's id.
+    pub caller: String,
+    /// The collective.
+    pub collective: Collective,
+    /// The agent.
+    pub agent: String,
+    /// The action. `None` for a discovery ping.
+    pub action: Option<String>,
+    /// The time for which the client waits for answers.
+    pub timeout: Duration,
+}
+
+/// A region that was not reached.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct MissingRegion {
+    /// The name.
+    pub region: String,
+    /// The reason, for people.
+    pub reason: String,
+    /// True if the request may have arrived. The region is then not missing if a node answered from
+    /// there.
+    #[serde(skip)]
+    pub is_in_doubt: bool,
+}
+
+/// The parts that a result lacks. Documents have these fields only if something is missing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+pub(crate) struct Missing {
+    /// The regions that were not reached. Left out if there are none.
+    #[serde(rename = "missing_regions", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    pub(crate) regions: Vec<MissingRegion>,
+    /// A text for people about each PuppetDB or gateway that could not be asked. Left out if there
+    /// are none.
+    #[serde(rename = "missing_sources", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    pub(crate) sources: Vec<String>,
+}
+
+impl Missing {
+    /// Adds the regions and sources that are not listed yet.
+    pub(crate) fn add(&mut self, mut other: Self) {
+        other.regions.retain(|new| self.regions.iter().all(|known| known.region != new.region));
+        other.sources.retain(|new| !self.sources.contains(new));
+        self.regions.append(&mut other.regions);
+        self.sources.append(&mut other.sources);
+    }
+
+    /// Returns the names of the regions, with a separator between them.
+    pub(crate) fn region_names(&self, separator: &str) -> String {
+        let names: Vec<_> = self.regions.iter().map(|missing| missing.region.as_str()).collect();
+        names.join(separator)
+    }
+
+    /// Returns the line that follows the statistics of a request. Empty if no region is missing.
+    pub(crate) fn footer(&self) -> String {
+        if self.regions.is_empty() {
+            return String::new();
+        }
+        format!("\nRegions not reached: {}\n", self.region_names(", "))
+    }
+}
