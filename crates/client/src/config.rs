@@ -19,6 +19,7 @@ use antiphon_wire::{Cluster, Collective};
 pub use antiphon_config::TlsFiles;
 pub use error::ConfigError;
 pub use profile::Profile;
+pub(crate) use settings::read_values;
 
 use crate::environment::Environment;
 use address::broker_url;

@@ -19,6 +19,7 @@ mod fabric;
 mod filter;
 mod groups;
 mod limit;
+mod openbolt;
 pub mod playbook;
 mod program;
 mod regions;

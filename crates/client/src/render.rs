@@ -1,6 +1,5 @@
 //! Formats results as text and JSON. Nothing in this module does I/O.
 
-mod bolt;
 mod duration;
 mod facts;
 mod footer;
@@ -11,7 +10,6 @@ mod reply;
 mod style;
 mod tasks;
 
-pub(crate) use bolt::bolt_inventory;
 pub use duration::{short, whole_ms};
 pub use facts::{FactCount, facts_json, facts_text, tally};
 pub use footer::{footer, verbose_footer};

@@ -1,12 +1,13 @@
 //! `antiphon find`: lists the nodes that match a filter.
 
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 
+use antiphon_wire::Identity;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
 use super::discovery::Found;
+use super::names::{leave_out, plain_names};
 use super::options::Format;
 use super::region::LOCAL;
 use super::{
@@ -16,7 +17,7 @@ use super::{
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::render::bolt_inventory;
+use crate::openbolt::{Groups, Transport};
 
 /// The agent that discovery asks for, as in Choria. Every node has it.
 const AGENT: &str = "rpcutil";
@@ -118,21 +119,18 @@ impl FindArgs {
         };
         let near = self.gateway_region.clone().filter(|region| !is_other(region));
         let own = configured.or(near).unwrap_or_else(|| LOCAL.to_owned());
-        let mut regions = BTreeMap::<_, Vec<_>>::new();
-        for node in nodes {
-            let region = client.region(node.as_str()).unwrap_or(&own);
-            regions.entry(region).or_default().push(node.as_str());
-        }
-        regions.values_mut().for_each(|nodes| nodes.sort_unstable());
-        console.print(&bolt_inventory(&regions, &wanted.collective, client))?;
+        let names = nodes.iter().map(Identity::as_str);
+        let groups = Groups::new(names.map(|node| (client.region(node).unwrap_or(&own), node)));
+        let transport = Transport::new(client, &wanted.collective, environment);
+        console.print(&groups.inventory(&transport, &found.lacks()))?;
+        transport.warnings.iter().for_each(|warning| console.warn(warning));
         for node in &silent {
             console.warn(&format!("left out {node}, which does not answer"));
         }
-        match (nodes.is_empty(), silent.is_empty()) {
-            (true, _) => Err(found.no_nodes()),
-            (false, true) => Ok(found.verdict(Verdict::Good)),
-            (false, false) => Ok(Verdict::Partial),
-        }
+        let verdict = if silent.is_empty() { Verdict::Good } else { Verdict::Partial };
+        let reason = "which OpenBolt would not take for the name of a node";
+        let verdict = leave_out(&groups.left_out, reason, found.verdict(verdict), console);
+        if nodes.is_empty() { Err(found.no_nodes()) } else { Ok(verdict) }
     }
 
     /// Runs the command with an existing client.
@@ -151,10 +149,12 @@ impl FindArgs {
 
     fn print(&self, found: &Found, console: &mut Console) -> Result<Verdict, CommandError> {
         let nodes = &found.nodes;
+        let mut verdict = found.verdict(Verdict::Good);
         if self.format.is_document() {
             console.print(&self.format.write(nodes, 2))?;
         } else {
-            let lines: String = nodes.iter().map(|node| format!("{node}\n")).collect();
+            let lines;
+            (lines, verdict) = plain_names(nodes.iter().map(Identity::as_str), verdict, console);
             console.print(&lines)?;
         }
         if self.verbose {
@@ -164,9 +164,6 @@ impl FindArgs {
                 "Discovered {count} nodes using the {method} method in {seconds:.2} seconds"
             ));
         }
-        match nodes.is_empty() {
-            true => Err(found.no_nodes()),
-            false => Ok(found.verdict(Verdict::Good)),
-        }
+        if nodes.is_empty() { Err(found.no_nodes()) } else { Ok(verdict) }
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct Settings<'e> {
 ///
 /// # Errors
 /// Returns an error if a file cannot be read.
-pub(super) fn read_values(main: &Path, environment: &Environment) -> Result<Values, ReadError> {
+pub(crate) fn read_values(main: &Path, environment: &Environment) -> Result<Values, ReadError> {
     let mut values = Values::default();
     values.read(main, "")?;
     let absolute = environment.folder.join(main);

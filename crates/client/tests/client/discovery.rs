@@ -1,17 +1,11 @@
 //! `find` by broadcast and from lists, federated requests, and protocol v2.
 
 use antiphon_broker::{BrokerCommand, BrokerEvent, SubscriptionId};
-use antiphon_client::Environment;
-use antiphon_client::config::TlsFiles;
 use antiphon_wire::{Cluster, Transport};
-use clap::Parser as _;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
-use crate::nodes::among;
-use crate::support::{
-    Command, Log, client, config, config_v2, good, memory, node, run, run_command, run_with,
-};
+use crate::support::{Log, client, config, config_v2, good, memory, node, run, run_with};
 
 fn twice(_: &str, _: &Value) -> Vec<String> {
     vec!["pong".to_owned(), "pong".to_owned()]
@@ -69,57 +63,6 @@ async fn nodes_are_read_from_files_and_from_standard_input() {
     let missing = run(&mut client, "find --nodes /nonexistent/nodes").await;
     assert_eq!(missing.code(), 64);
     assert_eq!(missing.result.unwrap_err().to_string(), "cannot read /nonexistent/nodes");
-}
-
-/// OpenBolt uses the client's configuration file if it is one of Choria.
-#[tokio::test(start_paused = true)]
-async fn an_inventory_for_openbolt_has_a_group_for_each_region() {
-    let (mut client, _log) = among(&[("n2", good), ("n1", good), ("n3.far.us", good)]).await;
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("client.conf");
-    std::fs::write(&file, "").unwrap();
-    client.config.origin = file.clone();
-    let inventory = |own: &str| {
-        format!(
-            "groups:\n- name: {own}\n  targets:\n  - n1\n  - n2\n- name: us\n  targets:\n  - n3.far.us\n\
-             config:\n  transport: choria\n  choria:\n    collective: mcollective\n    config-file: {}\n",
-            file.display()
-        )
-    };
-    let ended = run(&mut client, "find -o bolt").await;
-    assert_eq!((ended.code(), ended.out), (0, inventory("local")));
-    std::fs::write(&file, "plugin.antiphon.region = EU\n").unwrap();
-    assert_eq!(run(&mut client, "find -o bolt").await.out, inventory("eu"));
-
-    std::fs::write(&file, "").unwrap();
-    // The region of a gateway that delivered answers is not the client's own one.
-    for (gateway_region, own) in [("eu", "eu"), ("us", "local")] {
-        let mut command = Command::try_parse_from(["find", "-o", "bolt"]).unwrap();
-        let Command::Find(find) = &mut command else { panic!("it is another command") };
-        find.gateway_region = Some(gateway_region.to_owned());
-        let ended = run_command(&mut client, command, "", &Environment::default()).await;
-        assert_eq!(ended.out, inventory(own));
-    }
-
-    // The answers show the regions, so nodes of a list are asked too.
-    let ended = run(&mut client, "find -o bolt -I n3.far.us -I gone").await;
-    assert_eq!((ended.code(), &*ended.err), (2, "warning: left out gone, which does not answer\n"));
-    assert!(ended.out.starts_with("groups:\n- name: us\n"), "{}", ended.out);
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_inventory_of_another_configuration_names_brokers_and_certificates() {
-    let (mut client, _log) = among(&[("n1", good)]).await;
-    let folder = tempfile::tempdir().unwrap();
-    client.config.origin = folder.path().join("client.toml");
-    let text = "region = \"eu\"\ncollectives = [\"mcollective\"]\n[broker]\nservers = []\n";
-    std::fs::write(&client.config.origin, text).unwrap();
-    let own = Some(("/pki/alice.pem".into(), "/pki/alice-key.pem".into()));
-    client.config.tls = Some(TlsFiles { ca: "/pki/ca.pem".into(), own });
-    let ended = run(&mut client, "find -o bolt").await;
-    let options = "    brokers:\n    - memory:4222\n    mcollective-certname: alice.mcollective\n    \
-         ssl-ca: /pki/ca.pem\n    ssl-cert: /pki/alice.pem\n    ssl-key: /pki/alice-key.pem\n";
-    assert!(ended.out.ends_with(options), "{}", ended.out);
 }
 
 #[tokio::test(start_paused = true)]
