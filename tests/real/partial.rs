@@ -19,6 +19,8 @@ enum Reads {
     BareNodes,
     /// It asks all gateways for their present state.
     State,
+    /// It asks one gateway of each region.
+    Regions,
     /// It asks all gateways for what they remember.
     Memory,
 }
@@ -40,7 +42,7 @@ const COMMANDS: [(&str, Reads); 19] = [
     ("observe -A", Reads::State),
     ("policy show -A", Reads::State),
     ("halt list -A", Reads::State),
-    ("nodes", Reads::State),
+    ("nodes", Reads::Regions),
     ("requests -A", Reads::Memory),
     ("events --no-follow", Reads::Memory),
 ];
@@ -137,6 +139,7 @@ async fn with_a_stopped_gateway(fabric: &Fabric) {
                 let has_all = |ended: &Ended| ended.code == Some(0) && ended.out.contains(mark);
                 has_all(&json) && text.code == Some(0)
             }
+            Reads::Regions => !text.err.contains("reached") && json.lists("regions", "us-1"),
             Reads::State => !json.lists("silent", "us-1") && json.out.contains("\"us\""),
             Reads::Memory => {
                 text.code == Some(2) && text.err.contains("us-2") && json.lists("silent", "us-2")
@@ -152,6 +155,10 @@ async fn with_a_lost_region(fabric: &Fabric) {
         let is_named = match reads {
             Reads::Nodes => warns(&text) && json.lists("missing_regions", "us"),
             Reads::BareNodes => warns(&text) && warns(&json),
+            Reads::Regions => {
+                let reason = "none of its gateways can be reached";
+                text.err.contains(&format!("region us: {reason}")) && json.out.contains(reason)
+            }
             Reads::State | Reads::Memory => {
                 text.err.contains("us-1") && json.lists("silent", "us-1")
             }

@@ -1,4 +1,4 @@
-//! What commands show of a region that has been lost for ten minutes, in a simulated fabric. The
+//! A region that has been lost for ten minutes, in the output of commands for a simulated fabric. The
 //! workspace's tests run the commands that need real gateways.
 
 use std::{fs, process::Command, time::Duration};
