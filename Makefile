@@ -204,12 +204,12 @@ test-kubernetes: ## package: Validate the rendered charts with a real Kubernetes
 test-cluster: ## package: Run two regions on a local Kubernetes through an operator's usual tasks and faults (root)
 	$(MAKE) image-root PROFILE=$(PROFILE)
 	$(WITH_NATS) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS && CLUSTER_TOOLS="$$(.ci/cluster-tools)" \
-	  && export CLUSTER_TOOLS && OPENBAO="$$(.ci/openbao)" && export OPENBAO && IMAGE_ROOT=target/image PYTHONPATH=tests/deploy:deploy/container \
+	  && export CLUSTER_TOOLS && VAULT="$$(.ci/vault)" && export VAULT && IMAGE_ROOT=target/image PYTHONPATH=tests/deploy:deploy/container \
 	  "$$DEPLOY_TOOLS/bin/python" -B -m cluster
 
 # Builds with the features of the whole workspace, so that nothing is compiled twice.
-test-vault: build ## test: Test certificates from Vault with a real OpenBao
-	$(WITH_NATS) && OPENBAO="$$(.ci/openbao)" && export OPENBAO \
+test-vault: build ## test: Test certificates from a real Vault (OPENBAO=PROGRAM selects another server)
+	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
 	  && $(TEST) --test vault $(TEST_FLAGS)
 
 .PHONY: test-puppetdb
@@ -224,8 +224,8 @@ test-console: build ## test: Test the console in a headless Chromium, on a lab w
 
 .PHONY: soak-vault
 # Not part of .ci/run: the two tests need a quarter of an hour in real time. They run in parallel.
-soak-vault: build ## test: Renew certificates from a real OpenBao for 15 minutes, 10 of them sealed
-	$(WITH_NATS) && OPENBAO="$$(.ci/openbao)" && export OPENBAO \
+soak-vault: build ## test: Renew certificates from a real Vault for 15 minutes, 10 of them sealed
+	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
 	  && $(CARGO) test --workspace --locked --test vault -- --ignored --nocapture lasting
 
 deploy-readme: ## build: Generate the chart's README.md from its schema

@@ -1,4 +1,4 @@
-//! Tests of certificates from Vault, with a real OpenBao: `make test-vault`. Each test has a server
+//! Tests of certificates from a real Vault or OpenBao: `make test-vault`. Each test has a server
 //! of its own, set up by `deploy/vault/setup`.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]

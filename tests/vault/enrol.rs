@@ -4,10 +4,10 @@ use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use antiphon_identity::{
     Purpose, UnixTime,
-    vault::{Enroller, KeyType, VaultError},
+    vault::{Enroller, KeyType, VaultConfig, VaultError},
 };
 
-use crate::server::{Bao, ROLE, URI, any};
+use crate::server::{Bao, ROLE, URI, any, has_namespaces};
 
 #[tokio::test]
 async fn a_key_is_made_here_and_never_sent() {
@@ -53,7 +53,24 @@ async fn a_wrapped_secret_id_is_unwrapped_once_and_does_for_many_certificates() 
 }
 
 #[tokio::test]
-async fn a_namespace_is_asked_in() {
+async fn a_namespace_is_named_in_every_request() {
+    if has_namespaces() {
+        return enrol_in_a_namespace().await;
+    }
+    // This server ignores the header, so only its audit log shows it.
+    let bao = Bao::up().await;
+    bao.run(&["write", "sys/config/auditing/request-headers/X-Vault-Namespace", "hmac=false"]);
+    let config = VaultConfig { namespace: Some("team".to_owned()), ..bao.config() };
+    let before = bao.audit().len();
+    Enroller::new(config).unwrap().enrol(&bao.files(), any).await.unwrap();
+    let lines = bao.audit().split_off(before);
+    assert!(lines.iter().any(|line| line["request"]["path"] == format!("pki/sign/{ROLE}")));
+    for line in lines {
+        assert_eq!(line["request"]["headers"]["x-vault-namespace"][0], "team", "{line}");
+    }
+}
+
+async fn enrol_in_a_namespace() {
     let mut bao = Bao::bare().await;
     bao.run(&["namespace", "create", "team"]);
     bao.namespace = Some("team".to_owned());

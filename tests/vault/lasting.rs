@@ -1,4 +1,4 @@
-//! Tests that run for a quarter of an hour with a real OpenBao and real gateways, in real time:
+//! Tests that run for a quarter of an hour with a real Vault and real gateways, in real time:
 //! `make soak-vault`.
 
 use std::{fs, time::Duration};

@@ -1,10 +1,11 @@
-//! An OpenBao server with TLS, an audit log, and a PKI that is set up as by an operator.
+//! A Vault or OpenBao server with TLS, an audit log, and a PKI that is set up as by an operator.
 
 use std::{
     fs,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -26,6 +27,10 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) const URI: &str = "antiphon://acme/eu/eu-1";
 /// The name of the gateway's role in the PKI, and of its AppRole.
 pub(crate) const ROLE: &str = "antiphon-gateway-eu";
+
+/// The first line that the server's program prints about itself.
+static VERSION: LazyLock<String> =
+    LazyLock::new(|| said(Command::new(program()).arg("version").output().unwrap()));
 
 /// A running server. It stops when this is dropped.
 pub(crate) struct Bao {
@@ -68,6 +73,10 @@ impl Bao {
         bao.root = made["root_token"].as_str().unwrap().to_owned();
         bao.unseal = made["unseal_keys_b64"][0].as_str().unwrap().to_owned();
         bao.unseal().await;
+        if !is_openbao() {
+            let file = format!("file_path={}/audit.log", bao.folder().display());
+            bao.run(&["audit", "enable", "file", &file, "log_raw=true"]);
+        }
         bao
     }
 
@@ -95,14 +104,14 @@ impl Bao {
         said(self.set_up_by(Path::new(&program()), arguments))
     }
 
-    /// Runs `deploy/vault/setup` with another program in place of `bao`.
+    /// Runs `deploy/vault/setup` with another program in place of the real one.
     pub(crate) fn set_up_by(&self, program: &Path, arguments: &[&str]) -> Output {
         let mut command = Command::new(workspace_root().join("deploy/vault/setup"));
         command.args(arguments).env("VAULT", program);
         self.told(&mut command).output().unwrap()
     }
 
-    /// Writes a script that can run in place of `bao`, and finds the real one as `$bao`.
+    /// Writes a script that can run in place of the program, and finds the real one as `$bao`.
     pub(crate) fn instead(&self, script: &str) -> PathBuf {
         let file = self.folder().join("instead");
         fs::write(&file, format!("#!/usr/bin/env bash\nbao='{}'\n{script}\n", program())).unwrap();
@@ -110,12 +119,12 @@ impl Bao {
         file
     }
 
-    /// Runs `bao` with the root token and returns its output.
+    /// Runs the program with the root token and returns its output.
     pub(crate) fn run(&self, arguments: &[&str]) -> String {
         said(self.command(arguments).output().unwrap())
     }
 
-    /// Returns a `bao` command with the root token, without running it.
+    /// Returns a command with the root token, without running it.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(program());
         command.args(arguments);
@@ -185,12 +194,15 @@ impl Bao {
 
     fn told<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         command
-            .env("BAO_NAMESPACE", self.namespace.as_deref().unwrap_or_default())
+            .env("VAULT_NAMESPACE", self.namespace.as_deref().unwrap_or_default())
             .env("VAULT_ADDR", self.address())
-            .env("BAO_ADDR", self.address())
-            .env("BAO_CACERT", self.ca())
+            .env("VAULT_CACERT", self.ca())
             .env("VAULT_TOKEN", &self.root)
-            .env("BAO_TOKEN", &self.root)
+            // OpenBao prefers its own variables, which may name the developer's server.
+            .env_remove("BAO_ADDR")
+            .env_remove("BAO_CACERT")
+            .env_remove("BAO_NAMESPACE")
+            .env_remove("BAO_TOKEN")
             .env("HOME", self.folder())
     }
 
@@ -221,8 +233,17 @@ pub(crate) fn any(_: &Credentials) -> Result<(), IdentityError> {
     Ok(())
 }
 
+/// Returns true for OpenBao and Vault Enterprise.
+pub(crate) fn has_namespaces() -> bool {
+    is_openbao() || VERSION.contains("+ent")
+}
+
+fn is_openbao() -> bool {
+    VERSION.starts_with("OpenBao")
+}
+
 fn program() -> String {
-    std::env::var("OPENBAO").expect("OPENBAO is not set: run make test-vault")
+    std::env::var("VAULT").expect("VAULT is not set: run make test-vault")
 }
 
 /// Starts the server, and returns the port on which it listens.
@@ -231,6 +252,20 @@ fn start(folder: &Path, pki: &Pki) -> (u16, Child) {
     let (port, cluster) = (ports::free().unwrap(), ports::free().unwrap());
     let (tls, shown) = (pki.files("bao"), folder.display());
     let (certificate, key) = (tls.certificate.display(), tls.key.display());
+    // OpenBao takes audit devices only from its configuration, and Vault only from its API. Vault
+    // would lock its memory, which needs privileges.
+    let own = if is_openbao() {
+        format!(
+            r#"audit "file" "test" {{
+  options {{
+    file_path = "{shown}/audit.log"
+    log_raw = "true"
+  }}
+}}"#
+        )
+    } else {
+        "disable_mlock = true".to_owned()
+    };
     let config = format!(
         r#"
 storage "inmem" {{}}
@@ -240,12 +275,7 @@ listener "tcp" {{
   tls_cert_file = "{certificate}"
   tls_key_file = "{key}"
 }}
-audit "file" "test" {{
-  options {{
-    file_path = "{shown}/audit.log"
-    log_raw = "true"
-  }}
-}}
+{own}
 api_addr = "https://localhost:{port}"
 "#
     );

@@ -141,7 +141,7 @@ def pack(folder):
 
 def names():
     """Returns the names of the images: Antiphon's own, those that the chart uses by default, and
-    OpenBao's."""
+    Vault's."""
     defaults = yaml.safe_load((chart.CHART / "values.yaml").read_text())
     return f"{region.REGISTRY}:0.2.0", defaults["broker"]["image"], defaults["exposure"]["wait"]["image"], vault.IMAGE
 

@@ -52,9 +52,9 @@ def shell():
 
 def all_of(folder, names):
     """Writes all images that the pods need. `names` are those of the gateway, the broker, the image
-    with kubectl, and OpenBao."""
+    with kubectl, and Vault."""
     gateway, broker, client, vault = names
-    antiphon, nats, bao = (os.environ[name] for name in ("IMAGE_ROOT", "NATS_SERVER", "OPENBAO"))
+    antiphon, nats, server = (os.environ[name] for name in ("IMAGE_ROOT", "NATS_SERVER", "VAULT"))
     return [
         write(folder / "pause.tar", "localhost/pause:1", shell(), Entrypoint=["/bin/sleep", "1000000000"]),
         write(
@@ -68,5 +68,5 @@ def all_of(folder, names):
             folder / "nats.tar", broker, {**program(nats, "usr/bin/nats-server"), **shell()}, Entrypoint=["nats-server"]
         ),
         write(folder / "kubectl.tar", client, {**program(KUBECTL, "usr/bin/kubectl"), **shell()}),
-        write(folder / "vault.tar", vault, {**program(bao, "usr/bin/bao"), **shell()}),
+        write(folder / "vault.tar", vault, {**program(server, "usr/bin/vault"), **shell()}),
     ]

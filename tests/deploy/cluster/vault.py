@@ -1,4 +1,4 @@
-"""An OpenBao in the cluster, set up by `deploy/vault/setup` with the CA that the fabric already
+"""A Vault in the cluster, set up by `deploy/vault/setup` with the CA that the fabric already
 trusts."""
 
 import os
@@ -11,10 +11,10 @@ from cryptography.hazmat.primitives import serialization
 from cluster.node import kubectl
 from cluster.wait import until
 
-IMAGE, TOKEN = "registry.example.net/openbao:2", "root"
+IMAGE, TOKEN = "registry.example.net/vault:2", "root"
 HOST = "vault.vault.svc.cluster.local"
 ADDRESS = f"https://{HOST}:8200"
-BAO = os.environ["OPENBAO"]
+PROGRAM = os.environ["VAULT"]
 # Development mode starts unsealed. The additional listener is like one in production.
 LISTENER = """listener "tcp" {
   address = "0.0.0.0:8200"
@@ -22,7 +22,7 @@ LISTENER = """listener "tcp" {
   tls_key_file = "/etc/vault/tls.key"
 }
 """
-COMMAND = ["/usr/bin/bao", "server", "-dev", "-dev-no-store-token", f"-dev-root-token-id={TOKEN}"]
+COMMAND = ["/usr/bin/vault", "server", "-dev", "-dev-no-store-token", f"-dev-root-token-id={TOKEN}"]
 COMMAND += ["-dev-listen-address=127.0.0.1:8300", "-config=/etc/vault/vault.hcl"]
 
 
@@ -36,26 +36,26 @@ class Vault:
             "VAULT_ADDR": ADDRESS,
             "VAULT_TOKEN": TOKEN,
             "VAULT_CACERT": str(trust),
-            "VAULT": BAO,
+            "VAULT": PROGRAM,
         }
         files = {**authority.secret({"dnsNames": [HOST], "usages": ["server auth"]}), "vault.hcl": LISTENER}
         kubectl("apply", "-f", "-", text=yaml.safe_dump_all(objects(files)))
-        until("Vault answers", lambda: self.bao("status", check=False).returncode == 0)
+        until("Vault answers", lambda: self.vault("status", check=False).returncode == 0)
 
     def set_up(self, region):
         """Sets up the PKI, and an AppRole for the gateways of a region. Returns its role id and a
         secret id."""
         form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
         bundle = self.authority.pem + self.authority.key.private_bytes(*form).decode()
-        self.bao("secrets", "enable", "-max-lease-ttl=24h", "pki")
-        self.bao("write", "pki/config/ca", "pem_bundle=-", text=bundle)
+        self.vault("secrets", "enable", "-max-lease-ttl=24h", "pki")
+        self.vault("write", "pki/config/ca", "pem_bundle=-", text=bundle)
         self.run(ROOT / "deploy/vault/setup", "--fabric", "acme", "--region", region, "--ttl", "1h", "--max-ttl", "12h")
         role = f"auth/approle/role/antiphon-gateway-{region}"
-        role_id = self.bao("read", "-field=role_id", f"{role}/role-id").stdout
-        return role_id, self.bao("write", "-f", "-field=secret_id", f"{role}/secret-id").stdout
+        role_id = self.vault("read", "-field=role_id", f"{role}/role-id").stdout
+        return role_id, self.vault("write", "-f", "-field=secret_id", f"{role}/secret-id").stdout
 
-    def bao(self, *arguments, **more):
-        return self.run(BAO, *arguments, **more)
+    def vault(self, *arguments, **more):
+        return self.run(PROGRAM, *arguments, **more)
 
     def run(self, *command, text=None, check=True):
         done = subprocess.run(command, input=text, env=self.environment, capture_output=True, text=True)
