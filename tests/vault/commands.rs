@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use antiphon_tests::run;
 use serde_json::Value;
 
-use crate::server::Bao;
+use crate::server::Vault;
 
 const CLIENT: &str = "antiphon-client-alice.mcollective";
 
@@ -23,18 +23,18 @@ fn words(text: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_enrols_and_is_believed() {
-    let mut bao = Bao::bare().await;
-    bao.set_up(&["--fabric", "acme", "--client", "alice.mcollective"]);
+    let mut vault = Vault::bare().await;
+    vault.set_up(&["--fabric", "acme", "--client", "alice.mcollective"]);
     let approle = |what: &str| format!("auth/approle/role/{CLIENT}/{what}");
-    let secret = bao.run(&["write", "-f", "-field=secret_id", &approle("secret-id")]);
-    let role_id = bao.run(&["read", "-field=role_id", &approle("role-id")]);
-    let place = |name: &str| -> PathBuf { bao.folder().join(name) };
+    let secret = vault.run(&["write", "-f", "-field=secret_id", &approle("secret-id")]);
+    let role_id = vault.run(&["read", "-field=role_id", &approle("role-id")]);
+    let place = |name: &str| -> PathBuf { vault.folder().join(name) };
     fs::write(place("secret"), secret).unwrap();
     let enrol = words(&format!(
         "identity enrol --address {} --vault-ca {} --role-id {role_id} --secret-id-file {} --role {CLIENT} \
          --common-name alice.mcollective --certificate {} --key {} --ca {} --when-due",
-        bao.address(),
-        bao.ca().display(),
+        vault.address(),
+        vault.ca().display(),
         place("secret").display(),
         place("alice.pem").display(),
         place("alice-key.pem").display(),
@@ -56,18 +56,18 @@ async fn a_client_enrols_and_is_believed() {
     let (text, code) = told(&enrol).await;
     assert!(code == Some(0) && text.contains("not due"), "{text}");
     let now = &enrol[..enrol.len() - 1];
-    bao.seal();
+    vault.seal();
     let (text, code) = told(now).await;
     assert!(code == Some(2) && text.contains("unseal it"), "{text}");
-    bao.kill();
+    vault.kill();
     let (text, code) = told(now).await;
     assert!(code == Some(3) && text.contains("check that it runs"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_is_checked_and_enrolled_before_its_first_start() {
-    let bao = Bao::up().await;
-    let config = bao.config();
+    let vault = Vault::up().await;
+    let config = vault.config();
     let text = format!(
         r#"
 fabric = "acme"
@@ -90,12 +90,12 @@ role_id = "{}"
 secret_id_file = "secret-id"
 role = "antiphon-gateway-eu"
 "#,
-        bao.folder().display(),
-        bao.address(),
-        bao.ca().display(),
+        vault.folder().display(),
+        vault.address(),
+        vault.ca().display(),
         config.role_id,
     );
-    let file = bao.folder().join("gateway.toml");
+    let file = vault.folder().join("gateway.toml");
     let vault_of = async |text: &str| {
         fs::write(&file, text).unwrap();
         let check = format!("check --pre -o json --config {}", file.display());
@@ -110,7 +110,7 @@ role = "antiphon-gateway-eu"
     assert!(denied.to_string().contains("policy must permit"), "{denied:#}");
     let misnamed = vault_of(&text.replace("region = \"eu\"", "region = \"us\"")).await;
     assert!(misnamed.to_string().contains("must fit the role"), "{misnamed:#}");
-    assert!(!bao.folder().join("gw.pem").exists(), "a check leaves no files");
+    assert!(!vault.folder().join("gw.pem").exists(), "a check leaves no files");
 
     fs::write(&file, &text).unwrap();
     let at = |verb: &str| words(&format!("identity {verb} --config {}", file.display()));
@@ -119,5 +119,5 @@ role = "antiphon-gateway-eu"
     assert!(shown.contains("eu-1 of region eu, fabric acme, by its URI"), "{shown}");
     let (shown, code) = told(&at("verify")).await;
     assert_eq!(code, Some(0), "{shown}");
-    assert_eq!(bao.asked("auth/token/revoke-self"), 2, "log-ins are revoked");
+    assert_eq!(vault.asked("auth/token/revoke-self"), 2, "log-ins are revoked");
 }

@@ -7,14 +7,14 @@ use antiphon_identity::{
     vault::{Enroller, KeyType, VaultConfig, VaultError},
 };
 
-use crate::server::{Bao, ROLE, URI, any, has_namespaces};
+use crate::server::{ROLE, URI, Vault, any, has_namespaces};
 
 #[tokio::test]
 async fn a_key_is_made_here_and_never_sent() {
-    let bao = Bao::up().await;
-    let files = bao.files();
+    let vault = Vault::up().await;
+    let files = vault.files();
     for kind in [KeyType::EcdsaP256, KeyType::Rsa2048] {
-        let mut config = bao.config();
+        let mut config = vault.config();
         config.key_type = kind;
         config.subject.dns_names = vec!["gw.eu.example.net".to_owned()];
         let own = Enroller::new(config).unwrap().enrol(&files, any).await.unwrap();
@@ -28,27 +28,27 @@ async fn a_key_is_made_here_and_never_sent() {
         assert!(!files.key.with_extension("pem.new").exists());
         let key = fs::read_to_string(&files.key).unwrap();
         let body = key.lines().nth(1).unwrap();
-        let seen = fs::read_to_string(bao.folder().join("audit.log")).unwrap();
+        let seen = fs::read_to_string(vault.folder().join("audit.log")).unwrap();
         assert!(seen.contains("BEGIN CERTIFICATE REQUEST"), "the audit log contains the request");
         assert!(!seen.contains("PRIVATE KEY") && !seen.contains(body));
     }
-    assert_eq!(bao.asked(&format!("pki/sign/{ROLE}")), 2);
+    assert_eq!(vault.asked(&format!("pki/sign/{ROLE}")), 2);
 }
 
 #[tokio::test]
 async fn a_wrapped_secret_id_is_unwrapped_once_and_does_for_many_certificates() {
-    let bao = Bao::up().await;
-    let path = bao.approle("secret-id");
+    let vault = Vault::up().await;
+    let path = vault.approle("secret-id");
     let wrapping =
-        bao.run(&["write", "-wrap-ttl=1m", "-f", "-field=wrapping_token", path.as_str()]);
-    let config = bao.config_with(&wrapping, true);
+        vault.run(&["write", "-wrap-ttl=1m", "-f", "-field=wrapping_token", path.as_str()]);
+    let config = vault.config_with(&wrapping, true);
     let mut enroller = Enroller::new(config.clone()).unwrap();
-    let first = enroller.enrol(&bao.files(), any).await.unwrap();
-    let second = enroller.enrol(&bao.files(), any).await.unwrap();
+    let first = enroller.enrol(&vault.files(), any).await.unwrap();
+    let second = enroller.enrol(&vault.files(), any).await.unwrap();
     assert_ne!(first.fingerprint(), second.fingerprint());
-    assert_eq!((bao.asked("sys/wrapping/unwrap"), bao.asked("auth/approle/login")), (1, 1));
+    assert_eq!((vault.asked("sys/wrapping/unwrap"), vault.asked("auth/approle/login")), (1, 1));
     // A later client finds that the wrapping token is spent, and reports that.
-    let spent = Enroller::new(config).unwrap().enrol(&bao.files(), any).await.unwrap_err();
+    let spent = Enroller::new(config).unwrap().enrol(&vault.files(), any).await.unwrap_err();
     assert!(matches!(spent, VaultError::WrappingSpent { .. }), "{spent:?}");
 }
 
@@ -58,12 +58,12 @@ async fn a_namespace_is_named_in_every_request() {
         return enrol_in_a_namespace().await;
     }
     // This server ignores the header, so only its audit log shows it.
-    let bao = Bao::up().await;
-    bao.run(&["write", "sys/config/auditing/request-headers/X-Vault-Namespace", "hmac=false"]);
-    let config = VaultConfig { namespace: Some("team".to_owned()), ..bao.config() };
-    let before = bao.audit().len();
-    Enroller::new(config).unwrap().enrol(&bao.files(), any).await.unwrap();
-    let lines = bao.audit().split_off(before);
+    let vault = Vault::up().await;
+    vault.run(&["write", "sys/config/auditing/request-headers/X-Vault-Namespace", "hmac=false"]);
+    let config = VaultConfig { namespace: Some("team".to_owned()), ..vault.config() };
+    let before = vault.audit().len();
+    Enroller::new(config).unwrap().enrol(&vault.files(), any).await.unwrap();
+    let lines = vault.audit().split_off(before);
     assert!(lines.iter().any(|line| line["request"]["path"] == format!("pki/sign/{ROLE}")));
     for line in lines {
         assert_eq!(line["request"]["headers"]["x-vault-namespace"][0], "team", "{line}");
@@ -71,14 +71,14 @@ async fn a_namespace_is_named_in_every_request() {
 }
 
 async fn enrol_in_a_namespace() {
-    let mut bao = Bao::bare().await;
-    bao.run(&["namespace", "create", "team"]);
-    bao.namespace = Some("team".to_owned());
-    bao.set_up(&["--fabric", "acme", "--region", "eu"]);
-    let mut config = bao.config();
-    let outside = Enroller::new(config.clone()).unwrap().enrol(&bao.files(), any).await;
+    let mut vault = Vault::bare().await;
+    vault.run(&["namespace", "create", "team"]);
+    vault.namespace = Some("team".to_owned());
+    vault.set_up(&["--fabric", "acme", "--region", "eu"]);
+    let mut config = vault.config();
+    let outside = Enroller::new(config.clone()).unwrap().enrol(&vault.files(), any).await;
     assert!(matches!(outside, Err(VaultError::LoginRefused { .. })), "{outside:?}");
     config.namespace = Some("team".to_owned());
-    let own = Enroller::new(config).unwrap().enrol(&bao.files(), any).await.unwrap();
+    let own = Enroller::new(config).unwrap().enrol(&vault.files(), any).await.unwrap();
     assert_eq!(own.leaf().uris, [URI]);
 }

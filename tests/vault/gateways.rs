@@ -6,7 +6,7 @@ use antiphon_lab::{Gateway, http, wait};
 use antiphon_tests::{Fabric, run};
 use serde_json::Value;
 
-use crate::server::{Bao, ROLE};
+use crate::server::{ROLE, Vault};
 
 /// The time limit for a renewal: the lifetime of a certificate, a renewal after two thirds of it,
 /// and the next look at the files.
@@ -32,10 +32,10 @@ async fn all(fabric: &Fabric, what: impl Fn(&str, &Value) -> bool) {
 
 /// Returns settings with which the gateways of a lab get their certificates from this server. Their
 /// configurations are alike, so all use one role.
-pub(crate) fn settings(bao: &Bao, ttl: &str) -> toml::Table {
+pub(crate) fn settings(vault: &Vault, ttl: &str) -> toml::Table {
     let role = format!("pki/roles/{ROLE}");
-    bao.run(&["patch", &role, "allowed_uri_sans=antiphon://lab/*"]);
-    let config = bao.config();
+    vault.run(&["patch", &role, "allowed_uri_sans=antiphon://lab/*"]);
+    let config = vault.config();
     let text = format!(
         r#"
 [link.tls]
@@ -51,21 +51,21 @@ role = "{ROLE}"
 ttl = "{ttl}"
 "#,
         config.address,
-        bao.ca().display(),
+        vault.ca().display(),
         config.role_id,
-        bao.folder().join("secret-id").display(),
+        vault.folder().join("secret-id").display(),
     );
     text.parse().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn links_outlive_the_certificates_of_vault_and_trouble_is_told() {
-    let bao = Bao::up().await;
+    let vault = Vault::up().await;
     let fabric = Fabric::up(|options| {
         options.regions = 2;
         options.gateways = 1;
         options.nodes = 1;
-        options.gateway_settings = settings(&bao, TTL);
+        options.gateway_settings = settings(&vault, TTL);
     })
     .await;
     let mut first = BTreeMap::new();
@@ -80,7 +80,7 @@ async fn links_outlive_the_certificates_of_vault_and_trouble_is_told() {
     .await;
     assert_eq!(fabric.ping("eu").await.len(), 2);
 
-    bao.seal();
+    vault.seal();
     all(&fabric, |_, status| status["enrolment"]["trouble"]["kind"] == "sealed").await;
     for gateway in fabric.gateways() {
         let status = run(&["status", "--strict", "--admin", &gateway.admin()]).await;
@@ -93,7 +93,7 @@ async fn links_outlive_the_certificates_of_vault_and_trouble_is_told() {
         let log = fs::read_to_string(gateway.process().log()).unwrap();
         assert!(log.contains("is sealed or not set up"), "{log}");
     }
-    bao.unseal().await;
+    vault.unseal().await;
     all(&fabric, |_, status| status["enrolment"]["trouble"] == Value::Null).await;
     fabric.whole().await;
     assert_eq!(fabric.ping("us").await.len(), 2);

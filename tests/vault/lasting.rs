@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     gateways::{settings, status},
-    server::{Bao, ROLE},
+    server::{ROLE, Vault},
 };
 
 /// The number of requests a second while certificates are renewed.
@@ -26,11 +26,11 @@ const SEALED: Duration = Duration::from_secs(10 * 60);
 /// a look at the files.
 const RECOVERED: Duration = Duration::from_secs(120);
 
-async fn fabric(bao: &Bao, ttl: &str) -> Fabric {
+async fn fabric(vault: &Vault, ttl: &str) -> Fabric {
     Fabric::up(|options| {
         options.regions = 2;
         options.gateways = 1;
-        options.gateway_settings = settings(bao, ttl);
+        options.gateway_settings = settings(vault, ttl);
     })
     .await
 }
@@ -87,8 +87,8 @@ async fn until(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a quarter of an hour: make soak-vault"]
 async fn certificates_of_a_minute_are_renewed_under_load_and_end_when_vault_stays_sealed() {
-    let bao = Bao::up().await;
-    let fabric = fabric(&bao, "60s").await;
+    let vault = Vault::up().await;
+    let fabric = fabric(&vault, "60s").await;
     let load = Load::begin(&fabric, "eu", RATE).await;
     until(&fabric, "renewed", RENEWED, |status| {
         status["enrolment"]["renewals"].as_u64() > Some(RENEWALS)
@@ -106,7 +106,7 @@ async fn certificates_of_a_minute_are_renewed_under_load_and_end_when_vault_stay
     }
     fabric.conserved().await;
 
-    bao.seal();
+    vault.seal();
     for gateway in fabric.gateways() {
         let ended = wait::until(RENEWED, async || {
             shown(gateway).await.contains("its certificate has expired").then_some(())
@@ -125,7 +125,7 @@ async fn certificates_of_a_minute_are_renewed_under_load_and_end_when_vault_stay
     assert_eq!(fabric.ping("eu").await.len(), 2, "only the region's own nodes answer");
 
     let ended = fingerprints(&fabric).await;
-    bao.unseal().await;
+    vault.unseal().await;
     let unsealed = Instant::now();
     until(&fabric, "linked again", RECOVERED, |status| {
         status["links"]["up"] == 1 && status["enrolment"]["trouble"].is_null()
@@ -145,16 +145,16 @@ async fn certificates_of_a_minute_are_renewed_under_load_and_end_when_vault_stay
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a quarter of an hour: make soak-vault"]
 async fn ten_sealed_minutes_leave_the_old_certificate_in_force() {
-    let bao = Bao::up().await;
-    bao.run(&["patch", &format!("pki/roles/{ROLE}"), "not_before_duration=28m"]);
-    let mut fabric = fabric(&bao, "16m").await;
+    let vault = Vault::up().await;
+    vault.run(&["patch", &format!("pki/roles/{ROLE}"), "not_before_duration=28m"]);
+    let mut fabric = fabric(&vault, "16m").await;
     // When a gateway finds a certificate at its start, the whole lifetime counts.
     for gateway in ["eu-1", "us-1"] {
         fabric.restart(gateway).await;
     }
     fabric.whole().await;
     let before = fingerprints(&fabric).await;
-    bao.seal();
+    vault.seal();
     let sealed = Instant::now();
     let load = Load::begin(&fabric, "eu", RATE).await;
     until(&fabric, "in trouble", DUE, |status| status["enrolment"]["trouble"]["kind"] == "sealed")
@@ -169,7 +169,7 @@ async fn ten_sealed_minutes_leave_the_old_certificate_in_force() {
         sleep(Duration::from_secs(10)).await;
     }
     assert_eq!(fingerprints(&fabric).await, before, "the old certificates stay in use");
-    bao.unseal().await;
+    vault.unseal().await;
     let unsealed = Instant::now();
     until(&fabric, "renewed", RECOVERED, |status| {
         status["enrolment"]["trouble"].is_null() && status["links"]["up"] == 1

@@ -33,7 +33,7 @@ static VERSION: LazyLock<String> =
     LazyLock::new(|| said(Command::new(program()).arg("version").output().unwrap()));
 
 /// A running server. It stops when this is dropped.
-pub(crate) struct Bao {
+pub(crate) struct Vault {
     folder: TempDir,
     port: u16,
     process: Child,
@@ -43,41 +43,41 @@ pub(crate) struct Bao {
     pub(crate) namespace: Option<String>,
 }
 
-impl Bao {
+impl Vault {
     /// Starts a server, unseals it, and sets up the fabric `acme` with the region `eu`.
     pub(crate) async fn up() -> Self {
-        let bao = Self::bare().await;
-        bao.set_up(&["--fabric", "acme", "--region", "eu:gw.eu.example.net"]);
-        bao
+        let vault = Self::bare().await;
+        vault.set_up(&["--fabric", "acme", "--region", "eu:gw.eu.example.net"]);
+        vault
     }
 
     /// Starts a server and unseals it.
     pub(crate) async fn bare() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let pki = Pki::create(&folder.path().join("tls")).unwrap();
-        pki.issue(&[Profile::broker("bao")], &|_| ()).unwrap();
+        pki.issue(&[Profile::broker("vault")], &|_| ()).unwrap();
         let (port, process) = start(folder.path(), &pki);
         let (root, unseal) = (String::new(), String::new());
-        let mut bao = Self { folder, port, process, root, unseal, namespace: None };
+        let mut vault = Self { folder, port, process, root, unseal, namespace: None };
         // Another process may take a port between its choice and its use.
         let mut attempts = 1;
-        while !bao.answers().await {
-            let taken = bao.log().contains("address already in use");
-            assert!(taken && attempts < ports::ATTEMPTS, "{}", bao.log());
+        while !vault.answers().await {
+            let taken = vault.log().contains("address already in use");
+            assert!(taken && attempts < ports::ATTEMPTS, "{}", vault.log());
             attempts += 1;
-            (bao.port, bao.process) = start(bao.folder(), &pki);
+            (vault.port, vault.process) = start(vault.folder(), &pki);
         }
         let made =
-            bao.run(&["operator", "init", "-key-shares=1", "-key-threshold=1", "-format=json"]);
+            vault.run(&["operator", "init", "-key-shares=1", "-key-threshold=1", "-format=json"]);
         let made: Value = serde_json::from_str(&made).unwrap();
-        bao.root = made["root_token"].as_str().unwrap().to_owned();
-        bao.unseal = made["unseal_keys_b64"][0].as_str().unwrap().to_owned();
-        bao.unseal().await;
+        vault.root = made["root_token"].as_str().unwrap().to_owned();
+        vault.unseal = made["unseal_keys_b64"][0].as_str().unwrap().to_owned();
+        vault.unseal().await;
         if !is_openbao() {
-            let file = format!("file_path={}/audit.log", bao.folder().display());
-            bao.run(&["audit", "enable", "file", &file, "log_raw=true"]);
+            let file = format!("file_path={}/audit.log", vault.folder().display());
+            vault.run(&["audit", "enable", "file", &file, "log_raw=true"]);
         }
-        bao
+        vault
     }
 
     pub(crate) async fn unseal(&self) {
@@ -111,10 +111,10 @@ impl Bao {
         self.told(&mut command).output().unwrap()
     }
 
-    /// Writes a script that can run in place of the program, and finds the real one as `$bao`.
+    /// Writes a script that can run in place of the program, and finds the real one as `$vault`.
     pub(crate) fn instead(&self, script: &str) -> PathBuf {
         let file = self.folder().join("instead");
-        fs::write(&file, format!("#!/usr/bin/env bash\nbao='{}'\n{script}\n", program())).unwrap();
+        fs::write(&file, format!("#!/usr/bin/env bash\nvault='{}'\n{script}\n", program())).unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
         file
     }
@@ -221,7 +221,7 @@ impl Bao {
     }
 }
 
-impl Drop for Bao {
+impl Drop for Vault {
     fn drop(&mut self) {
         self.process.kill().ok();
         self.process.wait().ok();
@@ -250,7 +250,7 @@ fn program() -> String {
 fn start(folder: &Path, pki: &Pki) -> (u16, Child) {
     // By default, it takes the next port for its cluster, which another test may have been given.
     let (port, cluster) = (ports::free().unwrap(), ports::free().unwrap());
-    let (tls, shown) = (pki.files("bao"), folder.display());
+    let (tls, shown) = (pki.files("vault"), folder.display());
     let (certificate, key) = (tls.certificate.display(), tls.key.display());
     // OpenBao takes audit devices only from its configuration, and Vault only from its API. Vault
     // would lock its memory, which needs privileges.

@@ -6,7 +6,7 @@ use antiphon_identity::{
 };
 use serde_json::Value;
 
-use crate::server::{Bao, ROLE, any, said};
+use crate::server::{ROLE, Vault, any, said};
 
 const ARGUMENTS: &[&str] = &[
     "--fabric",
@@ -38,9 +38,9 @@ const BROKER: &str = "antiphon-broker-broker.example.net";
 const VOUCHING: &str = "antiphon-vouch-eu";
 
 /// Returns everything that the script creates.
-fn made(bao: &Bao) -> Vec<Value> {
+fn made(vault: &Vault) -> Vec<Value> {
     let read = |path: String| {
-        let text = bao.run(&["read", "-format=json", &path]);
+        let text = vault.run(&["read", "-format=json", &path]);
         let mut data = serde_json::from_str::<Value>(&text).unwrap()["data"].clone();
         // The time and the number of a policy's changes do not count.
         for count in ["modified", "version"] {
@@ -63,11 +63,11 @@ fn made(bao: &Bao) -> Vec<Value> {
 
 #[tokio::test]
 async fn it_may_be_run_again_and_gives_no_more_than_is_needed() {
-    let bao = Bao::bare().await;
-    let first = bao.set_up(ARGUMENTS);
-    let before = made(&bao);
-    let second = bao.set_up(ARGUMENTS);
-    for (before, after) in before.iter().zip(made(&bao)) {
+    let vault = Vault::bare().await;
+    let first = vault.set_up(ARGUMENTS);
+    let before = made(&vault);
+    let second = vault.set_up(ARGUMENTS);
+    for (before, after) in before.iter().zip(made(&vault)) {
         assert_eq!(*before, after);
     }
     let ids = |text: &str| {
@@ -76,9 +76,9 @@ async fn it_may_be_run_again_and_gives_no_more_than_is_needed() {
     assert_eq!(ids(&first), ids(&second));
     assert_eq!(ids(&first).len(), ROLES.len());
 
-    let login = bao.config();
-    let secret = std::fs::read_to_string(bao.folder().join("secret-id")).unwrap();
-    let token = bao.run(&[
+    let login = vault.config();
+    let secret = std::fs::read_to_string(vault.folder().join("secret-id")).unwrap();
+    let token = vault.run(&[
         "write",
         "-field=token",
         "auth/approle/login",
@@ -86,7 +86,7 @@ async fn it_may_be_run_again_and_gives_no_more_than_is_needed() {
         &format!("secret_id={secret}"),
     ]);
     let capabilities = |path: &str| {
-        let text = bao.run(&["token", "capabilities", &token, path]);
+        let text = vault.run(&["token", "capabilities", &token, path]);
         text.trim().to_owned()
     };
     assert_eq!(capabilities(&format!("pki/sign/{ROLE}")), "create, update");
@@ -108,43 +108,44 @@ async fn it_may_be_run_again_and_gives_no_more_than_is_needed() {
 /// The script finds an entry even if more text follows in the list than fits into a pipe.
 #[tokio::test]
 async fn what_is_there_is_found_in_a_long_list() {
-    let bao = Bao::bare().await;
-    bao.set_up(ARGUMENTS);
-    let before = made(&bao);
-    let long = bao.instead(r#""$bao" "$@" && if [ "$2" = list ]; then printf '%300000s\n' ''; fi"#);
-    said(bao.set_up_by(&long, ARGUMENTS));
-    assert_eq!(before, made(&bao));
+    let vault = Vault::bare().await;
+    vault.set_up(ARGUMENTS);
+    let before = made(&vault);
+    let long =
+        vault.instead(r#""$vault" "$@" && if [ "$2" = list ]; then printf '%300000s\n' ''; fi"#);
+    said(vault.set_up_by(&long, ARGUMENTS));
+    assert_eq!(before, made(&vault));
 }
 
 #[tokio::test]
 async fn a_list_that_is_not_given_is_no_empty_one() {
-    let bao = Bao::bare().await;
-    bao.set_up(ARGUMENTS);
-    let before = made(&bao);
+    let vault = Vault::bare().await;
+    vault.set_up(ARGUMENTS);
+    let before = made(&vault);
     for list in ["auth list", "secrets list", "list -format=table pki/issuers"] {
-        let silent = bao.instead(&format!(
-            r#"case "$* " in "{list} "*) echo "Error: no route to host" >&2; exit 2 ;; esac; "$bao" "$@""#
+        let silent = vault.instead(&format!(
+            r#"case "$* " in "{list} "*) echo "Error: no route to host" >&2; exit 2 ;; esac; "$vault" "$@""#
         ));
-        let output = bao.set_up_by(&silent, ARGUMENTS);
+        let output = vault.set_up_by(&silent, ARGUMENTS);
         let told = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success() && told.contains("no route to host"), "{list}: {told}");
     }
-    assert_eq!(before, made(&bao));
+    assert_eq!(before, made(&vault));
     let issuers: Vec<String> =
-        serde_json::from_str(&bao.run(&["list", "-format=json", "pki/issuers"])).unwrap();
+        serde_json::from_str(&vault.run(&["list", "-format=json", "pki/issuers"])).unwrap();
     assert_eq!(issuers.len(), 1);
 }
 
 #[tokio::test]
 async fn roles_sign_what_they_are_for() {
-    let bao = Bao::bare().await;
-    bao.set_up(&ARGUMENTS[..ARGUMENTS.len() - 2]);
-    let roles = bao.run(&["list", "-format=json", "pki/roles"]);
+    let vault = Vault::bare().await;
+    vault.set_up(&ARGUMENTS[..ARGUMENTS.len() - 2]);
+    let roles = vault.run(&["list", "-format=json", "pki/roles"]);
     assert!(
         roles.contains("antiphon-node") && !roles.contains("vouch"),
         "only on request: {roles}"
     );
-    bao.set_up(ARGUMENTS);
+    vault.set_up(ARGUMENTS);
     for (role, common_name, good) in [
         ("antiphon-client-alice.mcollective", "alice.mcollective", true),
         ("antiphon-client-alice.mcollective", "bob.mcollective", false),
@@ -157,13 +158,13 @@ async fn roles_sign_what_they_are_for() {
         ("antiphon-node", "n1.example.org", false),
     ] {
         let path = |what: &str| format!("auth/approle/role/{role}/{what}");
-        let secret = bao.run(&["write", "-f", "-field=secret_id", &path("secret-id")]);
-        let mut config = bao.config_with(&secret, false);
-        config.role_id = bao.run(&["read", "-field=role_id", &path("role-id")]);
+        let secret = vault.run(&["write", "-f", "-field=secret_id", &path("secret-id")]);
+        let mut config = vault.config_with(&secret, false);
+        config.role_id = vault.run(&["read", "-field=role_id", &path("role-id")]);
         config.role = role.to_owned();
         config.subject.uris = Vec::new();
         config.subject.common_name = Some(common_name.to_owned());
-        let outcome = Enroller::new(config).unwrap().enrol(&bao.files(), any).await;
+        let outcome = Enroller::new(config).unwrap().enrol(&vault.files(), any).await;
         match outcome {
             Ok(own) => {
                 assert!(good && own.leaf().common_names == [common_name], "{role}");
@@ -180,12 +181,12 @@ async fn roles_sign_what_they_are_for() {
 /// In a Vault that an earlier release has set up, brokers may have certificates of the nodes' role.
 #[tokio::test]
 async fn a_role_of_nodes_that_signs_for_servers_is_restricted_with_a_warning() {
-    let bao = Bao::bare().await;
+    let vault = Vault::bare().await;
     let warns = |said: &str| said.contains("brokers need --broker");
-    assert!(!warns(&bao.set_up(ARGUMENTS)));
-    bao.run(&["write", "pki/roles/antiphon-node", "server_flag=true"]);
-    assert!(warns(&bao.set_up(ARGUMENTS)));
-    let restricted = bao.run(&["read", "-field=server_flag", "pki/roles/antiphon-node"]);
+    assert!(!warns(&vault.set_up(ARGUMENTS)));
+    vault.run(&["write", "pki/roles/antiphon-node", "server_flag=true"]);
+    assert!(warns(&vault.set_up(ARGUMENTS)));
+    let restricted = vault.run(&["read", "-field=server_flag", "pki/roles/antiphon-node"]);
     assert_eq!(restricted.trim(), "false");
-    assert!(!warns(&bao.set_up(ARGUMENTS)));
+    assert!(!warns(&vault.set_up(ARGUMENTS)));
 }
