@@ -38,6 +38,7 @@ pub use error::IdentityError;
 pub use lifetime::{ExpiryStage, Lifetime};
 pub use names::{CommonName, Names, NamesError};
 pub use peer::PeerIdentity;
+pub use pem::{contains_private_key, only_certificates};
 pub use rustls::pki_types::{CertificateDer, UnixTime};
 pub use statement::{
     Context, SignError, Signature, Signer, Statement, StatementVerifier, VerifyError,

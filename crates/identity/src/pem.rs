@@ -45,6 +45,19 @@ pub(crate) fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemErro
         .map_err(|error| pem_error(&error, "unencrypted private key"))
 }
 
+/// Returns true if a text contains a private key of any kind, even an encrypted or damaged one.
+#[must_use]
+pub fn contains_private_key(text: &[u8]) -> bool {
+    String::from_utf8_lossy(&decoded(text)).contains("PRIVATE KEY-----")
+}
+
+/// Returns the certificates of a text as PEM, without anything else. `None` if it has none, or a
+/// damaged one.
+#[must_use]
+pub fn only_certificates(text: &[u8]) -> Option<String> {
+    certificates(text).ok().map(|chain| encode_certificates(&chain))
+}
+
 /// Returns the text in UTF-8 without a byte-order mark. Editors and shells of Windows write UTF-16
 /// and such marks, and the parser would skip the first section after a mark.
 pub(crate) fn decoded(text: &[u8]) -> Cow<'_, [u8]> {

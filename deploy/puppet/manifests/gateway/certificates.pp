@@ -11,12 +11,18 @@ define antiphon::gateway::certificates (
 ) {
   $from = $antiphon::gateway::certificates
   $public = { 'ensure' => 'file', 'owner' => 'root', 'group' => 'root', 'mode' => '0644' }
+  # Without backup, because Puppet would keep copies of old keys.
+  $private = {
+    'ensure' => 'file', 'owner' => 'antiphon', 'group' => 'antiphon', 'mode' => '0600', 'show_diff' => false, 'backup' => false,
+  }
   $copies = { 'ca' => 'ca', 'crl' => 'crl', 'certificate' => 'gateway' }
   $copies.each |$kind, $name| {
     if $from[$kind] {
+      # One file may contain both the certificate and the key.
+      $access = if $from[$kind] == $from['key'] { $private } else { $public }
       file { "/etc/antiphon/${name}${suffix}.pem":
         source => $from[$kind],
-        *      => $public,
+        *      => $access,
       }
     }
   }
@@ -28,13 +34,7 @@ define antiphon::gateway::certificates (
   }
 
   file { "/etc/antiphon/gateway-key${suffix}.pem":
-    ensure    => file,
-    source    => $from['key'],
-    owner     => 'antiphon',
-    group     => 'antiphon',
-    mode      => '0600',
-    show_diff => false,
-    # Otherwise Puppet keeps copies of old keys.
-    backup    => false,
+    source => $from['key'],
+    *      => $private,
   }
 }

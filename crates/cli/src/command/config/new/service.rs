@@ -10,6 +10,7 @@ use std::{
     process::Command,
 };
 
+use antiphon_identity::{contains_private_key, only_certificates};
 use anyhow::anyhow;
 
 use super::{answers::Answers, is_there};
@@ -30,10 +31,18 @@ struct Folder {
 }
 
 /// The users who may read a file.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Readers {
     All,
     Service,
+}
+
+/// The purpose of a file that is copied.
+#[derive(Clone, Copy)]
+enum Role {
+    Certificate,
+    Key,
+    Ca,
 }
 
 /// Copies the certificate, the key and the CA to the service's folder, writes the configuration there,
@@ -48,18 +57,34 @@ pub(super) fn install(mut answers: Answers, force: bool) -> Result<(), Failure> 
     })?;
     let folder = Folder { uid: state.uid(), gid: state.gid(), force };
     let files = [
-        (&mut answers.certificate, "gateway.pem", Readers::All),
-        (&mut answers.key, "gateway-key.pem", Readers::Service),
-        (&mut answers.ca, "ca.pem", Readers::All),
+        (&mut answers.certificate, "gateway.pem", Role::Certificate),
+        (&mut answers.key, "gateway-key.pem", Role::Key),
+        (&mut answers.ca, "ca.pem", Role::Ca),
     ];
-    for (file, name, readers) in files {
+    for (file, name, role) in files {
         let content = fs::read(&file).map_err(|error| failed("read", &file.display(), &error))?;
+        let (content, readers) = role.copy(content);
         folder.put(&Path::new(FILE).with_file_name(name), &content, readers)?;
         *file = name.into();
     }
     folder.put(Path::new(FILE), answers.text().as_bytes(), Readers::All)?;
     systemctl("enable")?;
     systemctl("restart")
+}
+
+impl Role {
+    /// Returns the content of the copy of a file, and who may read it.
+    fn copy(self, content: Vec<u8>) -> (Vec<u8>, Readers) {
+        match (self, contains_private_key(&content)) {
+            (Self::Certificate | Self::Ca, false) => (content, Readers::All),
+            // The key stays in the certificate's file, because a renewal will put it there again.
+            (Self::Certificate, true) | (Self::Key, _) => (content, Readers::Service),
+            // This may be the key of the CA, which the service must not have.
+            (Self::Ca, true) => {
+                (only_certificates(&content).unwrap_or_default().into_bytes(), Readers::All)
+            }
+        }
+    }
 }
 
 impl Folder {
@@ -97,4 +122,24 @@ fn systemctl(action: &str) -> Result<(), Failure> {
 
 fn failed(what: &str, file: &dyn Display, error: &std::io::Error) -> Failure {
     Failure::usage(anyhow!("cannot {what} {file}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CERTIFICATE: &str = "-----BEGIN CERTIFICATE-----\nAQEB\n-----END CERTIFICATE-----\n";
+
+    #[test]
+    fn a_key_is_never_readable_for_all() {
+        for kind in ["PRIVATE KEY", "RSA PRIVATE KEY", "ENCRYPTED PRIVATE KEY"] {
+            let both = format!("{CERTIFICATE}-----BEGIN {kind}-----\nAgIC\n-----END {kind}-----\n");
+            let utf16 = "\u{feff}".encode_utf16().chain(both.encode_utf16());
+            for file in [both.clone().into_bytes(), utf16.flat_map(u16::to_le_bytes).collect()] {
+                assert_eq!(Role::Certificate.copy(file.clone()), (file.clone(), Readers::Service));
+                assert_eq!(Role::Ca.copy(file), (CERTIFICATE.into(), Readers::All));
+            }
+        }
+        assert_eq!(Role::Certificate.copy(CERTIFICATE.into()), (CERTIFICATE.into(), Readers::All));
+    }
 }
