@@ -39,7 +39,7 @@ pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 
 use crate::{
     credentials::{callers::Callers, tls_files::TlsFiles, vouch::Vouching},
-    link::LinkProxy,
+    link::{DialLimit, LinkProxy},
     record::Record,
 };
 
@@ -132,6 +132,8 @@ pub struct Link {
     pub proxy: Option<LinkProxy>,
     /// Addresses at which to dial certain gateways, instead of those that they advertise.
     pub dial: BTreeMap<GatewayId, Endpoint>,
+    /// The advertised addresses that may be dialled; `None`: all.
+    pub dial_only: Option<DialLimit>,
 }
 
 /// Rules for certificates that name a region without an `antiphon://` URI.

@@ -21,6 +21,7 @@ mod compress;
 mod config;
 mod context;
 mod dial;
+mod dial_limit;
 mod established;
 mod events;
 mod expand;
@@ -51,6 +52,8 @@ mod wire_sizes;
 
 pub use compress::{Compression, Compressor};
 pub use config::LinkConfig;
+pub use dial_limit::{AddressPattern, DialLimit};
+pub(crate) use dial_limit::{HostPattern, unbracketed};
 pub use events::LinkEvents;
 pub use expand::{ExpandError, Expander, Frames};
 pub use handle::{LinkHandle, Links, start};

@@ -8,12 +8,14 @@ use antiphon_errors::with_sources;
 use antiphon_identity::{CredentialFiles, TrustBundle};
 
 use super::{Link, files::Files, proxy::proxy};
+use crate::link::AddressPattern;
 
 pub(super) fn link(root: &Table<'_>, files: &Files) -> Option<Link> {
     let table = root.section("link");
     let listen = table.text("listen").try_map(address).required();
     let advertise = table.parsed("advertise").required();
     let dial = table.texts_by_name("dial").parse_keys().parse_values().or_default();
+    let dial_only = table.each::<AddressPattern, _>("dial_only").optional();
     let proxy = proxy(&table);
     let region_cas = region_cas(&root.section("identity"), files);
     if !table.has("tls") {
@@ -21,7 +23,7 @@ pub(super) fn link(root: &Table<'_>, files: &Files) -> Option<Link> {
     }
     let tls = table.table("tls").optional()?;
     let tls = files.load(&tls, CredentialFiles { region_cas, ..files.credentials(&tls)? });
-    Some(Link { listen: listen?, advertise: advertise?, tls, proxy, dial })
+    Some(Link { listen: listen?, advertise: advertise?, tls, proxy, dial, dial_only })
 }
 
 /// Parses an address to listen on.

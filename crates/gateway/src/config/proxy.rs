@@ -1,13 +1,13 @@
 //! The keys of `[link]` for a proxy.
 
-use std::{net::IpAddr, str::FromStr};
+use std::str::FromStr;
 
 use antiphon_broker::Secret;
 use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_https::{HttpProxy, Uri};
 
-use crate::link::{LinkProxy, ProxyLogin};
+use crate::link::{HostPattern, LinkProxy, ProxyLogin, unbracketed};
 
 /// The address of a proxy: `http://host:port`.
 struct ProxyUrl(Uri);
@@ -58,25 +58,7 @@ impl FromStr for Exception {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let unbracketed = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
-        let text = unbracketed.filter(|text| text.contains(':')).unwrap_or(text);
-        let domain = text.strip_prefix("*.").unwrap_or(text);
-        let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-        let is_name = !domain.is_empty() && domain.bytes().all(plain);
-        if is_name || text == "*" || text.parse::<IpAddr>().is_ok() || is_network(text) {
-            return Ok(Self(text.to_owned()));
-        }
-        Err(format!("{text:?} is not a host name, a .domain, an address or a network"))
+        text.parse::<HostPattern>()?;
+        Ok(Self(unbracketed(text).to_owned()))
     }
-}
-
-/// Returns true for a network such as `10.0.0.0/8`.
-fn is_network(text: &str) -> bool {
-    let Some((address, length)) = text.split_once('/') else { return false };
-    let most = match address.parse() {
-        Ok(IpAddr::V4(_)) => 32,
-        Ok(IpAddr::V6(_)) => 128,
-        Err(_) => return false,
-    };
-    length.parse::<u8>().is_ok_and(|length| length <= most)
 }

@@ -261,6 +261,7 @@ fn a_proxy_is_read_with_its_login_and_exceptions() {
         (&format!("{proxy}proxy_user = \"eu\""), "link.proxy_password_file: is missing"),
         (&format!("{proxy}no_proxy = [\"http://a\"]"), "link.no_proxy: \"http://a\" is not a host"),
         (&format!("{proxy}no_proxy = [\"10.0.0.0/33\"]"), "link.no_proxy: \"10.0.0.0/33\""),
+        ("dial_only = [\"10.0.0.0/8:x\"]", "link.dial_only: \"10.0.0.0/8:x\" has no port"),
         ("reach = \"none\"", "link.reach: unknown variant `none`"),
         ("reach = true", "link.reach: invalid type: boolean, expected a string"),
     ] {

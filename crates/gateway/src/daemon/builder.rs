@@ -247,6 +247,7 @@ impl Builder {
     fn links(&self, transport: Transport) -> Links {
         let mut config = LinkConfig::new(&self.config.limits, &self.config.periods);
         config.dial = self.config.link.dial.clone();
+        config.dial_only = self.config.link.dial_only.clone();
         config.proxy = self.config.link.proxy.clone();
         let hello = Hello {
             region: self.member.region.clone(),

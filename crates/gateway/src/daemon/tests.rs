@@ -119,6 +119,7 @@ impl Fabric {
                 tls: self.authority.issue(gateway, &[&uri], &[]).into(),
                 proxy: None,
                 dial: BTreeMap::new(),
+                dial_only: None,
             },
             naming: NamingRules::default(),
             vault: None,

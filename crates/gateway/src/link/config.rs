@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{CONNECT_TIMEOUT, Endpoint, GatewayId, Limits, Periods, SETUP_MAX};
 
-use super::proxy::LinkProxy;
+use super::{dial_limit::DialLimit, proxy::LinkProxy};
 
 /// Limits and timeouts of links. [`LinkConfig::new`] derives them from those of the core.
 #[derive(Clone, Debug)]
@@ -12,6 +12,8 @@ pub struct LinkConfig {
     /// Addresses at which to dial these gateways, instead of those that they advertise (NAT,
     /// relays).
     pub dial: BTreeMap<GatewayId, Endpoint>,
+    /// The advertised addresses that may be dialled; `None`: all.
+    pub dial_only: Option<DialLimit>,
     /// The proxy through which gateways of other regions are dialled; `None`: directly.
     pub proxy: Option<LinkProxy>,
     /// Shortest interval between two `Heard` events of one connection.
@@ -67,6 +69,7 @@ impl LinkConfig {
         let outstanding = limits.retention_bytes_max.max(limits.window_bytes);
         Self {
             dial: BTreeMap::new(),
+            dial_only: None,
             proxy: None,
             heard_period: periods.ping,
             setup_timeout: SETUP_MAX,
@@ -86,6 +89,11 @@ impl LinkConfig {
             data_events_bytes_max: 64 << 20,
             control_events_max: 4096,
         }
+    }
+
+    /// Returns the limit for the address of a gateway, unless the operator has set that address.
+    pub(super) fn limit_for(&self, gateway: &GatewayId) -> Option<&DialLimit> {
+        self.dial_only.as_ref().filter(|_| !self.dial.contains_key(gateway))
     }
 }
 

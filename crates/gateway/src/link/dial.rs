@@ -78,7 +78,7 @@ impl Dial {
     /// answers but is rejected can be reached.
     async fn only_try(self, context: &LinkContext, dialer: &Dialer) {
         let DialTarget::Member { gateway, .. } = &self.target else { return };
-        let dialled = dialer.dial(self.destination(self.segment_bytes_max(context)));
+        let dialled = dialer.dial(self.destination(context, self.segment_bytes_max(context)));
         let failure = match timeout(context.config.setup_timeout, dialled).await {
             Ok(Err(error @ (SetupError::Unreachable { .. } | SetupError::Hung { .. }))) => {
                 Some(error.to_string())
@@ -92,7 +92,7 @@ impl Dial {
 
     /// Opens a link, and runs it if it comes up.
     async fn open_link(self, context: Arc<LinkContext>, dialer: Dialer) {
-        let destination = self.destination(self.segment_bytes_max(&context));
+        let destination = self.destination(&context, self.segment_bytes_max(&context));
         // Boxed, so that the memory of the setup is freed before the link runs in this future.
         let outcome = Box::pin(self.set_up(&context, &dialer, destination, &self.over)).await;
         self.over.cancel();
@@ -132,7 +132,7 @@ impl Dial {
         sleep(FULL_SIZE_FIRST).await;
         let never = CancellationToken::new();
         let link = loop {
-            match self.set_up(context, dialer, self.destination(None), &never).await {
+            match self.set_up(context, dialer, self.destination(context, None), &never).await {
                 Ok(link) => break link,
                 Err(SetupError::Hung { .. }) => on_hung(),
                 Err(error) => tracing::debug!(%error, "cannot try packets of full size"),
@@ -148,8 +148,16 @@ impl Dial {
         context.packet_sizes.segment_bytes_max(&self.endpoint)
     }
 
-    fn destination(&self, segment_bytes_max: Option<u32>) -> Destination<'_> {
-        Destination { endpoint: &self.endpoint, via: self.via, segment_bytes_max }
+    fn destination<'a>(
+        &'a self,
+        context: &'a LinkContext,
+        segment_bytes_max: Option<u32>,
+    ) -> Destination<'a> {
+        let limit = match &self.target {
+            DialTarget::Seed { .. } => None,
+            DialTarget::Member { gateway, .. } => context.config.limit_for(gateway),
+        };
+        Destination { endpoint: &self.endpoint, via: self.via, limit, segment_bytes_max }
     }
 
     /// Opens both connections of a link, unless it is `abandoned` in time.
@@ -186,7 +194,8 @@ impl Dial {
         let greeted = self.control(context, dialer.dial(destination).await?).await?;
         let advertised = &greeted.peer.hello.endpoint;
         let endpoint = context.config.dial.get(&greeted.peer.hello.gateway).unwrap_or(advertised);
-        let connection = dialer.dial(Destination { endpoint, ..destination }).await?;
+        let limit = context.config.limit_for(&greeted.peer.hello.gateway);
+        let connection = dialer.dial(Destination { endpoint, limit, ..destination }).await?;
         if connection.peer != greeted.identity {
             let detail =
                 format!("{endpoint} presented {}, expected {}", connection.peer, greeted.identity);

@@ -28,6 +28,9 @@ use super::{
     transport::{Authenticated, Destination},
 };
 
+/// The reason why an address outside the limit is not dialled.
+const NOT_ALLOWED: &str = "[link] dial_only of the dialling gateway does not list this address";
+
 /// A transport over sockets, with certificates.
 #[derive(Debug)]
 pub struct TlsTransport {
@@ -132,12 +135,17 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(super) async fn dial(
         &self,
-        Destination { endpoint, via, segment_bytes_max }: Destination<'_>,
+        Destination { endpoint, via, limit, segment_bytes_max }: Destination<'_>,
     ) -> Result<Authenticated, SetupError> {
         let failed = |reason: String| {
             SetupError::unreachable(format!("cannot connect to {endpoint}: {reason}"))
         };
         let proxy = self.proxy.as_ref().filter(|proxy| via == Via::Proxy && proxy.serves(endpoint));
+        // A name that is not listed may still have listed addresses, but a proxy does not show them.
+        let unlisted = limit.filter(|limit| !limit.allows(endpoint));
+        if unlisted.is_some_and(|limit| proxy.is_some() || !limit.has_networks(endpoint.port())) {
+            return Err(failed(NOT_ALLOWED.to_owned()));
+        }
         if let Some(proxy) = proxy {
             let started = Instant::now();
             // The proxy needs as much time to connect as this gateway would.
@@ -146,15 +154,19 @@ impl Dialer {
             let wire = WireState::new(LinkSocket::default(), started.elapsed());
             return self.authenticate(endpoint, stream, wire).await;
         }
-        let limit = self.connect_timeout;
-        let addresses = tcp::resolve((endpoint.host(), endpoint.port()), 0, limit).await;
-        let addresses = addresses.map_err(|error| failed(error.to_string()))?;
+        let timeout = self.connect_timeout;
+        let addresses = tcp::resolve((endpoint.host(), endpoint.port()), 0, timeout).await;
+        let mut addresses = addresses.map_err(|error| failed(error.to_string()))?;
+        addresses.retain(|address| unlisted.is_none_or(|limit| limit.allows_address(*address)));
+        if addresses.is_empty() {
+            return Err(failed(NOT_ALLOWED.to_owned()));
+        }
         let prepare = move |tcp: &TcpSocket| socket::limit_segments(tcp, segment_bytes_max);
         let authenticate = |tcp: TcpStream| async move {
             let wire = socket::prepare(&tcp)?;
             self.authenticate(endpoint, tcp, wire).await
         };
-        let dialled = tcp::open_any(addresses, limit, prepare, authenticate).await;
+        let dialled = tcp::open_any(addresses, timeout, prepare, authenticate).await;
         dialled.unwrap_or_else(|error| Err(failed(error.to_string())))
     }
 

@@ -7,6 +7,7 @@ use antiphon_identity::PeerIdentity;
 
 use super::{
     config::LinkConfig,
+    dial_limit::DialLimit,
     memory::{self, MemoryTransport},
     peer_certificates::PeerCertificates,
     port::Via,
@@ -41,6 +42,8 @@ pub(crate) struct Authenticated {
 pub(crate) struct Destination<'a> {
     pub(crate) endpoint: &'a Endpoint,
     pub(crate) via: Via,
+    /// The limit that applies, if another gateway chose the endpoint.
+    pub(crate) limit: Option<&'a DialLimit>,
     /// The largest TCP segment; `None` for the system's choice.
     pub(crate) segment_bytes_max: Option<u32>,
 }

@@ -15,7 +15,11 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::{pki::Authority, side::Side};
+use super::{
+    dial_limit::{assert_not_allowed, limit},
+    pki::Authority,
+    side::Side,
+};
 
 /// A proxy for `CONNECT` that requires a login. Dropping it closes all connections.
 struct Proxy {
@@ -117,4 +121,21 @@ async fn the_answer_of_a_proxy_that_refuses_is_reported() {
     let DialFailure::Unreachable { reason } = eu.dial_failure().await else { panic!() };
     let expected = format!("proxy {}: 407 Proxy Authentication Required", proxy.address);
     assert!(reason.ends_with(&expected), "{reason}");
+}
+
+#[tokio::test]
+async fn a_proxy_is_asked_only_for_listed_names_and_addresses() {
+    let (proxy, authority) = (Proxy::start().await, Authority::new());
+    let us = Side::over_tls("us-1", authority.tls("us-1"), |_, _| {}).await;
+    let eu = Side::over_tls("eu-1", authority.tls("eu-1"), |_, config| {
+        config.proxy = Some(proxy.settings("secret", &[]));
+        config.dial_only = limit(&["127.0.0.1"]);
+    });
+    let mut eu = eu.await;
+    // The proxy might resolve the name to another address than this gateway does.
+    eu.dial_member("us-1", &format!("localhost:{}", us.port).parse().unwrap());
+    assert_not_allowed(&mut eu).await;
+    assert!(proxy.targets().is_empty());
+    eu.dial_member("us-1", &us.hello.endpoint);
+    assert_eq!(eu.up().await.peer, us.hello);
 }
