@@ -27,6 +27,7 @@ mod permissions;
 mod playbooks;
 mod policy;
 mod protocol2;
+mod recommended;
 mod refused;
 mod renewal;
 mod rolling;
