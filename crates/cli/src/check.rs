@@ -32,6 +32,7 @@ mod refused;
 mod routing;
 mod runtime;
 mod selectors;
+mod shared_roots;
 pub mod show;
 mod versions;
 
@@ -87,7 +88,7 @@ pub struct Category {
 
 /// All checks, in the order of the documentation.
 pub const CATEGORIES: &[Category] = &[
-    Category { name: "identity", checks: &[identity::CHECKS] },
+    Category { name: "identity", checks: &[identity::CHECKS, shared_roots::CHECKS] },
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },
     Category { name: "links", checks: &[links::CHECKS] },
     Category { name: "routing", checks: &[routing::CHECKS] },

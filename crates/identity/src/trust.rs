@@ -48,6 +48,23 @@ pub struct TrustBundle {
     only: Option<FileCas>,
 }
 
+/// The rule for CAs that are not in a file, but below a CA that is above another one of the file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OtherCas {
+    /// Their certificates are accepted, as by Choria's nodes.
+    #[default]
+    Trusted,
+    /// Their certificates are rejected: see [`TrustBundle::without_other_cas`].
+    Rejected,
+}
+
+impl From<bool> for OtherCas {
+    /// Converts the setting `other_cas`.
+    fn from(trusted: bool) -> Self {
+        if trusted { Self::Trusted } else { Self::Rejected }
+    }
+}
+
 /// A CA of a bundle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Authority<'a> {
@@ -120,6 +137,18 @@ impl TrustBundle {
         Self::from_pem(&text, path)
     }
 
+    /// Reads a PEM file with the CAs of callers.
+    ///
+    /// # Errors
+    /// Returns a [`TrustError`] that names the file.
+    pub fn for_callers(path: &Path, other_cas: OtherCas) -> Result<Self, TrustError> {
+        let bundle = Self::from_file(path)?;
+        Ok(match other_cas {
+            OtherCas::Trusted => bundle,
+            OtherCas::Rejected => bundle.without_other_cas(),
+        })
+    }
+
     /// Parses the CAs in PEM text. `path` is only used in error messages.
     ///
     /// # Errors
@@ -184,6 +213,18 @@ impl TrustBundle {
     pub fn without_other_cas(mut self) -> Self {
         self.only = Some(self.file_cas());
         self
+    }
+
+    /// Returns the subjects of the CAs below which [`without_other_cas`](Self::without_other_cas)
+    /// would end the trust in other CAs.
+    #[must_use]
+    pub fn open_roots(&self) -> BTreeSet<String> {
+        if self.only.is_some() {
+            return BTreeSet::new();
+        }
+        let upper = self.hierarchy().upper();
+        let open = self.authorities().filter(|ca| upper.contains(&ca.fingerprint));
+        open.map(|ca| ca.name.to_owned()).collect()
     }
 
     /// Adds lists of revoked certificates (CRLs). A file contains lists in PEM, or a single list in

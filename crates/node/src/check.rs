@@ -3,8 +3,10 @@
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
+use antiphon_identity::TrustBundle;
+
 use crate::agent::ruby_problems;
-use crate::config::{Authorization, ConfigError, NodeConfig, TasksConfig};
+use crate::config::{Authorization, ConfigError, NodeConfig, SecurityConfig, TasksConfig};
 use crate::inventory::InventoryFiles;
 use crate::policy;
 
@@ -15,6 +17,8 @@ pub struct Findings {
     pub errors: Vec<String>,
     /// Text that is invalid or misleading, with file and line.
     pub problems: Vec<String>,
+    /// Settings that are valid, but unsafe in some places.
+    pub notes: Vec<String>,
 }
 
 /// Checks a file. Its name decides how: as a policy, as groups, or as a folder of both; as facts
@@ -44,6 +48,20 @@ pub(crate) fn missing_facts(config: &NodeConfig) -> impl Iterator<Item = String>
     missing.map(|file| format!("{}: this file of facts does not exist", file.display()))
 }
 
+/// Returns a message for each root below which CAs that the file does not list prove callers.
+fn open_roots(config: &NodeConfig) -> Vec<String> {
+    let SecurityConfig::V1(v1) = &config.security else { return Vec::new() };
+    let bundle = TrustBundle::for_callers(&v1.ca, v1.other_cas);
+    let note = |root| {
+        format!(
+            "{}: every CA below {root} can issue certificates of callers; to accept only the CAs in \
+             this file, set other_cas = false in [security.v1], or plugin.antiphon.other_cas = no",
+            v1.ca.display()
+        )
+    };
+    bundle.iter().flat_map(TrustBundle::open_roots).map(note).collect()
+}
+
 impl Findings {
     fn configuration(&mut self, path: &Path) {
         let config = match NodeConfig::load(path) {
@@ -53,6 +71,7 @@ impl Findings {
                 return;
             }
         };
+        self.notes.extend(open_roots(&config));
         self.problems.extend(config.misread_patterns());
         self.problems.extend(missing_facts(&config));
         self.problems.extend(ruby_problems(&config.agents));
@@ -70,5 +89,38 @@ impl Findings {
 
     fn add(&mut self, problems: impl IntoIterator<Item = impl Display>) {
         self.problems.extend(problems.into_iter().map(|problem| problem.to_string()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_testkit::pki::Authority;
+
+    use super::*;
+
+    const TOML: &str = "identity = 'n1'\ncollectives = ['mcollective']\n[broker]\n\
+        servers = ['nats://localhost:4222']\ninsecure_plain_tcp = true\n[security.v1]\nca = 'FILE'\n";
+    const CHORIA: &str = "identity = n1\nplugin.choria.use_srv = false\nrpcauthorization = false\n\
+        plugin.choria.middleware_hosts = localhost:4222\nplugin.security.provider = file\n\
+        plugin.security.file.certificate = n1.pem\nplugin.security.file.key = n1-key.pem\n\
+        plugin.security.file.ca = FILE\n";
+
+    #[test]
+    fn a_root_above_the_ca_of_callers_is_noted_until_other_cas_are_rejected() {
+        let root = Authority::new("root");
+        let ca = root.folder().join("callers.pem");
+        std::fs::write(&ca, root.intermediate("own").pem() + &root.pem()).unwrap();
+        for (name, text, strict) in [
+            ("node.toml", TOML, "other_cas = false"),
+            ("server.conf", CHORIA, "plugin.antiphon.other_cas = no"),
+        ] {
+            let (path, text) =
+                (root.folder().join(name), text.replace("FILE", ca.to_str().unwrap()));
+            std::fs::write(&path, &text).unwrap();
+            let found = check(&path);
+            assert!(found.notes.concat().contains("every CA below CN=root"), "{found:?}");
+            std::fs::write(&path, text + strict).unwrap();
+            assert_eq!(check(&path), Findings { notes: Vec::new(), ..found });
+        }
     }
 }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use antiphon_broker::{Auth, Secret, Srv};
 use antiphon_config::BrokerSection;
 pub use antiphon_config::{Problem, Problems as ConfigError};
+use antiphon_identity::OtherCas;
 use antiphon_wire::{Collective, Identity};
 
 pub(crate) use problem::Problems;
@@ -115,6 +116,8 @@ pub enum SecurityConfig {
 pub struct V1Config {
     /// The PEM file with the CA certificates for callers.
     pub ca: PathBuf,
+    /// The rule for other CAs below a root in that file.
+    pub other_cas: OtherCas,
     /// Regular expressions for callers. The name of a caller must match one of them.
     pub allow: Vec<String>,
     /// Regular expressions for the names of certificates that may sign requests of any caller.

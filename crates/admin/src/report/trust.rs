@@ -77,6 +77,10 @@ pub struct CallerFacts {
     pub authorities: Vec<AuthorityFacts>,
     /// Public keys of the token issuers of protocol v2, in hex, by organisation.
     pub issuers: BTreeMap<String, String>,
+    /// The subjects of the CAs that are above others in `authorities`, if every other CA below them
+    /// proves callers too.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub open_roots: BTreeSet<String>,
 }
 
 /// A CA.

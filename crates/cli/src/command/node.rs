@@ -50,7 +50,7 @@ pub fn run(command: Command) -> Result<ExitCode, Failure> {
 fn check(files: &[PathBuf]) -> Result<Exit, Failure> {
     let mut exit = Exit::Good;
     for file in files {
-        let Findings { errors, problems } = antiphon_node::check(file);
+        let Findings { errors, problems, notes } = antiphon_node::check(file);
         let found = match (errors.is_empty(), problems.is_empty()) {
             (true, true) => Exit::Good,
             (true, false) => Exit::Problem,
@@ -62,6 +62,7 @@ fn check(files: &[PathBuf]) -> Result<Exit, Failure> {
                 screen::print(&format!("{}\n", [errors, problems].concat().join("\n")))?
             }
         }
+        notes.iter().for_each(|note| screen::message(format_args!("note: {note}")));
         exit = exit.max(found);
     }
     Ok(exit)

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="122" failures="4" errors="0" skipped="1">
-  <testsuite name="identity" tests="14" failures="0" errors="0" skipped="0">
+<testsuites name="antiphon check" tests="123" failures="4" errors="0" skipped="1">
+  <testsuite name="identity" tests="15" failures="0" errors="0" skipped="0">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><system-out>the first expires in 90 days</system-out></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><system-out>the first expires in 90 days</system-out></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-003 All gateways trust the same CAs"><system-out>1 CA everywhere</system-out></testcase>
@@ -15,6 +15,7 @@
     <testcase classname="antiphon.check.identity" name="IDENT-012 Renewed certificates are used"><system-out>none is left unused</system-out></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-013 Callers of other regions prove who they are"><system-out>none</system-out></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-014 Each region has its own CA, if CAs are bound to regions"><system-out>no CA is bound to several regions</system-out></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-017 Only the listed CAs prove callers"><system-out>no gateway trusts other CAs below a shared root</system-out></testcase>
   </testsuite>
   <testsuite name="membership" tests="16" failures="1" errors="0" skipped="0">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><system-out>6 gateways</system-out></testcase>

@@ -8,6 +8,7 @@ use std::{path::Path, sync::Arc};
 use antiphon_config::{File, Findings, Problem, Problems, Program, Table, read_text};
 use antiphon_core::policy::Policy;
 use antiphon_errors::with_sources;
+use antiphon_identity::OtherCas;
 
 pub(super) use self::rules::{rate, read};
 use super::{PolicySource, files::Files, selectors::CallerIds};
@@ -147,7 +148,9 @@ fn check(file: &Path, policy: Policy, proves_callers: bool) -> Result<Policy, Pr
 }
 
 fn callers(table: &Table<'_>, files: &Files) -> Option<Callers> {
-    let trust = Some(caller_trust(table, files)).filter(CallerTrust::has_trusted_keys)?;
+    let other_cas = table.flag("other_cas").or(true).into();
+    let trust = CallerTrust { other_cas, ..caller_trust(table, files) };
+    let trust = Some(trust).filter(CallerTrust::has_trusted_keys)?;
     let report = |error: CallersError| table.problem(error.key(), with_sources(&error));
     Callers::load(trust).map_err(report).ok()
 }
@@ -156,6 +159,7 @@ fn callers(table: &Table<'_>, files: &Files) -> Option<Callers> {
 pub(super) fn caller_trust(table: &Table<'_>, files: &Files) -> CallerTrust {
     let trust = CallerTrust {
         ca: files.file(table, "ca").optional(),
+        other_cas: OtherCas::Rejected,
         crl: table.paths("crl").or_default(),
         allow: table.texts("allow").optional(),
         privileged: table.texts("privileged").optional(),

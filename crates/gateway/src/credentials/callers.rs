@@ -5,7 +5,7 @@ mod x509;
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use antiphon_identity::{TrustBundle, TrustError, UnixTime, v1, v2};
+use antiphon_identity::{OtherCas, TrustBundle, TrustError, UnixTime, v1, v2};
 use antiphon_wire::{Credentials, Request, Transport};
 use bytes::Bytes;
 
@@ -16,6 +16,8 @@ pub(crate) use self::x509::X509Callers;
 pub struct CallerTrust {
     /// CA certificates of callers, PEM, for protocol v1.
     pub ca: Option<PathBuf>,
+    /// The rule for other CAs below a root in `ca`.
+    pub other_cas: OtherCas,
     /// Revocation lists (CRLs) of these CAs, PEM or DER, read again when they change.
     pub crl: Vec<PathBuf>,
     /// Regular expressions for the names of v1 callers, of which one must match; `None`: Choria's
@@ -89,7 +91,8 @@ impl Callers {
                     trust.allow.as_deref(),
                     trust.privileged.as_deref(),
                 )?;
-                Some(X509Callers::load(ca, &trust.crl, lists)?)
+                let authorities = TrustBundle::for_callers(ca, trust.other_cas)?;
+                Some(X509Callers::load(authorities, &trust.crl, lists)?)
             }
         };
         let v2 = v2::Verifier::new(issuers(&trust)?);

@@ -4,7 +4,7 @@
 mod process;
 mod troubles;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_admin::{
     AuthorityFacts, CallerFacts, EnrolmentFacts, EnrolmentTrouble, RevokedFacts, Settings,
@@ -76,6 +76,7 @@ fn vouched(callers: &VouchedCallers) -> VouchedFacts {
         proved_by: CallerFacts {
             authorities: bundle.as_ref().map(authorities).unwrap_or_default(),
             issuers: callers.trust.issuers.clone(),
+            open_roots: BTreeSet::new(),
         },
     }
 }
@@ -89,6 +90,7 @@ pub(super) fn caller_facts(callers: &Callers) -> CallerFacts {
     CallerFacts {
         authorities: callers.authorities().map(authorities).unwrap_or_default(),
         issuers: callers.issuers().clone(),
+        open_roots: callers.authorities().map(TrustBundle::open_roots).unwrap_or_default(),
     }
 }
 

@@ -181,7 +181,10 @@ fn a_bundle_can_exclude_other_cas_below_its_root() {
         bundle.verify(issued.certificate(), chain, now, Purpose::ClientAuthentication)
     };
     verify(&bundle, &other).unwrap();
+    assert_eq!(bundle.open_roots(), ["CN=root".to_owned()].into());
+    assert!(root.bundle().open_roots().is_empty(), "the rule changes nothing for a root alone");
     let bundle = bundle.without_other_cas();
+    assert!(bundle.open_roots().is_empty());
     verify(&bundle, &us).unwrap();
     verify(&bundle, &root).unwrap();
     let refused = verify(&bundle, &other).unwrap_err().to_string();

@@ -122,6 +122,7 @@ fn v1_security(table: &Table<'_>) -> Option<V1Config> {
     Some(V1Config {
         allow: patterns("allow", ALLOWED_NAMES),
         privileged: patterns("privileged", PRIVILEGED_NAMES),
+        other_cas: table.flag("other_cas").or(true).into(),
         ca: table.path("ca").required()?,
     })
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use antiphon_errors::with_sources;
 use antiphon_identity::v1::{CallerLists, Verifier};
-use antiphon_identity::{TrustBundle, TrustError};
+use antiphon_identity::{OtherCas, TrustBundle, TrustError};
 use tracing::{info, warn};
 
 use crate::inventory::{Stamp, stamp};
@@ -15,6 +15,7 @@ use crate::inventory::{Stamp, stamp};
 #[derive(Debug)]
 pub struct Callers {
     ca: PathBuf,
+    other_cas: OtherCas,
     lists: CallerLists,
     current: Mutex<(Stamp, Arc<Verifier>)>,
 }
@@ -24,10 +25,10 @@ impl Callers {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or contains no CA certificate.
-    pub fn load(ca: &Path, lists: CallerLists) -> Result<Self, TrustError> {
+    pub fn load(ca: &Path, other_cas: OtherCas, lists: CallerLists) -> Result<Self, TrustError> {
         let seen = stamp(ca);
-        let verifier = verifier(ca, &lists)?;
-        Ok(Self { ca: ca.to_owned(), lists, current: Mutex::new((seen, verifier)) })
+        let verifier = verifier(ca, other_cas, &lists)?;
+        Ok(Self { ca: ca.to_owned(), other_cas, lists, current: Mutex::new((seen, verifier)) })
     }
 
     /// Returns the current verifier. Reads the file again if it changed, which may block. A file
@@ -39,7 +40,7 @@ impl Callers {
         if *seen != now {
             *seen = now;
             let ca = self.ca.display();
-            match verifier(&self.ca, &self.lists) {
+            match verifier(&self.ca, self.other_cas, &self.lists) {
                 Ok(changed) => {
                     info!(%ca, "the CA certificates for callers were reloaded");
                     *known = changed;
@@ -53,15 +54,21 @@ impl Callers {
     }
 }
 
-fn verifier(ca: &Path, lists: &CallerLists) -> Result<Arc<Verifier>, TrustError> {
-    let trust = Arc::new(TrustBundle::from_file(ca)?);
+fn verifier(
+    ca: &Path,
+    other_cas: OtherCas,
+    lists: &CallerLists,
+) -> Result<Arc<Verifier>, TrustError> {
+    let trust = Arc::new(TrustBundle::for_callers(ca, other_cas)?);
     Ok(Arc::new(Verifier::for_node(trust, lists.clone())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use antiphon_testkit::pki::Authority;
+    use antiphon_identity::UnixTime;
+    use antiphon_identity::v1::SecureRequest;
+    use antiphon_testkit::pki::{Authority, Subject};
 
     fn write_ca(path: &Path) {
         let ca = Authority::new("Test CA");
@@ -71,11 +78,34 @@ mod tests {
     }
 
     #[test]
+    fn another_ca_below_the_root_can_be_rejected() {
+        let root = Authority::new("root");
+        let (own, other) = (root.intermediate("own"), root.intermediate("other"));
+        let path = root.folder().join("callers.pem");
+        let is_trusted = |callers: &Callers, ca: &Authority| {
+            let pubcert = ca.sign(&Subject::common_name("alice.mcollective")) + &ca.pem();
+            let caller_id = "choria=alice.mcollective";
+            let request =
+                SecureRequest { message: b"", signature: b"", pubcert: &pubcert, caller_id };
+            // The request has no signature, but its certificate is verified first.
+            callers.verifier().verify(&request, UnixTime::now()).unwrap_err().kind() != "untrusted"
+        };
+        for (rule, expected) in [(OtherCas::Trusted, true), (OtherCas::Rejected, false)] {
+            std::fs::write(&path, own.pem() + &root.pem()).unwrap();
+            let callers = Callers::load(&path, rule, CallerLists::default()).unwrap();
+            assert!(is_trusted(&callers, &own));
+            assert_eq!(is_trusted(&callers, &other), expected);
+            std::fs::write(&path, own.pem() + &root.pem() + "\n").unwrap();
+            assert_eq!(is_trusted(&callers, &other), expected, "after the file has changed");
+        }
+    }
+
+    #[test]
     fn a_changed_file_is_read_and_a_broken_one_is_not_believed() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ca.pem");
         write_ca(&path);
-        let callers = Callers::load(&path, CallerLists::default()).unwrap();
+        let callers = Callers::load(&path, OtherCas::Trusted, CallerLists::default()).unwrap();
         let first = callers.verifier();
         assert!(Arc::ptr_eq(&first, &callers.verifier()), "nothing changed");
         write_ca(&path);

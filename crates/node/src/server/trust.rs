@@ -41,7 +41,7 @@ impl Trust {
         let identity = || identity.to_owned();
         let lists = CallerLists::new(&config.allow, &config.privileged)
             .map_err(|source| StartError::Pattern { identity: identity(), source })?;
-        let callers = Callers::load(&config.ca, lists)
+        let callers = Callers::load(&config.ca, config.other_cas, lists)
             .map_err(|source| StartError::Trust { identity: identity(), source })?;
         let callers = Arc::new(callers);
         self.v1.push((config.clone(), callers.clone()));

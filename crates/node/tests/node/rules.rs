@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use antiphon_identity::OtherCas;
 use antiphon_identity::v1::CallerLists;
 use antiphon_node::inventory::Inventory;
 use antiphon_node::processor::{Rules, Verdict};
@@ -14,7 +15,8 @@ use serde_json::json;
 use crate::harness::vectors;
 
 fn rules() -> Rules {
-    let callers = Callers::load(&vectors::key("ca.pem"), CallerLists::default()).unwrap();
+    let callers =
+        Callers::load(&vectors::key("ca.pem"), OtherCas::Trusted, CallerLists::default()).unwrap();
     Rules {
         identity: "n1.example.net".to_owned(),
         collectives: vec!["mcollective".try_into().unwrap()],

@@ -189,6 +189,7 @@ fn identity() -> Vec<(&'static str, Break)> {
         ("IDENT-006", |evidence| refuse(first(evidence), "link")),
         ("IDENT-007", |evidence| refuse(first(evidence), "advert")),
         ("IDENT-013", |evidence| refuse(first(evidence), "caller")),
+        ("IDENT-017", |evidence| callers(evidence).open_roots = ["CN=root".to_owned()].into()),
         ("IDENT-014", |evidence| {
             let regions = ["eu", "us"].map(str::to_owned).into();
             first(evidence).daemon.trust.shared_cas.insert("CN=root".to_owned(), regions);

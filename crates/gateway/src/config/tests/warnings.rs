@@ -71,3 +71,17 @@ fn rights_of_users_that_do_not_exist_are_reported() {
     let [unknown] = &found[..] else { panic!("{found:?}") };
     assert!(unknown.contains("admin.rights.no-such-user: matches no user"), "{unknown}");
 }
+
+#[test]
+fn a_root_above_the_ca_of_callers_is_open_until_other_cas_are_rejected() {
+    let (authority, root) = (authority(), antiphon_testkit::pki::Authority::new("root"));
+    let file = root.intermediate("own").pem() + &root.pem();
+    fs::write(authority.folder().join("callers.pem"), file).unwrap();
+    for (setting, open) in [("", 1), ("other_cas = false", 0)] {
+        let text = format!("{SMALLEST}[policy.callers]\nca = \"callers.pem\"\n{setting}");
+        let callers = check_text(&authority, &text).unwrap().policy.callers.unwrap();
+        for callers in [&*callers, &callers.reload().unwrap()] {
+            assert_eq!(callers.authorities().unwrap().open_roots().len(), open, "{setting}");
+        }
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
     time::SystemTime,
 };
@@ -35,10 +35,14 @@ struct Current {
 type Stamp = Option<(SystemTime, u64)>;
 
 impl X509Callers {
-    /// Creates a verifier that trusts the CAs in a PEM file, and rejects the certificates that the
+    /// Creates a verifier that trusts these CAs, and rejects the certificates that the
     /// lists in `crl` revoke.
-    pub(crate) fn load(ca: &Path, crl: &[PathBuf], lists: CallerLists) -> Result<Self, TrustError> {
-        let authorities = Arc::new(TrustBundle::from_file(ca)?);
+    pub(crate) fn load(
+        authorities: TrustBundle,
+        crl: &[PathBuf],
+        lists: CallerLists,
+    ) -> Result<Self, TrustError> {
+        let authorities = Arc::new(authorities);
         // Taken before the files are read. A change in between is then noticed at the next check.
         let seen = stamps(crl);
         let verifier = verifier(&authorities, crl, &lists)?;

@@ -4,7 +4,7 @@ use std::{error::Error, fmt, fs, path::Path, sync::Arc};
 
 use antiphon_errors::with_sources;
 use antiphon_identity::{
-    CredentialFiles, TrustBundle, UnixTime,
+    CredentialFiles, OtherCas, TrustBundle, UnixTime,
     v1::{self, CallerLists},
     v2::{self, PublicKey, Seed},
     vouch::{CallerGroup, CallerToken, Delegator, Keys, PrivilegedCertificate, Trust},
@@ -162,9 +162,9 @@ impl FileLoader {
         let v1 = match &trust.ca {
             None => None,
             Some(ca) => {
-                let bundle = TrustBundle::from_file(ca);
                 // A root in the file may also be above the CAs of other regions.
-                let bundle = self.good(&format!("{key}.ca"), bundle)?.without_other_cas();
+                let bundle = TrustBundle::for_callers(ca, OtherCas::Rejected);
+                let bundle = self.good(&format!("{key}.ca"), bundle)?;
                 let bundle = self.good(&format!("{key}.crl"), bundle.with_revoked(&trust.crl))?;
                 Some(v1::Verifier::new(Arc::new(bundle), lists.clone()))
             }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use antiphon_identity::{
-    UnixTime,
+    OtherCas, UnixTime,
     v1::{CallerLists, SigningKey},
     v2::{self, ClientPermissions, ClientToken, Issuer, Issuers, Seed},
 };
@@ -158,7 +158,8 @@ impl Region {
         let version = antiphon_wire::Transport::decode(payload.clone()).unwrap().version();
         let security = match version {
             Version::V1 => {
-                let callers = Callers::load(&self.path("ca.pem"), CallerLists::default());
+                let callers =
+                    Callers::load(&self.path("ca.pem"), OtherCas::Trusted, CallerLists::default());
                 Security::V1(Arc::new(callers.unwrap()))
             }
             Version::V2 => {

@@ -82,6 +82,7 @@ pub(super) fn security(
     if is_v2(keys) {
         return v2(keys, problems).map(SecurityConfig::V2);
     }
+    let other_cas = keys.flag("plugin.antiphon.other_cas", true, problems).into();
     let mut names = |key: &str, default: [&str; 2]| {
         let names: Vec<_> = keys.list(key).into_iter().map(str::to_owned).collect();
         problems.check_patterns(key, &names);
@@ -89,6 +90,7 @@ pub(super) fn security(
     };
     Some(SecurityConfig::V1(V1Config {
         ca: tls?.ca.clone()?,
+        other_cas,
         allow: names("plugin.choria.security.certname_whitelist", ALLOWED_NAMES),
         privileged: names("plugin.choria.security.privileged_users", PRIVILEGED_NAMES),
     }))

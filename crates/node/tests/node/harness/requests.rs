@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use antiphon_identity::OtherCas;
 use antiphon_identity::v1::CallerLists;
 use antiphon_node::inventory::Inventory;
 use antiphon_node::processor::{Accepted, Rules, Verdict};
@@ -24,7 +25,8 @@ pub(crate) fn rules(identity: &str, collective: &str, security: Security) -> Rul
 }
 
 pub(crate) fn v1_security() -> Security {
-    let callers = Callers::load(&vectors::key("ca.pem"), CallerLists::default()).unwrap();
+    let callers =
+        Callers::load(&vectors::key("ca.pem"), OtherCas::Trusted, CallerLists::default()).unwrap();
     Security::V1(Arc::new(callers))
 }
 
