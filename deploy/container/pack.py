@@ -65,8 +65,8 @@ def full_name(name: str) -> str:
     return name if registry == "localhost" or "." in registry or ":" in registry else f"docker.io/{name}"
 
 
-def image(files: bytes, name: str, config: dict[str, object], time: int) -> bytes:
-    """Returns the archive of an image whose only layer is the tar archive `files`."""
+def image(files: bytes, name: str, config: dict[str, object], time: int, level: int = 9) -> bytes:
+    """Returns the archive of an image whose only layer is the tar archive `files`. `level` is that of gzip."""
     description = {
         "created": strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(time)),
         "architecture": ARCHITECTURES[platform.machine()],
@@ -83,7 +83,7 @@ def image(files: bytes, name: str, config: dict[str, object], time: int) -> byte
     def add_json(path: str, value: object) -> None:
         archive.add(tarfile.TarInfo(path), json.dumps(value).encode())
 
-    layer_blob = blob("layer.v1.tar+gzip", gzip.compress(files, mtime=0))
+    layer_blob = blob("layer.v1.tar+gzip", gzip.compress(files, level, mtime=0))
     config_blob = blob("config.v1+json", json.dumps(description).encode())
     manifest = {
         "schemaVersion": 2,

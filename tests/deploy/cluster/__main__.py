@@ -20,7 +20,7 @@ import crds
 import yaml
 
 from cluster import images, load, node, region, signer, vault, year
-from cluster.wait import Failed
+from cluster.wait import Failed, until
 
 # Everything runs in namespaces of its own. Their first process is a shell, because it reaps
 # orphaned processes.
@@ -76,6 +76,7 @@ def inside(folder):
     install(regions)
     hosts = {one.name: one.broker for one in regions}
     asking = load.Load(hosts, eu.nodes + us.nodes, region.person(issuer.authority, load.CALLER), folder)
+    until("every node answers every client", asking.is_answered)
     failed = go_through(year.Year(kubernetes, issuer, eu, us), asking)
     asking.stop()
     if "HOLD" in os.environ:
@@ -99,7 +100,9 @@ def install(regions):
         one.settle()
     print(f"Both regions are ready {time.monotonic() - begun:.0f} s after helm install.", flush=True)
     for one in regions:
-        one.kubectl("wait", "--for=condition=Ready", "pod/nodes", "--timeout=2m")
+        one.wait_for_nodes()
+    # Only now, because the ping of each region expects answers from all regions.
+    for one in regions:
         one.helm("test", "antiphon")
 
 

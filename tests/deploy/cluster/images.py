@@ -28,7 +28,8 @@ def write(path, name, files, **config):
             layer.add(entry)
         else:
             layer.tar.add(source.resolve(), place, filter=owned_by_root)
-    path.write_bytes(image(layer.close(), name, {"Env": ["PATH=/usr/bin:/bin"], **config}, time=0))
+    # Not compressed, because that would take minutes for Vault.
+    path.write_bytes(image(layer.close(), name, {"Env": ["PATH=/usr/bin:/bin"], **config}, time=0, level=0))
     return path
 
 

@@ -209,6 +209,11 @@ class Load:
     def stop(self):
         self.loop.call_soon_threadsafe(self.task.cancel)
 
+    def is_answered(self) -> bool:
+        """Returns true if each client has a request that all nodes answered."""
+        nodes = {node.identity for node in self.nodes} | set(self.others)
+        return all(any(nodes <= set(one.answers) for one in list(client.requests.values())) for client in self.clients)
+
     def begin(self, step):
         self.step = step
 

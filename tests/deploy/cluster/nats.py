@@ -52,3 +52,6 @@ class Region(region.Region):
 
     def place(self):
         return "nats.nats.svc.cluster.local"
+
+    def servers(self) -> list[str]:
+        return SERVERS

@@ -1,6 +1,9 @@
 """A region as an operator runs it: a namespace, a release of the chart in it, and Choria nodes on
 its broker."""
 
+import json
+import urllib.request
+
 import chart
 import yaml
 
@@ -12,6 +15,8 @@ from cluster.wait import until
 REGISTRY = "registry.example.net/antiphon"
 NODES = 2
 READY = "5m"
+# Ignores the proxies of the environment, which the cluster cannot reach.
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 class Region:
@@ -77,6 +82,28 @@ class Region:
         for workload in workloads or ("antiphon-broker", "antiphon"):
             self.kubectl("rollout", "status", f"statefulset/{workload}", f"--timeout={READY}")
 
+    def wait_for_nodes(self) -> None:
+        """Waits until all nodes have subscribed. Their pod is ready much earlier: it starts before
+        the broker, and the nodes wait longer after each failed attempt to connect."""
+        subjects = {f"mcollective.node.{identity}" for identity in self.nodes}
+        until(f"the nodes of {self.name} are connected", lambda: subjects <= self.subscriptions())
+
+    def subscriptions(self) -> set[str]:
+        """Returns the subjects of the clients of all servers that answer."""
+        subjects: set[str] = set()
+        for server in self.servers():
+            try:
+                with DIRECT.open(f"http://{server}:8222/connz?subs=1", timeout=5) as page:
+                    connections = json.load(page)["connections"]
+            except OSError:
+                continue
+            subjects.update(*(connection.get("subscriptions_list", []) for connection in connections))
+        return subjects
+
+    def servers(self) -> list[str]:
+        """Returns the hosts of the broker's servers."""
+        return self.addresses("broker")
+
     def kubectl(self, *arguments, **more):
         return kubectl("-n", self.name, *arguments, **more)
 
@@ -109,6 +136,8 @@ simulated = true
             "image": f"{REGISTRY}:0.2.0",
             "command": ["/usr/bin/antiphon", "node", "run", *configs],
             "securityContext": {**security, "seccompProfile": {"type": "RuntimeDefault"}},
+            # Without a request, a pod gets almost no CPU time on a busy machine.
+            "resources": {"requests": {"cpu": "50m"}},
             "volumeMounts": [{"name": "nodes", "mountPath": "/etc/nodes"}],
         }
         spec = {

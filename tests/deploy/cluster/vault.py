@@ -70,6 +70,7 @@ def objects(files):
         "name": "vault",
         "image": IMAGE,
         "command": COMMAND,
+        "resources": {"requests": {"cpu": "50m"}},
         "volumeMounts": [{"name": "files", "mountPath": "/etc/vault"}],
     }
     spec = {"containers": [container], "volumes": [{"name": "files", "secret": {"secretName": "vault"}}]}

@@ -215,6 +215,7 @@ class Year:
         ap.prepare(self.signer.authority)
         ap.install()
         ap.settle("antiphon")
+        ap.wait_for_nodes()
         ap.helm("test", "antiphon")
         until(
             "the checks of the brokers succeed",
