@@ -114,7 +114,8 @@ impl Vault {
     /// Writes a script that can run in place of the program, and finds the real one as `$vault`.
     pub(crate) fn instead(&self, script: &str) -> PathBuf {
         let file = self.folder().join("instead");
-        fs::write(&file, format!("#!/usr/bin/env bash\nvault='{}'\n{script}\n", program())).unwrap();
+        fs::write(&file, format!("#!/usr/bin/env bash\nvault='{}'\n{script}\n", program()))
+            .unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
         file
     }
