@@ -4,4 +4,5 @@ pub(crate) mod damping;
 pub(crate) mod database;
 pub(crate) mod dialer;
 pub(crate) mod hints;
+pub(crate) mod lost;
 pub(crate) mod routes;

@@ -36,8 +36,8 @@ pub use model::audit::{
     AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget,
 };
 pub use model::config::{
-    Config, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach, ServicePolicy,
-    VOUCH_RATE_DEFAULT,
+    BEACON_WAIT, Config, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach,
+    ServicePolicy, VOUCH_RATE_DEFAULT,
 };
 pub use model::control::{
     Accept, Ack, ArrivedRequest, Control, Open, Outcome, Receipt, Receipts, Relayed, SealedMessage,

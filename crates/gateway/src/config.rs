@@ -231,6 +231,7 @@ impl Config {
             incarnation,
             grouped_replies: true,
             refuses_replays: true,
+            beacon_wait: antiphon_core::BEACON_WAIT,
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
             vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),
             audit: self.audit.as_ref().map(|audit| AuditSettings { inputs: audit.inputs }),

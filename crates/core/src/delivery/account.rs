@@ -40,7 +40,7 @@ impl Tally {
             *self.corrected.entry(reason).or_default() += count;
         }
         match change.outcome {
-            Outcome::Delivered => self.delivered += change.count,
+            Outcome::Delivered | Outcome::Unlisted => self.delivered += change.count,
             Outcome::Dropped(reason) if change.count > 0 => {
                 *self.dropped.entry(reason).or_default() += change.count;
             }
@@ -123,6 +123,11 @@ impl Account {
         Some(UnitId(first))
     }
 
+    /// Returns the first unit of the frame that is created next.
+    pub(crate) fn next_unit(&self) -> UnitId {
+        UnitId(self.next_unit)
+    }
+
     /// Changes the time until which the units of a frame wait for their receipt.
     pub(crate) fn await_receipt(&mut self, first: UnitId, deadline: Duration) {
         let run = self.runs.get_mut(&first.0).filter(|run| run.pending > 0);
@@ -143,6 +148,8 @@ impl Account {
         idle: &mut u32,
         role: impl Fn(&RegionId) -> ReporterRole,
     ) {
+        let is_unlisted = receipt.outcome == Outcome::Unlisted;
+        let outcome = if is_unlisted { Outcome::Delivered } else { receipt.outcome };
         let first = receipt.unit.0;
         let end = first.saturating_add(receipt.count).min(self.next_unit);
         let mut at = self.runs.range(..=first).next_back().map_or(first, |(start, _)| *start);
@@ -150,7 +157,7 @@ impl Account {
             at = start + 1;
             let was_pending = run.pending > 0;
             let overlap = end.min(start + run.units).saturating_sub(first.max(start));
-            let change = run.settle(overlap, receipt.outcome, role(&run.key.to));
+            let change = run.settle(overlap, outcome, role(&run.key.to));
             run.note(change, &mut self.tallies, &mut self.records);
             if change.count == 0 {
                 let Some(left) = idle.checked_sub(1) else { return };

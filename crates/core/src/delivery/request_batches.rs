@@ -34,6 +34,10 @@ const IDENTITIES_BYTES_MAX: usize = 64 << 10;
 /// comparison costs more than it saves.
 const PAYLOAD_BYTES_MAX: usize = 256 << 10;
 
+/// The id of a copy that is kept for a second attempt, unique within the process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CopyId(pub(crate) u64);
+
 /// The open batches. `R` is the data read from the first copy, which is valid for all copies.
 ///
 /// Limits: [`OPEN_MAX`] batches of [`PAYLOAD_BYTES_MAX`] bytes, and for each region
@@ -56,6 +60,8 @@ pub(crate) struct RequestBatch<R> {
     /// The identities that the copies are for, by destination region, in the order of publication.
     /// Each region's list has no duplicates.
     pub(crate) identities: BTreeMap<RegionId, Vec<String>>,
+    /// The copies that are kept for a second attempt, with their positions in `identities`.
+    pub(crate) kept: BTreeMap<RegionId, Vec<(u64, CopyId)>>,
     reply_to: String,
     /// Hashes of the identities. A collision only closes the batch early.
     seen: BTreeSet<u64>,
@@ -73,6 +79,8 @@ pub(crate) struct RequestCopy<'a> {
     pub(crate) identity: &'a str,
     /// The regions that get the copy.
     pub(crate) regions: &'a [RegionId],
+    /// Its id, if it is kept for a second attempt.
+    pub(crate) kept: Option<CopyId>,
 }
 
 impl<R> RequestBatches<R> {
@@ -148,6 +156,7 @@ impl<R> RequestBatch<R> {
             payload: copy.payload.clone(),
             since: now,
             identities: BTreeMap::new(),
+            kept: BTreeMap::new(),
             reply_to: copy.reply_to.to_owned(),
             seen: BTreeSet::new(),
             bytes: 0,
@@ -163,6 +172,10 @@ impl<R> RequestBatch<R> {
         }
         self.bytes += copy.identity.len();
         for region in copy.regions {
+            if let Some(kept) = copy.kept {
+                let position = self.identities.get(region).map_or(0, Vec::len) as u64;
+                self.kept.entry(region.clone()).or_default().push((position, kept));
+            }
             match self.identities.get_mut(region) {
                 Some(identities) => identities.push(copy.identity.to_owned()),
                 None => {

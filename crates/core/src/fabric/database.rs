@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use super::lost::{LostRegion, LostRegions};
 use crate::model::{
     advert::{Advert, AdvertContent, AdvertKey, AdvertKind, GatewayState, Offer, Stamp, Topology},
     config::Periods,
@@ -34,6 +35,8 @@ pub(crate) struct Database {
     buried: ExpiringMap<(RegionId, AdvertKey), Stamp>,
     /// The time when each entry expires.
     deadlines: BTreeSet<(Duration, AdvertKey)>,
+    /// Other regions whose adverts have expired, and that are expected back.
+    lost: LostRegions,
     /// The space that each region uses.
     regions: BTreeMap<RegionId, Share>,
     bytes: usize,
@@ -88,6 +91,7 @@ impl Database {
             entries: BTreeMap::new(),
             buried: ExpiringMap::default(),
             deadlines: BTreeSet::new(),
+            lost: LostRegions::new(gateways_max),
             regions: BTreeMap::new(),
             bytes: 0,
             old_keys: ExpiringMap::default(),
@@ -103,6 +107,19 @@ impl Database {
 
     /// Takes an advert if it is newer than the known one, and from the same region.
     pub(crate) fn take(&mut self, advert: &Advert, now: Duration) -> Taken {
+        let taken = self.store(advert, now);
+        let (gateway, region) = (&advert.draft.gateway, &advert.draft.region);
+        if matches!(taken, Taken::Changed | Taken::Refreshed)
+            && self.lost.contains(region)
+            && self.topology(gateway).is_some()
+            && self.offer(gateway).is_some()
+        {
+            self.lost.remove(region);
+        }
+        taken
+    }
+
+    fn store(&mut self, advert: &Advert, now: Duration) -> Taken {
         self.note_key(advert);
         let key = advert.draft.key();
         let elsewhere = |entry: &Entry| entry.advert.draft.region != advert.draft.region;
@@ -225,7 +242,7 @@ impl Database {
     /// Removes adverts that were not refreshed. Returns true if any advert was removed, now or
     /// earlier to make room.
     pub(crate) fn expire(&mut self, now: Duration) -> bool {
-        let mut any = std::mem::take(&mut self.displaced);
+        let mut any = std::mem::take(&mut self.displaced) | self.lost.expire(now);
         while self.deadlines.first().is_some_and(|(due, _)| *due <= now) {
             let Some((_, key)) = self.deadlines.pop_first() else { break };
             self.bury(key, now);
@@ -252,6 +269,9 @@ impl Database {
     }
 
     fn bury(&mut self, key: AdvertKey, now: Duration) {
+        if matches!(key.kind, AdvertKind::Topology | AdvertKind::Offer) {
+            self.expect_back(&key.gateway);
+        }
         let Some(entry) = self.remove(&key) else { return };
         self.buried.expire(now);
         if self.buried.len() < self.gateways_max * KINDS {
@@ -260,8 +280,28 @@ impl Database {
         }
     }
 
+    /// Keeps the last adverts of a gateway of another region, unless it has announced that it leaves.
+    fn expect_back(&mut self, gateway: &GatewayId) {
+        let Some(((region, topology), offer)) = self.topology(gateway).zip(self.offer(gateway))
+        else {
+            return;
+        };
+        if *region != self.ours && topology.state.takes_frames() {
+            let last = LostRegion { offer: offer.clone(), native: topology.native.clone() };
+            let heard = self.refreshed(gateway, AdvertKind::Topology).unwrap_or_default();
+            self.lost.add(region.clone(), last, heard);
+        }
+    }
+
+    /// Returns the regions that are expected back. A region with several gateways may be among them
+    /// until the next advert of one that still works.
+    pub(crate) fn lost(&self) -> &LostRegions {
+        &self.lost
+    }
+
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let due = self.deadlines.first().map(|(due, _)| *due);
+        let due = due.into_iter().chain(self.lost.next_deadline()).min();
         if self.displaced { Some(Duration::ZERO) } else { due }
     }
 
@@ -302,18 +342,22 @@ impl Database {
         })
     }
 
-    /// Returns the offers of all gateways that have not left, with their regions.
+    /// Returns the offers of all gateways that have not left and of all lost regions, with their
+    /// regions.
     pub(crate) fn offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
-        self.entries.iter().filter_map(|(key, entry)| match &entry.advert.draft.content {
-            AdvertContent::Offer(offer) if self.stays(&key.gateway) => {
-                Some((&entry.advert.draft.region, offer))
-            }
-            AdvertContent::Offer(_)
-            | AdvertContent::Topology(_)
-            | AdvertContent::Hints(_)
-            | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_) => None,
-        })
+        let lost = self.lost.iter().map(|(region, lost)| (region, &lost.offer));
+        let current =
+            self.entries.iter().filter_map(|(key, entry)| match &entry.advert.draft.content {
+                AdvertContent::Offer(offer) if self.stays(&key.gateway) => {
+                    Some((&entry.advert.draft.region, offer))
+                }
+                AdvertContent::Offer(_)
+                | AdvertContent::Topology(_)
+                | AdvertContent::Hints(_)
+                | AdvertContent::HintsPart(_)
+                | AdvertContent::Orders(_) => None,
+            });
+        current.chain(lost)
     }
 
     /// Returns true if a gateway can read events of nodes.
@@ -332,9 +376,10 @@ impl Database {
         }
     }
 
-    /// Returns true if any gateway of this region has sent an advert.
+    /// Returns true if any gateway of this region has sent an advert, or the region is expected
+    /// back.
     pub(crate) fn knows(&self, region: &RegionId) -> bool {
-        self.regions.contains_key(region)
+        self.regions.contains_key(region) || self.lost.contains(region)
     }
 
     /// Returns the region that advertises a gateway of this name.

@@ -39,6 +39,8 @@ struct Seed {
     /// True if a gateway reports that it has this address, and accepts no dials from here. It opens
     /// the link itself.
     closed: bool,
+    /// True if this gateway has reached itself there.
+    is_ours: bool,
 }
 
 /// The state of the attempts for one target.
@@ -80,6 +82,11 @@ impl Dialer {
 
     pub(crate) fn remove(&mut self, gateway: &GatewayId) {
         self.members.remove(gateway);
+    }
+
+    /// Returns true if no gateway has ever answered at one of the seeds.
+    pub(crate) fn has_silent_seed(&self) -> bool {
+        self.seeds.values().any(|seed| seed.answered.is_none() && !seed.is_ours)
     }
 
     /// Sets which seeds are not dialled, because their gateways accept no dials from here.
@@ -204,6 +211,11 @@ impl Dialer {
         now: Duration,
         rng: &mut ChaCha8Rng,
     ) {
+        if let DialTarget::Seed { endpoint } = target
+            && let Some(seed) = self.seeds.get_mut(endpoint)
+        {
+            seed.is_ours |= *failure == DialFailure::Ourselves;
+        }
         let (min, max) = (self.min, self.max);
         let Some(attempts) = self.attempts(target) else { return };
         attempts.dialing = false;

@@ -4,11 +4,13 @@
 mod duplicates;
 mod layout;
 mod local;
+mod settling;
 mod store;
 
 pub(crate) use self::{
     duplicates::{DuplicateFinder, DuplicateIdentity, Suspect},
     layout::Layout,
     local::Local,
+    settling::{NodeCounts, Settling},
     store::{CollectiveIndex, GatewayHints, HintStore},
 };

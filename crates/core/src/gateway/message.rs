@@ -31,6 +31,9 @@ pub(crate) mod request_batches;
 /// Creation of frames, whose units are entered in the account of this gateway.
 pub(crate) mod create;
 
+/// The second attempt for requests that hints sent to the wrong region.
+pub(crate) mod fallback;
+
 // A request at each gateway on its path:
 
 /// Frames, which are routed and queued.
@@ -75,9 +78,9 @@ pub(crate) mod drops;
 mod outcome;
 
 use self::{
-    drops::Drops, hold::FormerTrips, node_events::NodeEvents, origin::UnverifiedFrames,
-    receipts::PendingReceipts, replays::Replays, replies::ReplyDestination,
-    request_batches::FirstCopy,
+    drops::Drops, fallback::Fallbacks, hold::FormerTrips, node_events::NodeEvents,
+    origin::UnverifiedFrames, receipts::PendingReceipts, replays::Replays,
+    replies::ReplyDestination, request_batches::FirstCopy,
 };
 use crate::{
     Config,
@@ -92,6 +95,8 @@ use crate::{
 pub(crate) struct Traffic {
     /// Directed requests whose copies are being gathered.
     pub(crate) request_batches: RequestBatches<FirstCopy>,
+    /// Requests that hints kept from some regions, until the others have reported.
+    pub(crate) fallbacks: Fallbacks,
     /// Replies that are being collected to share a frame.
     pub(crate) reply_batches: ReplyBatches<ReplyDestination>,
     /// Frames that wait for a peer or for a route. Events also wait there for our broker, in the
@@ -120,6 +125,7 @@ impl Traffic {
         account.records_mut().set_audit(config.audit);
         Self {
             request_batches: RequestBatches::new(),
+            fallbacks: Fallbacks::new(config),
             reply_batches: ReplyBatches::new(),
             queues: PriorityQueues::new(limits.queue_bytes_max),
             former_trips: FormerTrips::default(),

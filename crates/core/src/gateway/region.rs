@@ -3,6 +3,8 @@
 pub(crate) mod beacons;
 pub(crate) mod broker;
 pub(crate) mod fair_queue;
+pub(crate) mod joins;
+pub(crate) mod lookups;
 mod observing;
 pub(crate) mod queue_groups;
 pub(crate) mod siblings;
@@ -11,8 +13,8 @@ pub(crate) mod subscriptions;
 use std::collections::BTreeSet;
 
 use self::{
-    beacons::Beacons, broker::Broker, queue_groups::QueueGroups, siblings::Siblings,
-    subscriptions::reply_subjects,
+    beacons::Beacons, broker::Broker, joins::NewJoins, lookups::Lookups, queue_groups::QueueGroups,
+    siblings::Siblings, subscriptions::reply_subjects,
 };
 use crate::{
     Config, Now,
@@ -30,8 +32,10 @@ pub(crate) struct LocalRegion {
     /// The readiness that was last reported.
     pub(crate) ready: bool,
     pub(crate) beacons: Beacons,
+    pub(crate) joins: NewJoins,
     pub(crate) siblings: Siblings,
     pub(crate) services: Services,
+    pub(crate) lookups: Lookups,
     /// The subjects on which our nodes answer requests from other regions.
     pub(crate) reply_subjects: BTreeSet<String>,
 }
@@ -44,8 +48,10 @@ impl LocalRegion {
             joining: Task::new(),
             ready: false,
             beacons: Beacons::new(&config.periods, now.mono),
+            joins: NewJoins::default(),
             siblings: Siblings::new(),
             services: Services::default(),
+            lookups: Lookups::default(),
             reply_subjects: reply_subjects(config),
         }
     }

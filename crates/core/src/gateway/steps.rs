@@ -29,7 +29,7 @@ enum When {
 use When::{Changed, Due, Event};
 
 /// The steps, in the order in which they run.
-const STEPS: [Step; 34] = [
+const STEPS: &[Step] = &[
     // Remove what has expired.
     step(Gateway::expire_queues, Due(|gateway| gateway.traffic.queues.next_deadline())),
     step(
@@ -37,9 +37,11 @@ const STEPS: [Step; 34] = [
         Due(|gateway| gateway.traffic.unverified.next_deadline()),
     ),
     step(Gateway::expire_account, Due(|gateway| gateway.traffic.account.next_deadline())),
+    step(Gateway::expire_fallbacks, Due(|gateway| gateway.traffic.fallbacks.next_deadline())),
     step(Gateway::expire_adverts, Due(|gateway| gateway.fabric.database.next_deadline())),
     step(Gateway::expire_damping, Due(|gateway| gateway.fabric.damping.next_deadline())),
     step(Gateway::update_beacons, Due(Gateway::beacon_deadline)),
+    step(Gateway::update_listening, Due(|gateway| gateway.local.joins.next_deadline())),
     step(Gateway::expire_verification, Due(|gateway| gateway.rules.verification.next_deadline())),
     step(Gateway::expire_members, Due(|gateway| gateway.members.next_deadline())),
     step(Gateway::expire_questions, Due(|gateway| gateway.questions.next_deadline())),
@@ -62,7 +64,9 @@ const STEPS: [Step; 34] = [
     step(Gateway::advertise, When::Task(|gateway| &gateway.fabric.adverts.task)),
     step(Gateway::update_hints, Due(|gateway| gateway.hints.next_deadline())),
     step(Gateway::update_duplicates, Event),
+    step(Gateway::update_lookups, Due(|gateway| gateway.local.lookups.next_deadline())),
     // Publish and send.
+    step(Gateway::send_fallbacks, Changed(|gateway| gateway.traffic.fallbacks.has_ready())),
     step(Gateway::publish_reported, Due(|gateway| gateway.traffic.replays.next_deadline())),
     step(Gateway::publish_waiting, Changed(|gateway| !gateway.local.broker.waiting.is_empty())),
     step(Gateway::report_arrivals, Event),
@@ -89,7 +93,7 @@ const fn step(run: fn(&mut Gateway), when: When) -> Step {
 impl Gateway {
     /// Runs all steps, then works out the next deadline.
     pub(crate) fn settle(&mut self) {
-        for step in &STEPS {
+        for step in STEPS {
             (step.run)(self);
         }
         self.deadline = STEPS.iter().filter_map(|step| step.due(self)).min();

@@ -19,6 +19,9 @@ use crate::model::{
 /// The default of [`Config::reply_template`].
 pub const REPLY_TEMPLATE_DEFAULT: &str = "choria.federation.{region}.collective";
 
+/// The value of [`Config::beacon_wait`] for real brokers: several round trips to the broker.
+pub const BEACON_WAIT: Duration = Duration::from_millis(250);
+
 /// The configuration of the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
@@ -47,6 +50,10 @@ pub struct Config {
     /// raise an alarm.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joinable: Option<BTreeSet<RegionId>>,
+    /// The time for which the gateway listens for beacons on a new broker connection, before other
+    /// regions may send it requests. Zero, as in recordings of earlier releases: it does not wait.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub beacon_wait: Duration,
     /// True if this gateway carries traffic between other regions.
     pub transit: bool,
     /// Exported collectives that this gateway only observes: it decides about their requests and
@@ -136,6 +143,7 @@ impl Config {
             reply_subjects: Vec::new(),
             federation: BTreeMap::new(),
             joinable: None,
+            beacon_wait: Duration::ZERO,
             transit: false,
             observe: None,
             seeds: Vec::new(),

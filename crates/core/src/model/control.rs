@@ -180,6 +180,9 @@ pub struct Receipt {
 pub enum Outcome {
     /// The unit was published, and the broker confirmed it.
     Delivered,
+    /// The unit was delivered, but it is a request for a node that the region's list lacks. It
+    /// counts as delivered, and its creator may try other regions.
+    Unlisted,
     /// The unit was dropped for this reason.
     Dropped(DropReason),
     /// The outcome is unknown, because the connection ended after the message was sent and before

@@ -155,6 +155,12 @@ impl Rejection {
         }
     }
 
+    /// Returns true if only hints keep the request from the region. It may still get the request if
+    /// they turn out to be wrong.
+    pub(crate) const fn is_by_hints(&self) -> bool {
+        matches!(self, Self::NotThere { .. } | Self::ServiceElsewhere { .. })
+    }
+
     /// Returns how many stages of the decision the region passed. If all regions are rejected, the
     /// rejection with the greatest depth explains best why the request goes nowhere.
     pub(crate) const fn depth(&self) -> u8 {

@@ -115,6 +115,9 @@ drop_reasons! {
     /// twice.
     NativelyJoined = "natively-joined",
     // Messages that were accepted and could not be delivered.
+    /// The request is for a service that the destination's brokers no longer have. It was not
+    /// published there.
+    ServiceAbsent = "service-absent",
     /// The region does not allow replies on this reply subject.
     ReplySubjectRefused = "reply-subject-refused",
     /// There is no route to the destination region.

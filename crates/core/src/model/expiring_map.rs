@@ -93,7 +93,7 @@ impl<K: Ord + Clone, V> ExpiringMap<K, V> {
     }
 
     /// Returns all entries by key, including expired ones.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&K, &V)> + Clone {
         self.entries.iter().map(|(key, entry)| (key, &entry.value))
     }
 }

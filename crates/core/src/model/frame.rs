@@ -284,7 +284,14 @@ impl Target {
         }
     }
 
-    fn weight(&self) -> usize {
+    /// Returns the node of a request for exactly one.
+    pub(crate) fn only_node(&self) -> Option<&str> {
+        let Self::Directed { identities } = self else { return None };
+        let [identity] = identities.as_slice() else { return None };
+        Some(identity)
+    }
+
+    pub(crate) fn weight(&self) -> usize {
         match self {
             Self::Broadcast { agent } | Self::Service { agent } => agent.len(),
             Self::Directed { identities } => {

@@ -12,6 +12,8 @@ pub const NODE_NAME_BYTES_MAX: usize = 255;
 
 /// A question to a gateway of another region: which of these nodes, which our region certainly has,
 /// does your region have too? The answer has the same form. Gateways on the way pass both on.
+///
+/// A gateway also asks a sibling about nodes that match the sibling's filter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeQuery {
     /// The gateway that sends the message.
@@ -33,6 +35,7 @@ pub struct QueriedNode {
     pub identity: IdentityHash,
     /// Its name, at most [`NODE_NAME_BYTES_MAX`] bytes; empty if it is not known.
     pub name: String,
-    /// True if the sender's region certainly has the node. Always true in a question.
+    /// True if the sender's region certainly has the node. Always true in a question to another
+    /// region.
     pub held: bool,
 }

@@ -279,7 +279,7 @@ pub struct RegionView {
     pub gateways: u64,
     /// The number of those gateways that can publish.
     pub usable: u64,
-    /// The collectives that it exports.
+    /// The collectives that it exports. For a lost region, those that it exported last.
     pub collectives: Vec<String>,
     /// The collectives that it would export, but only observes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -239,6 +239,7 @@ fn answer() -> impl Strategy<Value = Answer> {
 fn receipts() -> impl Strategy<Value = Receipts> {
     let outcome = prop_oneof![
         Just(Outcome::Delivered),
+        Just(Outcome::Unlisted),
         Just(Outcome::InDoubt),
         select(DropReason::ALL).prop_map(Outcome::Dropped),
     ];

@@ -100,7 +100,7 @@ fn batches_of_adverts_and_receipts_have_their_bounds() {
     assert!(adverts(ADVERTS_MAX + 1).is_err());
 
     let receipts = |count| {
-        let one = v1::Receipt { unit: 1, count: 1, outcome: 1, reason: String::new() };
+        let one = v1::Receipt { unit: 1, count: 1, outcome: 1, ..v1::Receipt::default() };
         let receipts = vec![one; count];
         let to = "eu-1".to_owned();
         let receipts =

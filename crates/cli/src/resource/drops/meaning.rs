@@ -43,6 +43,7 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::ServiceLocal => "a service of our own region took it",
         DropReason::ServiceStays => "service requests are configured to stay",
         DropReason::ServiceNowhere => "no other region has the service",
+        DropReason::ServiceAbsent => "the service has stopped there; the next region is tried",
         DropReason::LocalNode => "for a node of its own region",
         DropReason::ServiceInterestUnknown => "a local service may have taken it",
         DropReason::NoRegion => "no other region holds the collective, or wants the event",

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::{
     MessageOutcome, ParsedMessage, RecordId, Records, RequestMessage, TARGET_MAX, Units,
-    outcome::withheld,
+    outcome::{BY_HINTS, uncount, withheld},
 };
 use crate::{
     AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, DropReason,
@@ -108,7 +108,7 @@ impl Records {
             let doubt = entry.in_doubt.remove(to).unwrap_or_default();
             let mut doubt = doubt.saturating_sub(change.cleared);
             match change.outcome {
-                Outcome::Delivered => {}
+                Outcome::Delivered | Outcome::Unlisted => {}
                 Outcome::Dropped(reason) => {
                     let reasons = entry.lost.entry(to.clone()).or_default();
                     *reasons.entry(reason).or_default() += change.count;
@@ -130,6 +130,21 @@ impl Records {
                     *reasons.entry(label.into()).or_default() += 1;
                 }
             }),
+            // An entry that has been written stays as it is. The next one shows the second attempt.
+            MessageOutcome::Reconsidered(candidates) => self.audit(id, |entry| {
+                for candidate in candidates {
+                    let Some(reasons) = entry.not_sent.get_mut(&candidate.region) else { continue };
+                    BY_HINTS.into_iter().for_each(|label| uncount(reasons, label));
+                }
+                for (region, label) in withheld(candidates) {
+                    let reasons = entry.not_sent.entry(region.clone()).or_default();
+                    *reasons.entry(label.into()).or_default() += 1;
+                }
+                entry.not_sent.retain(|_, reasons| !reasons.is_empty());
+            }),
+            MessageOutcome::NotLocal(reason) => {
+                self.audit(id, |entry| uncount(&mut entry.local, &reason));
+            }
             MessageOutcome::Rejected(reason) => {
                 self.audit(id, |entry| *entry.refused.entry(reason).or_default() += 1);
             }

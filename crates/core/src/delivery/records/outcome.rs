@@ -1,5 +1,7 @@
 //! The outcome of a message at this gateway, and what it adds to the record of its request.
 
+use std::{borrow::Borrow, collections::BTreeMap};
+
 use antiphon_wire::{CallerId, Collective, RequestHead};
 
 use super::{
@@ -11,11 +13,18 @@ use crate::{
     delivery::observations::{Observed, ObservedNews},
 };
 
+/// The labels of the rejections for which [`Rejection::is_by_hints`] returns true.
+pub(super) const BY_HINTS: [&str; 2] = ["not-there", "service-elsewhere"];
+
 /// The outcome of a message of a request, or of replies to it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum MessageOutcome<'a> {
     /// The gateway decided which regions get the request of a client of our region.
     Decided { head: &'a RequestHead, message: RequestMessage<'a>, candidates: &'a [Candidate] },
+    /// The gateway has new verdicts for these regions, which hints had ruled out.
+    Reconsidered(&'a [Candidate]),
+    /// A message that was counted as local for this reason has turned out not to be.
+    NotLocal(DropReason),
     /// The request did not reach the decision. `Rejected` or `StaysLocal` follows, with the reason.
     Undecided(RequestMessage<'a>),
     /// The request was dropped before it became a unit.
@@ -54,6 +63,14 @@ impl Records {
         let grown = match outcome {
             MessageOutcome::Decided { head, message, candidates } => {
                 record.add_question(head, message) + record.add_withheld(candidates)
+            }
+            MessageOutcome::Reconsidered(candidates) => {
+                record.remove_hinted(candidates);
+                record.add_withheld(candidates)
+            }
+            MessageOutcome::NotLocal(reason) => {
+                uncount(&mut record.local, &reason);
+                0
             }
             MessageOutcome::Undecided(_) | MessageOutcome::Answered => 0,
             MessageOutcome::Rejected(reason) => count(&mut record.refused, reason),
@@ -115,6 +132,18 @@ impl Record {
         (self.kept_from.len() - before) * ENTRY_BYTES
     }
 
+    /// Takes back that hints kept one message from these regions.
+    fn remove_hinted(&mut self, candidates: &[Candidate]) {
+        for Candidate { region, .. } in candidates {
+            let mut known = self.kept_from.iter_mut();
+            let hinted = known.find(|(other, why, _)| other == region && BY_HINTS.contains(why));
+            if let Some((.., count)) = hinted {
+                *count -= 1;
+            }
+        }
+        self.kept_from.retain(|(.., count)| *count > 0);
+    }
+
     fn add_observed(&mut self, outcome: Observed<'_>, news: &mut ObservedNews) -> usize {
         news.is_new_request = self.observed.is_none();
         let observed = self.observed.get_or_insert_default();
@@ -147,6 +176,14 @@ pub(super) fn withheld(
         | Verdict::Rejected(Rejection::OwnRegion | Rejection::CollectiveNotHeld) => None,
         Verdict::Rejected(rejection) => Some((region, rejection.label())),
     })
+}
+
+/// Takes back one count, if there is any.
+pub(super) fn uncount<K: Ord + Borrow<Q>, Q: Ord + ?Sized>(counts: &mut BTreeMap<K, u64>, key: &Q) {
+    match counts.get_mut(key) {
+        Some(count) if *count > 1 => *count -= 1,
+        Some(_) | None => drop(counts.remove(key)),
+    }
 }
 
 /// Counts units under their region of origin. Returns the size in bytes that the list grew by.

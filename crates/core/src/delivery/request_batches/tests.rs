@@ -95,7 +95,13 @@ fn directed(
     }
     let (reply_to, identity) = (format!("reply.{client}"), identity(node.into()));
     let regions = regions(node);
-    let copy = RequestCopy { payload, reply_to: &reply_to, identity: &identity, regions: &regions };
+    let copy = RequestCopy {
+        payload,
+        reply_to: &reply_to,
+        identity: &identity,
+        regions: &regions,
+        kept: None,
+    };
     for batch in coalescer.add(&copy, now, || (client, text)).into_iter().flatten() {
         out.take(batch);
     }
@@ -158,8 +164,13 @@ fn copies_are_one_batch_until_it_is_full() {
     for number in 0..IDENTITIES_MAX {
         assert_eq!(out.largest, 0);
         let (payload, identity) = (payload(1, 1), identity(number));
-        let copy =
-            RequestCopy { payload, reply_to: "reply.1", identity: &identity, regions: &regions };
+        let copy = RequestCopy {
+            payload,
+            reply_to: "reply.1",
+            identity: &identity,
+            regions: &regions,
+            kept: None,
+        };
         for batch in coalescer.add(&copy, Duration::ZERO, || (1, 1)).into_iter().flatten() {
             out.take(batch);
         }

@@ -108,6 +108,13 @@ impl Local {
         Duration::from_secs(self.read.map_or(0, |read| read.unix.as_secs()))
     }
 
+    /// Returns the numbers of identities that were read and that were seen since, over all
+    /// collectives. Returns `None` without a reading.
+    pub(crate) fn counts(&self) -> Option<(usize, usize)> {
+        let read = self.collectives.values().map(|known| known.read.len()).sum();
+        self.read.map(|_| (read, self.fresh_len))
+    }
+
     pub(crate) fn servers(&self) -> u64 {
         self.servers
     }

@@ -4,10 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_wire::Collective;
 
-use crate::model::hints::{CollectiveHints, Filter, Hints, HintsPart, IdentityHash};
+use crate::model::hints::{CollectiveHints, Filter, Hints, HintsPart, IdentityHash, NameList};
 use crate::{
     HINT_PARTS_MAX,
-    fabric::database::Taken,
+    fabric::{
+        database::Taken,
+        lost::{FormerServices, LOST_FOR},
+    },
     model::{
         advert::{Advert, AdvertContent, AdvertKey, AdvertKind, Stamp},
         id::{GatewayId, RegionId},
@@ -26,6 +29,8 @@ const COLLECTIVE_BYTES: usize = 256;
 pub(crate) struct HintStore {
     entries: BTreeMap<AdvertKey, Entry>,
     by_region: BTreeMap<RegionId, BTreeMap<GatewayId, GatewayHints>>,
+    /// Limit: `gateways_max` regions.
+    former_services: FormerServices,
     /// The total weight of all summaries and filters, in bytes.
     bytes: u64,
     bytes_max: u64,
@@ -63,6 +68,7 @@ impl HintStore {
         Self {
             entries: BTreeMap::new(),
             by_region: BTreeMap::new(),
+            former_services: FormerServices::default(),
             bytes: 0,
             bytes_max,
             gateways_max,
@@ -182,6 +188,7 @@ impl HintStore {
         for gateway in gone {
             if let Some(old) = self.entries.remove(&summary_of(&gateway)) {
                 self.bytes = self.bytes.saturating_sub(weight(&old.advert));
+                self.remember_services(&old.advert, now);
             }
         }
         let orphans = self.entries.iter().filter(|(key, entry)| match key.kind {
@@ -207,6 +214,31 @@ impl HintStore {
             .map(|entry| entry.refreshed + expiry)
             .filter(|due| *due > now)
             .min();
+    }
+
+    /// Keeps the services of an expired summary, if its gateway has read the brokers.
+    fn remember_services(&mut self, summary: &Advert, now: Duration) {
+        let AdvertContent::Hints(hints) = &summary.draft.content else { return };
+        let read = hints.collectives.iter().filter(|(_, hints)| !hints.read.is_zero());
+        let services: BTreeMap<_, _> =
+            read.map(|(collective, hints)| (collective.clone(), hints.services.clone())).collect();
+        if services.is_empty() {
+            return;
+        }
+        self.former_services.expire(now);
+        self.former_services.insert(summary.draft.region.clone(), services, now + LOST_FOR);
+        if self.former_services.len() > self.gateways_max {
+            self.former_services.pop_first();
+        }
+    }
+
+    /// Returns the services that a region had when its hints last expired.
+    pub(crate) fn former_services(
+        &self,
+        region: &RegionId,
+        collective: &Collective,
+    ) -> Option<&NameList> {
+        self.former_services.get(region, Duration::ZERO)?.get(collective)
     }
 
     /// Returns the time when a summary may expire.

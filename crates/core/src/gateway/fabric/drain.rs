@@ -199,6 +199,7 @@ impl Gateway {
             && self.traffic.unverified.is_empty()
             && self.traffic.replays.holds_nothing()
             && self.rules.verification.is_empty()
+            && self.local.lookups.is_empty()
             && self.local.services.waiting() == 0;
         all_in && acknowledged && nothing_held && self.local.broker.is_quiet()
     }

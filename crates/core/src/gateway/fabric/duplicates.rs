@@ -85,7 +85,7 @@ impl Gateway {
         hinting.duplicates.go_on(step, next, collectives(), self.now.mono);
     }
 
-    fn node_query(
+    pub(crate) fn node_query(
         &self,
         to: &GatewayId,
         collective: &Collective,
@@ -122,6 +122,7 @@ impl Gateway {
         if answer.to != self.me.gateway {
             return self.pass_on(answer, Control::NodeQueryAnswer);
         }
+        self.on_looked_up(&answer);
         let denied =
             |identity| answer.nodes.iter().any(|node| node.identity == identity && !node.held);
         let over = self.hints.duplicates.retain(|_, identity, duplicate| {

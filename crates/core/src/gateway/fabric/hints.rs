@@ -8,7 +8,9 @@ use antiphon_wire::{Collective, Identity, lifecycle_identity};
 use crate::{
     Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, GatewayState, Hints,
     HintsPart, IdentityHash, InterestRead, Now, Route,
-    fabric::hints::{DuplicateFinder, GatewayHints, HintStore, Layout, Local},
+    fabric::hints::{
+        DuplicateFinder, GatewayHints, HintStore, Layout, Local, NodeCounts, Settling,
+    },
 };
 
 /// Time between two filters that are built. Building one takes less than a millisecond, so that
@@ -36,6 +38,7 @@ pub(crate) struct Hinting {
     pub(crate) store: HintStore,
     /// Identities that other regions have too.
     pub(crate) duplicates: DuplicateFinder,
+    settling: Settling,
     /// When the current reading began.
     reading: Option<Now>,
     /// When to read the brokers again, or to check whether this gateway has to; `None` without
@@ -53,7 +56,7 @@ pub(crate) struct Hinting {
     advertised: Option<(Arc<Hints>, Duration)>,
     /// When there is something to build or to advertise.
     due: Duration,
-    /// True if our own hints were complete at the last check.
+    /// True if the last reading was complete and recent at the last check.
     complete: bool,
 }
 
@@ -68,6 +71,7 @@ impl Hinting {
                 config.periods.advert_expiry,
             ),
             duplicates: DuplicateFinder::default(),
+            settling: Settling::new(hints.poll),
             reading: None,
             next_read: None,
             reads: false,
@@ -105,6 +109,11 @@ impl Hinting {
 
     /// Returns true if our hints are complete: nodes that they do not list are not in our region.
     pub(crate) fn has_complete(&self) -> bool {
+        self.complete && self.settling.is_settled()
+    }
+
+    /// Returns true if every server was read recently, even if nodes are still reconnecting.
+    pub(crate) fn has_read_all(&self) -> bool {
         self.complete
     }
 
@@ -150,7 +159,9 @@ impl Gateway {
     pub(crate) fn on_broker_for_hints(&mut self, up: bool) {
         self.hints.reading = None;
         self.hints.next_read = (up && self.config.hints.monitors).then_some(self.now.mono);
-        if !up {
+        if up {
+            self.hints.settling.on_connected(self.now.mono);
+        } else {
             // Startup events are missed from here on.
             self.hints.local.doubt();
         }
@@ -200,14 +211,20 @@ impl Gateway {
 
     pub(crate) fn on_interest_read(&mut self, reading: InterestRead) {
         let Some(began) = self.hints.reading.take() else { return };
-        let poll = self.config.hints.poll;
-        let pause = if reading.complete { poll } else { (poll / 4).max(RETRY_MIN).min(poll) };
-        self.hints.next_read = Some(self.now.mono + pause);
+        let (is_complete, counts) = (reading.complete, self.hints.local.counts());
         for name in &reading.names {
             self.hints.duplicates.on_name(IdentityHash::of(name), name, self.now.mono);
         }
         self.hints.duplicates.on_own_nodes(self.now.mono);
         self.hints.local.on_read(reading, began);
+        let Hinting { local, settling, .. } = &mut self.hints;
+        if let Some(((before, seen), (after, _))) = counts.zip(local.counts()) {
+            settling.on_counted(NodeCounts { before, seen, after }, self.now.mono);
+        }
+        settling.on_read(began.mono);
+        let poll = self.config.hints.poll;
+        let longest = if is_complete { poll } else { (poll / 4).max(RETRY_MIN) };
+        self.hints.next_read = Some(self.now.mono + settling.next_pause().min(longest));
         self.hints.dirty = (0..self.hints.layout.len()).collect();
         self.hints.touch(self.now);
     }
@@ -237,6 +254,17 @@ impl Gateway {
         self.hints.dirty.extend(meant);
         self.hints.touch(self.now);
         self.look_for_duplicates_of(collective, name);
+        // A node that replies without having started has reconnected, and others may have too.
+        if collective.is_some() {
+            self.on_outdated_reading();
+        }
+    }
+
+    /// Handles a sign that the last reading no longer shows our region's nodes and services.
+    pub(crate) fn on_outdated_reading(&mut self) {
+        if self.hints.reads && self.hints.settling.may_hasten(self.now.mono) {
+            self.hasten_reading();
+        }
     }
 
     /// Brings the next reading forward.
@@ -318,7 +346,7 @@ impl Gateway {
 
     fn own_hints(&self) -> Hints {
         let Hinting { local, layout, generation, .. } = &self.hints;
-        let complete = self.hints.complete && layout.is_whole();
+        let complete = self.hints.has_complete() && layout.is_whole();
         let mut hints = Hints {
             monitors: self.config.hints.monitors,
             generation: *generation,

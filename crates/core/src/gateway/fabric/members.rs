@@ -7,14 +7,9 @@ use std::{
 
 use crate::{
     Action, Config, Endpoint, Gateway, GatewayId, GatewayState, Member, RegionId,
-    fabric::dialer::Dialer,
+    fabric::{dialer::Dialer, lost::LOST_FOR},
     gateway::{fabric::names::NameUse, task::Task},
 };
-
-/// Time for which a member that gossip has lost is still dialled and reported as missing: a long
-/// weekend. This does not affect routes. Cost: a gateway that is removed for good without a drain
-/// is reported for as long.
-const LOST_FOR: Duration = Duration::from_secs(72 * 3600);
 
 /// The gateways that gossip reports or has reported, and when each of them is dialled.
 ///

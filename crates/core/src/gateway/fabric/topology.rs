@@ -72,6 +72,7 @@ impl Gateway {
         self.local.joining.wake();
         self.local.siblings.task.wake();
         self.review_native();
+        self.review_joins();
         self.verify_waiting_frames();
         if self.update_graph(&stale) {
             let _ = self.fabric.routes.table(&self.me.gateway, &self.me.region);
@@ -129,14 +130,16 @@ impl Gateway {
         }
     }
 
-    /// Returns our place in the topology as other gateways should see it.
+    /// Returns our place in the topology as other gateways should see it. A new broker connection
+    /// is not shown while the gateway listens for beacons.
     ///
     /// A gateway that only observes beside siblings that forward has no broker and no links for the
     /// others, whatever their release. So they send all messages for our region to the siblings, and
     /// none through this gateway. If all gateways of the region observe, they look like gateways
     /// that export nothing.
     pub(crate) fn shown_topology(&self) -> Topology {
-        let topology = self.topology();
+        let mut topology = self.topology();
+        topology.broker &= !self.local.joins.is_listening();
         if !self.is_bystander() {
             return topology;
         }

@@ -8,7 +8,7 @@ use antiphon_wire::Collective;
 use crate::{
     Body, DropReason, EndToEnd, Frame, Gateway, GatewayId, Hop, RegionId, RequestBody, TallyKey,
     UnitId, UnitKind,
-    delivery::{queued::Queued, records::RecordId},
+    delivery::{queued::Queued, records::RecordId, request_batches::CopyId},
     gateway::message::{drops::Undelivered, read::IncomingRequest},
     model::hash,
 };
@@ -38,6 +38,8 @@ pub(crate) struct OutgoingRequest {
     /// Its record.
     pub(crate) record: RecordId,
     pub(crate) body: RequestBody,
+    /// The units that are kept for a second attempt, with their positions in the frame.
+    pub(crate) kept: Vec<(u64, CopyId)>,
 }
 
 impl OutgoingRequest {
@@ -51,7 +53,7 @@ impl OutgoingRequest {
             federated: None,
             payload,
         };
-        Self { collective: head.collective, ttl: head.ttl, since, record, body }
+        Self { collective: head.collective, ttl: head.ttl, since, record, body, kept: Vec::new() }
     }
 }
 
@@ -59,7 +61,7 @@ impl Gateway {
     /// Creates the frame of a request for one region. The caller must first send everything that
     /// arrived earlier with the same reply subject.
     pub(crate) fn send_request(&mut self, request: OutgoingRequest, region: RegionId) {
-        let OutgoingRequest { collective, ttl, since, record, body } = request;
+        let OutgoingRequest { collective, ttl, since, record, body, kept } = request;
         let draft = Draft {
             kind: UnitKind::Request,
             collective: Some(collective),
@@ -70,7 +72,14 @@ impl Gateway {
             record: Some(record),
             body: Body::Request(body),
         };
-        self.create(draft, region);
+        // The frame may be dropped at once, so its units must be known before it is created.
+        let first = self.traffic.account.next_unit();
+        for (position, copy) in &kept {
+            self.traffic.fallbacks.on_sent(*copy, &region, UnitId(first.0 + position));
+        }
+        if self.create(draft, region).is_none() {
+            kept.into_iter().for_each(|(_, copy)| self.traffic.fallbacks.discard(copy));
+        }
     }
 
     /// Creates one frame for one region, enters its units in the account, and forwards the frame.

@@ -14,6 +14,8 @@
 //!    node, and [`Gateway::choose_service`] keeps only one region for a service request.
 //! 3. Each accepted region gets a frame, and [`next_step`](crate::fabric::routes::next_step)
 //!    chooses where it goes next. A frame for a region without a route waits for a while.
+//! 4. If hints turn out to be wrong, [`fallback`](super::fallback) decides again about the regions
+//!    that they ruled out.
 //!
 //! `check_departure` checks rate limits without spending their tokens; `handle` spends them after the
 //! decision. Copies of a directed request are gathered into one frame after the decision, because
@@ -71,6 +73,10 @@ pub(crate) struct Decision {
     pub(crate) candidates: Vec<Candidate>,
     /// True if no other region gets the request, and its only node is in its own region.
     pub(crate) is_for_own_node: bool,
+    /// The accepted regions on whose hints others were ruled out.
+    pub(crate) expected: Vec<RegionId>,
+    /// True if this gateway knows no other region, although there should be some.
+    is_cut_off: bool,
 }
 
 impl Decision {
@@ -96,6 +102,16 @@ impl Decision {
         if self.is_for_own_node {
             return Some(DropReason::LocalNode);
         }
+        self.reason_against_others()
+    }
+
+    /// Returns the reason if other regions may need the request and none gets it, whether or not its
+    /// node is in its own region.
+    pub(crate) fn refusal(&self) -> Option<DropReason> {
+        self.reason_against_others().filter(|reason| !reason.is_local())
+    }
+
+    fn reason_against_others(&self) -> Option<DropReason> {
         if let Some(rejection) = &self.rejected {
             return Some(rejection.reason());
         }
@@ -110,12 +126,21 @@ impl Decision {
                 }
             }
         }
+        if self.is_cut_off {
+            return Some(DropReason::NoRoute);
+        }
         Some(farthest.map_or(DropReason::NoRegion, |(_, reason)| reason))
     }
 
+    /// Returns the decision with these verdicts.
+    pub(crate) fn of(candidates: Vec<Candidate>) -> Self {
+        let expected = Vec::new();
+        Self { rejected: None, candidates, is_for_own_node: false, expected, is_cut_off: false }
+    }
+
     /// Returns the decision to reject the request itself.
-    fn reject(rejection: Rejection) -> Self {
-        Self { rejected: Some(rejection), candidates: Vec::new(), is_for_own_node: false }
+    pub(crate) fn reject(rejection: Rejection) -> Self {
+        Self { rejected: Some(rejection), ..Self::of(Vec::new()) }
     }
 }
 
@@ -135,13 +160,25 @@ impl Gateway {
             }
         }
         self.keep_one_of_joined(asked, &mut candidates);
-        self.prune(asked, &mut candidates);
+        let mut expected = self.prune(asked, &mut candidates);
         if let Err(rejection) = self.choose_service(asked, &mut candidates) {
             return Decision::reject(rejection);
         }
-        let is_for_own_node = !candidates.iter().any(Candidate::is_accepted)
-            && self.is_for_own_node(asked, &candidates);
-        Decision { rejected: None, candidates, is_for_own_node }
+        let accepted = candidates.iter().find(|candidate| candidate.is_accepted());
+        if matches!(asked.target, Target::Service { .. }) {
+            expected.extend(accepted.map(|candidate| candidate.region.clone()));
+        }
+        let is_for_own_node = accepted.is_none() && self.is_for_own_node(asked, &candidates);
+        let is_cut_off = candidates.iter().all(|candidate| candidate.region == self.me.region)
+            && self.forwards(&asked.head.collective)
+            && self.expects_other_regions();
+        Decision { rejected: None, candidates, is_for_own_node, expected, is_cut_off }
+    }
+
+    /// Returns true if there are signs of other regions, even if no advert of theirs has arrived: a
+    /// seed has never answered, or a sibling has reported a route.
+    fn expects_other_regions(&self) -> bool {
+        self.members.dialer.has_silent_seed() || self.local.beacons.has_shown_routes(self.now.mono)
     }
 
     /// Checks whether the request may leave this region at all, whatever its destination.
@@ -192,7 +229,10 @@ impl Gateway {
         let joins = topologies.flat_map(|(_, region, topology)| {
             topology.native.iter().map(move |other| (region, other))
         });
-        NativeJoins(joins.collect())
+        // The link to a lost region may return while a frame waits for it.
+        let lost = self.fabric.database.lost().iter();
+        let lost = lost.flat_map(|(region, lost)| lost.native.iter().map(move |to| (region, to)));
+        NativeJoins(joins.chain(lost).collect())
     }
 
     /// Returns true if one of two regions advertises that it hears the other's broker. Neither then
@@ -243,7 +283,11 @@ impl Gateway {
     /// a route. The others hear what is published there, and would otherwise get the request twice.
     /// Both regions must advertise the join, so that a false claim cannot divert requests from
     /// another region.
-    fn keep_one_of_joined(&self, asked: &DecisionInput<'_>, candidates: &mut [Candidate]) {
+    pub(crate) fn keep_one_of_joined(
+        &self,
+        asked: &DecisionInput<'_>,
+        candidates: &mut [Candidate],
+    ) {
         let joins = self.native_joins();
         if joins.is_empty() {
             return;
@@ -274,6 +318,12 @@ pub(crate) struct NativeJoins<'a>(BTreeSet<(&'a RegionId, &'a RegionId)>);
 impl NativeJoins<'_> {
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Returns the regions whose brokers are joined with any other, some of them more than once.
+    pub(crate) fn regions(&self) -> impl Iterator<Item = &RegionId> {
+        let mutual = self.0.iter().filter(|(region, other)| self.contains(region, other));
+        mutual.map(|(region, _)| *region)
     }
 
     /// Returns true if the brokers of two regions are joined. Both must advertise it, so that no

@@ -9,8 +9,8 @@ use antiphon_wire::{
 use bytes::Bytes;
 
 use crate::{
-    Action, Body, Creator, DropReason, EndToEnd, Frame, Gateway, ReplyBody, RequestBody, Target,
-    UnitId,
+    Action, Body, Creator, DropReason, EndToEnd, Frame, Gateway, IdentityHash, ReplyBody,
+    RequestBody, Target, UnitId,
     delivery::{
         queued::Queued,
         records::{MessageOutcome, Units},
@@ -22,6 +22,7 @@ use crate::{
                 check_caller, check_matches_subject, check_reply_subject, read_head, read_transport,
             },
         },
+        region::broker::Publication,
         rules::{
             facts::CallerCheck,
             verification::{FlowKey, HeldMessage},
@@ -73,6 +74,10 @@ impl Gateway {
             Ok(edited) => edited,
             Err(reason) => return self.drop_message(Undelivered::Frame(frame), reason),
         };
+        // A federated client names its region, so its request has no other to go to.
+        if matches!(request.target, Target::Service { .. }) && request.federated.is_none() {
+            return self.publish_if_served(queued, edited);
+        }
         self.publish_or_hold(queued, edited);
     }
 
@@ -111,13 +116,19 @@ impl Gateway {
         units: Vec<Result<(String, Bytes), DropReason>>,
     ) {
         let mut published = 0;
+        let directed = directed(&end.body);
         for (index, publication) in units.into_iter().enumerate() {
             let unit = UnitId(end.unit.0.saturating_add(index as u64));
             match publication {
                 Ok((subject, payload)) => {
                     published += 1;
                     let bytes = (subject.len() + payload.len()) as u64;
-                    self.local.broker.await_confirmation(&end.creator, unit, &subject, bytes);
+                    let node = directed.as_ref().and_then(|(collective, nodes)| {
+                        Some((collective.clone(), IdentityHash::of(nodes.get(index)?)))
+                    });
+                    let creator = &end.creator;
+                    let publication = Publication { creator, unit, subject: &subject, bytes, node };
+                    self.local.broker.await_confirmation(publication);
                     self.actions.push(Action::Publish { subject, mark: Arc::clone(mark), payload });
                 }
                 Err(reason) => self.drop_message(Undelivered::Unit(end, unit), reason),
@@ -265,6 +276,15 @@ impl Gateway {
             Err(DropReason::ReplySubjectRefused)
         }
     }
+}
+
+/// Returns the collective and the nodes of a directed request that hints may have sent here.
+fn directed(body: &Body) -> Option<(Collective, &[String])> {
+    let Body::Request(request) = body else { return None };
+    let (Target::Directed { identities }, None) = (&request.target, &request.federated) else {
+        return None;
+    };
+    Some((Collective::try_from(request.collective.as_str()).ok()?, identities))
 }
 
 /// Returns the subject of each unit of a request, or why the unit has none.

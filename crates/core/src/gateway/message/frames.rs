@@ -112,7 +112,8 @@ impl Gateway {
     /// Routes a frame that is new, or that has to be routed again.
     pub(crate) fn forward(&mut self, queued: Queued) {
         let halted = self.check_halts_of_frame(&queued.frame.end);
-        let step = halted.map_or_else(Step::Drop, |()| self.next_step(&queued.frame));
+        let allowed = halted.and_then(|()| self.check_new_join(&queued));
+        let step = allowed.map_or_else(Step::Drop, |()| self.next_step(&queued.frame));
         self.take_step(step, queued, None);
     }
 

@@ -15,6 +15,7 @@ use crate::{
         message::{
             decide::DecisionInput,
             drops::{LocalRequest, Undelivered},
+            fallback::Decided,
             read::{IncomingRequest, MessageRejection, SignedRequest},
         },
         rules::{
@@ -161,6 +162,9 @@ impl Gateway {
         let outcome = MessageOutcome::Decided { head, message, candidates: &decision.candidates };
         let record = self.traffic.record(head.id.as_str(), outcome, self.now);
         self.count_exports(&facts, head, decision.judged(), 1);
+        let decided = Decided { request: &request, facts: &facts, decision: &decision, record };
+        let is_forwarded = arrived.purpose != Purpose::Observe;
+        let kept = is_forwarded.then(|| self.keep_fallback(decided)).flatten();
         if let Some(reason) = decision.rejection() {
             return Err(MessageRejection { is_recorded: true, ..reject(reason) });
         }
@@ -171,7 +175,7 @@ impl Gateway {
         } else {
             // Only a request that really leaves the region uses up its caller's rate.
             self.charge_caller(&facts, head, 1);
-            self.batch_or_send(request, &regions, record);
+            self.batch_or_send(request, &regions, record, kept);
         }
         Ok(())
     }

@@ -3,8 +3,9 @@
 use antiphon_wire::Collective;
 
 use crate::{
-    Candidate, Gateway, GatewayId, Hint, Holding, IdentityHash, RegionId, Rejection, Target,
-    Verdict, fabric::hints::GatewayHints, gateway::message::decide::DecisionInput,
+    Candidate, Gateway, GatewayId, Hint, Holding, IdentityHash, RegionId, Rejection, Verdict,
+    fabric::hints::GatewayHints,
+    gateway::{message::decide::DecisionInput, region::lookups::Listing},
 };
 
 impl Gateway {
@@ -49,20 +50,31 @@ impl Gateway {
 
     /// Rejects regions whose complete hints do not list the requested node. If no region lists the
     /// node, the request goes to all of them, because the node may be too new for their hints.
-    pub(crate) fn prune(&self, asked: &DecisionInput<'_>, candidates: &mut [Candidate]) {
-        let Target::Directed { identities } = asked.target else { return };
+    ///
+    /// A filter may match by chance, so it rules out others only if its region can report that it
+    /// lacks the node, and the request can be kept until then. Returns these regions.
+    pub(crate) fn prune(
+        &self,
+        asked: &DecisionInput<'_>,
+        candidates: &mut [Candidate],
+    ) -> Vec<RegionId> {
         // Each copy of a directed request is decided separately, so there is one identity here.
-        let [identity] = identities.as_slice() else { return };
-        if !candidates.iter().any(Candidate::is_accepted) {
-            return;
-        }
-        let identity = IdentityHash::of(identity);
+        let node = asked.target.only_node().map(IdentityHash::of);
+        let Some(identity) = node.filter(|_| candidates.iter().any(Candidate::is_accepted)) else {
+            return Vec::new();
+        };
         let hint = |region: &RegionId| self.hint_of(region, &asked.head.collective, identity);
-        let hints: Vec<Hint> = candidates.iter().map(|candidate| hint(&candidate.region)).collect();
-        let hinted: Vec<(&Candidate, Hint)> = candidates.iter().zip(hints).collect();
-        if !hinted.iter().any(|(_, hint)| hint.holding == Holding::Yes) {
-            return;
+        let hinted: Vec<(&Candidate, Hint)> =
+            candidates.iter().map(|candidate| (candidate, hint(&candidate.region))).collect();
+        let matching = hinted.iter().filter(|(_, hint)| hint.holding == Holding::Yes);
+        let found = matching.map(|(candidate, _)| *candidate);
+        let found: Vec<&Candidate> =
+            found.filter(|candidate| self.relies_on(asked, candidate, identity)).collect();
+        if found.is_empty() {
+            return Vec::new();
         }
+        let expected = found.into_iter().filter(|candidate| candidate.is_accepted());
+        let expected = expected.map(|candidate| candidate.region.clone()).collect();
         let ruled_out: Vec<Option<Hint>> = hinted
             .iter()
             .map(|(candidate, hint)| {
@@ -75,6 +87,29 @@ impl Gateway {
                 candidate.verdict = Verdict::Rejected(Rejection::NotThere { read: hint.read });
             }
         }
+        expected
+    }
+
+    /// Returns true if other regions may be ruled out because the hints of this one list the node.
+    fn relies_on(&self, asked: &DecisionInput<'_>, found: &Candidate, node: IdentityHash) -> bool {
+        let region = &found.region;
+        let can_keep = || self.traffic.fallbacks.has_room(region);
+        match &found.verdict {
+            Verdict::Accepted => {
+                asked.table.is_some_and(|table| table.region(region).is_some()) && can_keep()
+            }
+            Verdict::Rejected(Rejection::OwnRegion) if region == self.region() => {
+                match self.listing(&asked.head.collective, node) {
+                    Listing::Listed => true,
+                    Listing::KnownTo(_) => can_keep(),
+                    Listing::Unlisted => false,
+                }
+            }
+            Verdict::Rejected(Rejection::OwnRegion) => true,
+            // A region that a rule or a halt refuses is named in the request's record. Other regions
+            // that get no frame send no receipt.
+            Verdict::Rejected(rejection) => !rejection.reason().is_local(),
+        }
     }
 
     /// Returns true if a directed request is for a node of its own region, or of a region whose
@@ -85,18 +120,22 @@ impl Gateway {
         asked: &DecisionInput<'_>,
         candidates: &[Candidate],
     ) -> bool {
-        let Target::Directed { identities } = asked.target else { return false };
-        let [identity] = identities.as_slice() else { return false };
-        let identity = IdentityHash::of(identity);
+        let Some(identity) = asked.target.only_node().map(IdentityHash::of) else { return false };
         let has_heard = |candidate: &&Candidate| {
             matches!(
                 candidate.verdict,
                 Verdict::Rejected(Rejection::OwnRegion | Rejection::NativelyJoined)
             )
         };
-        let hint = |region: &RegionId| self.hint_of(region, &asked.head.collective, identity);
-        let mut own = candidates.iter().filter(has_heard);
-        own.any(|candidate| hint(&candidate.region).holding == Holding::Yes)
+        let collective = &asked.head.collective;
+        let lists = |Candidate { region, .. }: &Candidate| {
+            if region == self.region() {
+                self.listing(collective, identity) != Listing::Unlisted
+            } else {
+                self.hint_of(region, collective, identity).holding == Holding::Yes
+            }
+        };
+        candidates.iter().filter(has_heard).any(lists)
     }
 
     /// Returns true if a reachable gateway of the region advertises the service.
@@ -112,14 +151,17 @@ impl Gateway {
     }
 
     /// Returns true if a gateway of the region advertises the service, even if that gateway cannot
-    /// be reached.
+    /// be reached, or if a lost region did so.
     pub(crate) fn lists_service(
         &self,
         region: &RegionId,
         collective: &Collective,
         agent: &str,
     ) -> bool {
+        let is_silent = self.hints.store.of_region(region).next().is_none();
+        let former = self.hints.store.former_services(region, collective).filter(|_| is_silent);
         self.service_hosts(region, collective, agent).next().is_some()
+            || former.is_some_and(|services| services.contains(agent))
     }
 
     /// Returns the gateways of a region that advertise the service.

@@ -148,6 +148,8 @@ impl Gateway {
         } else if *creator == self.me {
             let mut idle = IDLE_MAX;
             self.traffic.account.settle(receipt, self.now.mono, &mut idle, |_| ReporterRole::End);
+            let ours = &self.me.region;
+            self.traffic.fallbacks.on_receipt(receipt, ours, ours, &mut idle);
         }
     }
 
@@ -178,9 +180,10 @@ impl Gateway {
         let role = |to: &RegionId| {
             if is_ours || reporter == *to { ReporterRole::End } else { ReporterRole::Carrier }
         };
-        let mut idle = IDLE_MAX;
+        let (mut idle, mut kept_idle) = (IDLE_MAX, IDLE_MAX);
         for receipt in receipts.receipts.into_iter().take(RECEIPTS_MAX) {
             self.traffic.account.settle(receipt, self.now.mono, &mut idle, role);
+            self.traffic.fallbacks.on_receipt(receipt, &reporter, &self.me.region, &mut kept_idle);
         }
     }
 

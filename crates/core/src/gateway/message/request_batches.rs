@@ -9,7 +9,7 @@ use crate::{
     Gateway, RegionId, Target,
     delivery::{
         records::RecordId,
-        request_batches::{RequestBatch, RequestBatches, RequestCopy},
+        request_batches::{CopyId, RequestBatch, RequestBatches, RequestCopy},
     },
     gateway::message::{create::OutgoingRequest, read::IncomingRequest},
 };
@@ -30,13 +30,14 @@ impl Gateway {
         request: IncomingRequest,
         regions: &[RegionId],
         record: RecordId,
+        kept: Option<CopyId>,
     ) {
         if let Target::Directed { identities } = &request.target
             && let [identity] = identities.as_slice()
             && RequestBatches::<FirstCopy>::accepts(&request.payload)
         {
             let IncomingRequest { head, reply_to, payload, .. } = &request;
-            let copy = RequestCopy { payload: payload.clone(), reply_to, identity, regions };
+            let copy = RequestCopy { payload: payload.clone(), reply_to, identity, regions, kept };
             let read = || FirstCopy { head: head.clone(), reply_to: reply_to.clone(), record };
             let batches = &mut self.traffic.request_batches;
             for batch in batches.add(&copy, self.now.mono, read).into_iter().flatten() {
@@ -45,7 +46,8 @@ impl Gateway {
             return;
         }
         self.send_request_batch_of(&request.reply_to);
-        let outgoing = OutgoingRequest::new(request, self.now.mono, record);
+        let mut outgoing = OutgoingRequest::new(request, self.now.mono, record);
+        outgoing.kept.extend(kept.map(|copy| (0, copy)));
         for region in regions {
             self.send_request(outgoing.clone(), region.clone());
         }
@@ -72,7 +74,7 @@ impl Gateway {
         }
     }
 
-    fn send_batch(&mut self, batch: RequestBatch<FirstCopy>) {
+    fn send_batch(&mut self, mut batch: RequestBatch<FirstCopy>) {
         let FirstCopy { head, reply_to, record } = batch.read;
         for (region, identities) in batch.identities {
             let request = IncomingRequest {
@@ -81,7 +83,9 @@ impl Gateway {
                 reply_to: reply_to.clone(),
                 payload: batch.payload.clone(),
             };
-            self.send_request(OutgoingRequest::new(request, batch.since, record), region);
+            let mut outgoing = OutgoingRequest::new(request, batch.since, record);
+            outgoing.kept = batch.kept.remove(&region).unwrap_or_default();
+            self.send_request(outgoing, region);
         }
     }
 }

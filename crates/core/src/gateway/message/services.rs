@@ -4,6 +4,9 @@
 //! gateways are a queue group of their own. So the request waits, for up to a second, until the
 //! brokers report whether a local service is subscribed. It leaves the region only if no local
 //! service is, and then goes to the region that has the service at the lowest cost.
+//!
+//! That region asks its brokers too. If the service has stopped, it does not publish the request,
+//! and its receipt lets the request go to the next region.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,9 +14,12 @@ use antiphon_wire::Subject;
 use bytes::Bytes;
 
 use crate::{
-    Action, Candidate, Gateway, Interest, InterestAnswer, QuestionId, Rejection, Target, Verdict,
+    Action, Candidate, DropReason, Gateway, Interest, InterestAnswer, QuestionId, Rejection,
+    Target, Verdict,
+    delivery::queued::Queued,
     gateway::message::{
         decide::DecisionInput,
+        drops::Undelivered,
         ingress::{Arrived, Purpose},
     },
     model::{config::ServicePolicy, expiring_map::ExpiringMap},
@@ -43,7 +49,16 @@ pub(crate) struct Services {
 struct OpenQuestion {
     subject: String,
     until: Duration,
-    waiting: Vec<(Bytes, Purpose)>,
+    waiting: Vec<(Bytes, Waiting)>,
+}
+
+/// The next step for a request that waits for an answer.
+#[derive(Debug)]
+enum Waiting {
+    /// It came from a client of our region, and may enter the fabric.
+    Entering(Purpose),
+    /// It came in this frame, and may be published.
+    Leaving(Box<Queued>),
 }
 
 impl Services {
@@ -78,16 +93,19 @@ impl Services {
 impl Gateway {
     /// Holds a request until the brokers have answered. [`Self::asks_brokers`] must allow it.
     pub(crate) fn wait_for_interest(&mut self, arrived: Arrived<'_>, payload: Bytes) {
-        let Arrived { subject, purpose } = arrived;
+        self.ask_brokers(arrived.subject, payload, Waiting::Entering(arrived.purpose));
+    }
+
+    fn ask_brokers(&mut self, subject: &str, payload: Bytes, next: Waiting) {
         let services = &mut self.local.services;
         services.bytes += weight(&payload);
         if let Some(open) = services.open.values_mut().find(|open| open.subject == subject) {
-            return open.waiting.push((payload, purpose));
+            return open.waiting.push((payload, next));
         }
         services.next += 1;
         let question = QuestionId(services.next);
         let (subject, until) = (subject.to_owned(), self.now.mono + ANSWER_TIME);
-        let waiting = vec![(payload, purpose)];
+        let waiting = vec![(payload, next)];
         let open = OpenQuestion { subject: subject.clone(), until, waiting };
         services.open.insert(question, open);
         self.actions.push(Action::AskInterest { question, subject });
@@ -96,23 +114,60 @@ impl Gateway {
     /// Returns true if a request on this subject has to wait until the brokers report who is
     /// subscribed.
     pub(crate) fn asks_brokers(&self, subject: &str, payload: &Bytes, now: Duration) -> bool {
-        let (hints, services) = (&self.config.hints, &self.local.services);
-        let asks = hints.services == ServicePolicy::Ask && hints.monitors;
+        self.config.hints.services == ServicePolicy::Ask && self.can_ask(subject, payload, now)
+    }
+
+    /// Returns true if the brokers can be asked about a subject, and have not answered recently.
+    fn can_ask(&self, subject: &str, payload: &Bytes, now: Duration) -> bool {
+        let services = &self.local.services;
         let fits = services.bytes + weight(payload) <= self.config.limits.service_bytes_max;
         let room = || {
             services.open.len() < SUBJECTS_MAX
                 || services.open.values().any(|open| open.subject == subject)
         };
-        asks && fits && services.answer(subject, now).is_none() && room()
+        self.config.hints.monitors && fits && services.answer(subject, now).is_none() && room()
+    }
+
+    /// Publishes the service request of another region, unless the brokers report that the service
+    /// has no subscriber. `edited` is the request as our nodes get it.
+    pub(crate) fn publish_if_served(&mut self, queued: Queued, edited: Bytes) {
+        let subject = queued.frame.end.body.describe();
+        if self.can_ask(&subject, &edited, self.now.mono) {
+            return self.ask_brokers(&subject, edited, Waiting::Leaving(Box::new(queued)));
+        }
+        let interest = self.local.services.answer(&subject, self.now.mono);
+        self.publish_or_decline(queued, edited, interest.unwrap_or(Interest::Unknown));
+    }
+
+    fn publish_or_decline(&mut self, queued: Queued, edited: Bytes, interest: Interest) {
+        let reason = if interest == Interest::Absent {
+            self.on_outdated_reading();
+            DropReason::ServiceAbsent
+        } else if !self.local.broker.is_up() {
+            DropReason::BrokerAway
+        } else if queued.expires <= self.now.mono {
+            DropReason::Expired
+        } else {
+            return self.publish_or_hold(queued, edited);
+        };
+        self.drop_message(Undelivered::Frame(&queued.frame), reason);
     }
 
     /// Handles the brokers' answer: the requests that waited for it go on.
     pub(crate) fn on_interest(&mut self, answer: InterestAnswer) {
         let Some(open) = self.local.services.close(answer.question) else { return };
         self.local.services.remember(open.subject.clone(), answer.interest, self.now.mono);
-        for (payload, purpose) in open.waiting {
-            let parsed = Subject::parse(&open.subject);
-            self.admit_or_reject(Arrived { subject: &open.subject, purpose }, parsed, payload);
+        let subject = open.subject.as_str();
+        for (payload, next) in open.waiting {
+            match next {
+                Waiting::Entering(purpose) => {
+                    let parsed = Subject::parse(subject);
+                    self.admit_or_reject(Arrived { subject, purpose }, parsed, payload);
+                }
+                Waiting::Leaving(queued) => {
+                    self.publish_or_decline(*queued, payload, answer.interest);
+                }
+            }
         }
     }
 

@@ -13,7 +13,7 @@ impl Gateway {
             monitors: self.config.hints.monitors,
             reads: self.hints.reads(),
             servers: local.servers(),
-            complete: self.hints.has_complete(),
+            complete: self.hints.has_read_all(),
             read: some(local.read_at()),
             problem: local.problem().to_owned(),
             waiting: self.local.services.waiting(),

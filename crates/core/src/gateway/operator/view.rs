@@ -317,6 +317,11 @@ impl Gateway {
             let region = &known.member.region;
             views.entry(region).or_insert_with(|| self.empty_region(region)).gateways += 1;
         }
+        // Gossip may never have reported the gateways of a region that is reached through others.
+        for (region, _) in self.fabric.database.lost().iter() {
+            let view = views.entry(region).or_insert_with(|| self.empty_region(region));
+            view.gateways = view.gateways.max(1);
+        }
         for (region, offer) in self.fabric.database.offers() {
             let Some(view) = views.get_mut(region) else { continue };
             let names = offer.collectives.iter().map(ToString::to_string);

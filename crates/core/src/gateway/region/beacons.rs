@@ -3,11 +3,14 @@
 
 use std::{collections::BTreeMap, collections::BTreeSet, time::Duration};
 
-use crate::gateway::fabric::peer::Peer;
 use crate::{Action, Alarm, Beacon, Gateway, GatewayId, Periods, RegionId};
+use crate::{fabric::lost::LOST_FOR, gateway::fabric::peer::Peer};
 
 /// Largest difference between the time of a beacon and our clock. An older beacon may be a replay.
 const SKEW_MAX: Duration = Duration::from_secs(120);
+
+/// Least time between two beacons of this gateway.
+const SPACING: Duration = Duration::from_millis(50);
 
 /// The beacons that were heard, and when the next one of this gateway is due.
 ///
@@ -23,6 +26,10 @@ pub(crate) struct Beacons {
     /// beacons or adverts change. Limit: regions of the database and of `heard`.
     joined: BTreeSet<RegionId>,
     next: Duration,
+    /// The time of our last beacon, and whether it showed that this gateway can forward.
+    last: Option<(Duration, bool)>,
+    /// When a sibling last reported a route to another region.
+    sibling_routed: Option<Duration>,
     /// When the next entry of `heard` expires, if no new beacon arrives.
     forget: Option<Duration>,
     period: Duration,
@@ -36,6 +43,8 @@ impl Beacons {
             newest: BTreeMap::new(),
             joined: BTreeSet::new(),
             next: now,
+            last: None,
+            sibling_routed: None,
             forget: None,
             period: periods.beacon,
             expiry: periods.beacon_expiry,
@@ -44,6 +53,16 @@ impl Beacons {
 
     fn next_deadline(&self, broker_up: bool) -> Option<Duration> {
         [broker_up.then_some(self.next), self.forget].into_iter().flatten().min()
+    }
+
+    /// Brings our next beacon forward.
+    pub(crate) fn hasten(&mut self) {
+        self.next = self.next.min(self.last.map_or(Duration::ZERO, |(at, _)| at + SPACING));
+    }
+
+    /// Returns true if a sibling has had a route to another region, which is still expected.
+    pub(crate) fn has_shown_routes(&self, now: Duration) -> bool {
+        self.sibling_routed.is_some_and(|at| now < at + LOST_FOR)
     }
 
     /// Forgets the beacon of a gateway that has left.
@@ -90,6 +109,14 @@ impl Gateway {
         self.fabric.stale.ours |=
             beacon.region != *ours && !self.local.beacons.hears(&beacon.gateway);
         self.local.joining.wake();
+        if beacon.region == *ours && beacon.regions > 0 {
+            self.local.beacons.sibling_routed = Some(self.now.mono);
+        }
+        let known = self.local.beacons.heard.get(&beacon.gateway);
+        if known.is_none_or(|(known, _)| known.incarnation != beacon.incarnation) {
+            // A new gateway must learn who shares its broker before it takes messages.
+            self.local.beacons.hasten();
+        }
         self.local.beacons.heard.insert(beacon.gateway.clone(), (beacon, self.now.mono));
         self.local.beacons.review_forget();
     }
@@ -106,7 +133,17 @@ impl Gateway {
             self.local.beacons.next = self.now.mono + self.local.beacons.period;
             let subject = self.beacon_subject();
             let beacon = self.beacon();
+            self.local.beacons.last = Some((self.now.mono, forwards(&beacon)));
             self.actions.push(Action::PublishBeacon { subject, beacon });
+        }
+    }
+
+    /// Brings our next beacon forward if this gateway has begun or ceased to forward, because
+    /// siblings without links take messages only while no other gateway does.
+    pub(crate) fn review_beacon(&mut self) {
+        let now = forwards(&self.beacon());
+        if self.local.beacons.last.is_some_and(|(_, before)| before != now) {
+            self.local.beacons.hasten();
         }
     }
 
@@ -231,7 +268,7 @@ impl Gateway {
                     // The sibling may have lost its routes together with the link, so only a later
                     // beacon counts.
                     let lost = peer.and_then(Peer::out_since);
-                    beacon.regions > 0 && lost.is_none_or(|lost| lost < heard)
+                    forwards(beacon) && lost.is_none_or(|lost| lost < heard)
                 }
             }
         };
@@ -262,4 +299,9 @@ impl Gateway {
             made: self.now.unix,
         }
     }
+}
+
+/// Returns true if the gateway of a beacon takes messages and can send them to another region.
+fn forwards(beacon: &Beacon) -> bool {
+    beacon.state.takes_frames() && beacon.joined && beacon.regions > 0
 }

@@ -3,12 +3,17 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use antiphon_wire::Collective;
+
 use crate::{
-    Action, Alarm, BarrierId, BrokerInfo, Creator, DropReason, Gateway, Outcome, Receipt,
-    STARTUP_SUBJECT, SubscriptionId, UnitId,
+    Action, Alarm, BarrierId, BrokerInfo, Creator, DropReason, Gateway, IdentityHash, Outcome,
+    Receipt, STARTUP_SUBJECT, SubscriptionId, UnitId,
     gateway::{
         message::drops::Undelivered,
-        region::fair_queue::{FairQueue, WaitingFrame},
+        region::{
+            fair_queue::{FairQueue, WaitingFrame},
+            lookups::Waiter,
+        },
     },
     model::hash,
 };
@@ -53,6 +58,20 @@ struct Unconfirmed {
     bytes: u64,
     /// Hash of the subject, which finds the message if the broker refuses it.
     subject: u64,
+    /// The node of a directed request. The receipt reports whether our region lists it.
+    node: Option<(Collective, IdentityHash)>,
+}
+
+/// A message that is handed to the broker.
+#[derive(Debug)]
+pub(crate) struct Publication<'a> {
+    pub(crate) creator: &'a Creator,
+    pub(crate) unit: UnitId,
+    pub(crate) subject: &'a str,
+    /// The size of subject and payload.
+    pub(crate) bytes: u64,
+    /// The node, if the message is a directed request.
+    pub(crate) node: Option<(Collective, IdentityHash)>,
 }
 
 impl Broker {
@@ -127,13 +146,8 @@ impl Broker {
 
     /// Notes that a message is handed to the broker now. Its unit is in doubt until the broker
     /// confirms it.
-    pub(crate) fn await_confirmation(
-        &mut self,
-        creator: &Creator,
-        unit: UnitId,
-        subject: &str,
-        bytes: u64,
-    ) {
+    pub(crate) fn await_confirmation(&mut self, publication: Publication<'_>) {
+        let Publication { creator, unit, subject, bytes, node } = publication;
         self.unconfirmed_messages += 1;
         self.unconfirmed_bytes += bytes;
         let subject = hash::quick(subject.as_bytes());
@@ -145,8 +159,8 @@ impl Broker {
             last.bytes += bytes;
             return;
         }
-        let publication = Unconfirmed { creator: creator.clone(), unit, count: 1, bytes, subject };
-        self.unconfirmed.push_back(publication);
+        let creator = creator.clone();
+        self.unconfirmed.push_back(Unconfirmed { creator, unit, count: 1, bytes, subject, node });
     }
 
     pub(crate) fn has_room(&self, limits: &crate::Limits) -> bool {
@@ -202,7 +216,7 @@ impl Unconfirmed {
         self.unit.0 = self.unit.0.saturating_add(1);
         self.count -= 1;
         self.bytes -= bytes;
-        Self { creator, unit, count: 1, bytes, subject }
+        Self { creator, unit, count: 1, bytes, subject, node: self.node.clone() }
     }
 }
 
@@ -226,6 +240,7 @@ impl Gateway {
             self.actions.push(Action::Subscribe { subscription, subject, group: None });
         }
         self.on_broker_for_hints(true);
+        self.start_listening();
     }
 
     pub(crate) fn on_broker_down(&mut self) {
@@ -242,7 +257,7 @@ impl Gateway {
         self.local.broker.unconfirmed_messages = 0;
         self.local.broker.unconfirmed_bytes = 0;
         for lost in std::mem::take(&mut self.local.broker.unconfirmed) {
-            self.confirm(&lost, Outcome::InDoubt);
+            self.confirm(lost, Outcome::InDoubt);
         }
         self.reroute_unreported();
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
@@ -298,7 +313,7 @@ impl Gateway {
             self.local.joining.wake();
         }
         for publication in self.local.broker.take_confirmed(barrier) {
-            self.confirm(&publication, Outcome::Delivered);
+            self.confirm(publication, Outcome::Delivered);
         }
     }
 
@@ -314,9 +329,15 @@ impl Gateway {
         }
     }
 
-    fn confirm(&mut self, publication: &Unconfirmed, outcome: Outcome) {
-        let receipt = Receipt { unit: publication.unit, count: publication.count, outcome };
-        self.report_outcome(&publication.creator, receipt);
+    fn confirm(&mut self, publication: Unconfirmed, outcome: Outcome) {
+        let Unconfirmed { creator, unit, count, node, .. } = publication;
+        let receipt = Receipt { unit, count, outcome };
+        match node.filter(|_| outcome == Outcome::Delivered) {
+            Some((collective, node)) => {
+                self.look_up(&collective, node, Waiter::Receipt(creator, receipt));
+            }
+            None => self.report_outcome(&creator, receipt),
+        }
     }
 }
 

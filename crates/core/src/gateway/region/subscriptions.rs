@@ -41,6 +41,7 @@ impl Gateway {
             self.actions.push(Action::Ready { ready });
         }
         self.local.joining.due = self.join_deadline();
+        self.review_beacon();
     }
 
     pub(crate) fn on_unsubscribed(&mut self, subscription: SubscriptionId) {
@@ -126,10 +127,12 @@ impl Gateway {
 
     fn join_conditions(&self, now: Now) -> JoinConditions {
         let cut_off = self.reachable_regions() == 0;
+        // A new gateway does not know yet which regions hear its clients without the fabric.
+        let is_listening = self.state == GatewayState::Starting && self.local.joins.is_listening();
         JoinConditions {
             broker: self.local.broker.is_up(),
             draining: self.drain.is_some(),
-            synchronised: self.is_synchronised(),
+            synchronised: self.is_synchronised() && !is_listening,
             waited: now.mono.saturating_sub(self.local.broker.since),
             join_alone: self.config.periods.join_alone,
             cut_off,

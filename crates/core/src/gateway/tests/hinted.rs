@@ -285,7 +285,7 @@ fn a_node_is_known_as_soon_as_it_starts_or_replies() {
 }
 
 #[test]
-fn hints_are_incomplete_after_a_lost_broker_until_the_next_reading() {
+fn hints_are_incomplete_after_a_lost_broker_until_a_later_reading() {
     let mut bench = bench();
     bench.handle(reading(true, &["n1.eu"]));
     let (eu, collective) = ("eu".parse().unwrap(), "mcollective".parse().unwrap());
@@ -296,6 +296,9 @@ fn hints_are_incomplete_after_a_lost_broker_until_the_next_reading() {
     let actions = bench.handle(Event::BrokerUp(broker()));
     assert!(actions.iter().any(|action| matches!(action, Action::ReadInterest { .. })));
     assert_eq!(hint(&bench, "n2.eu"), Holding::Unknown);
+    bench.handle(reading(true, &["n1.eu"]));
+    assert_eq!(hint(&bench, "n2.eu"), Holding::Unknown, "it may not have reconnected yet");
+    bench.wait(30);
     bench.handle(reading(true, &["n1.eu"]));
     assert_eq!(hint(&bench, "n2.eu"), Holding::No);
 }

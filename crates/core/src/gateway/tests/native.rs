@@ -84,3 +84,47 @@ fn beacons_heard_by_a_sibling_count_too() {
     hears(&mut bench, "eu-2", "eu", 2, &[]);
     assert!(crosses(&mut bench));
 }
+
+/// Returns true if the gateway shows other regions a broker to send requests to.
+fn shows_broker(bench: &Bench) -> bool {
+    bench.gateway.shown_topology().broker
+}
+
+fn listening() -> Bench {
+    Bench::with(Config { beacon_wait: crate::BEACON_WAIT, ..config("eu", "eu-1") })
+}
+
+#[test]
+fn a_new_gateway_takes_no_messages_before_it_has_listened_for_beacons() {
+    let mut bench = listening();
+    assert!(!shows_broker(&bench) && !bench.gateway.local.queue_groups.is_wanted());
+    bench.wait(1);
+    assert!(shows_broker(&bench) && bench.gateway.local.queue_groups.is_wanted());
+}
+
+#[test]
+fn a_new_gateway_waits_for_the_beacon_of_a_region_that_hears_it() {
+    for (is_true, seconds) in [(true, 0), (false, 2)] {
+        let mut bench = listening();
+        hears(&mut bench, "us-1", "us", 2, &["eu"]);
+        bench.wait(2);
+        assert!(!shows_broker(&bench), "the previous release does not answer a beacon");
+        if is_true {
+            bench.handle(beacon("us-1", "us", at(2)));
+        }
+        bench.wait(seconds);
+        assert!(shows_broker(&bench), "a false claim delays the gateway for one period only");
+    }
+}
+
+#[test]
+fn a_gateway_answers_the_first_beacon_of_another() {
+    let mut bench = Bench::new();
+    let mut answers = || {
+        bench.wait(1);
+        bench.wait(1);
+        let actions = bench.handle(beacon("us-1", "us", at(bench.seconds)));
+        actions.iter().any(|action| matches!(action, Action::PublishBeacon { .. }))
+    };
+    assert_eq!([answers(), answers()], [true, false]);
+}

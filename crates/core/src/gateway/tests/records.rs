@@ -63,7 +63,6 @@ fn the_content_of_a_request_is_shown_before_and_after_the_next_tick() {
 fn the_record_of_a_request_has_its_rejected_messages() {
     let mut bench = Bench::new();
     let (subject, payload) = golden("v1-ping.json", 0);
-    bench.handle(Event::LinkDown { link: LINK, reason: "reset".to_owned() });
     hold_nothing(&mut bench);
     bench.publish(&subject, payload.clone());
     bench.publish("mcollective.broadcast.agent.other", payload.clone());
@@ -76,10 +75,11 @@ fn the_record_of_a_request_has_its_rejected_messages() {
     assert!(view.sent.is_empty());
 }
 
-/// Waits until the adverts of `us` have expired.
+/// Lets `us` advertise that it exports no collective.
 fn hold_nothing(bench: &mut Bench) {
-    bench.seconds += 101;
-    bench.handle(Event::Tick);
+    let mut offer = advert("us-1", "us", AdvertContent::Offer(Offer::default()));
+    offer.draft.stamp.version = 2;
+    hinted::hear(bench, vec![offer]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Requests to service agents, which run on at most one node of the fabric.
 
 use super::{
+    fallback::{record, report, reported, sent},
     hinted::{bench, hear, hints_of},
     *,
 };
@@ -32,10 +33,6 @@ fn offered() -> Bench {
     hear(&mut bench, hints_of(("us-1", "us"), 2, true, &[], &["discovery"]));
     hear(&mut bench, hints_of(("ap-1", "ap"), 2, true, &[], &["discovery"]));
     bench
-}
-
-fn sent(bench: &Bench) -> Vec<&str> {
-    bench.sent.iter().map(|frame| frame.end.to.as_str()).collect()
 }
 
 #[test]
@@ -128,5 +125,42 @@ fn the_configuration_decides_if_brokers_cannot_be_asked() {
         assert!(question(&actions).is_none());
         assert_eq!(unsent(&actions), reasons);
         assert_eq!(sent(&bench), regions);
+    }
+}
+
+#[test]
+fn a_service_request_goes_to_the_next_region_only_if_the_first_has_not_published_it() {
+    for (outcome, regions) in [
+        (Outcome::Dropped(DropReason::ServiceAbsent), &["us", "ap"][..]),
+        (Outcome::Delivered, &["us"]),
+        (Outcome::Unlisted, &["us"]),
+        (Outcome::InDoubt, &["us"]),
+    ] {
+        let mut bench = offered();
+        let asked = question(&request(&mut bench)).unwrap();
+        answer(&mut bench, asked, Interest::Absent);
+        bench.wait(2);
+        report(&mut bench, 1, outcome);
+        report(&mut bench, 1, outcome);
+        assert_eq!(sent(&bench), regions, "{outcome:?}");
+        assert_eq!(record(&bench).kept_from.len(), 2 - regions.len());
+    }
+}
+
+#[test]
+fn a_service_request_of_another_region_is_published_unless_the_service_has_stopped() {
+    let absent = Outcome::Dropped(DropReason::ServiceAbsent);
+    for (interest, count, outcome) in [
+        (Interest::Present, 1, Outcome::Delivered),
+        (Interest::Unknown, 1, Outcome::Delivered),
+        (Interest::Absent, 0, absent),
+    ] {
+        let mut bench = bench();
+        let target = Target::Service { agent: "discovery".to_owned() };
+        let question = question(&bench.frame(0, request_frame(9, target, None))).unwrap();
+        let actions = bench.handle(Event::InterestAnswered(InterestAnswer { question, interest }));
+        assert_eq!(published(&actions).len(), count);
+        bench.pass(&actions);
+        assert_eq!(reported(&bench.wait(1)), [outcome]);
     }
 }

@@ -1,0 +1,98 @@
+//! The time after a disturbance of the brokers in which nodes are still reconnecting.
+//!
+//! Nodes publish no startup event when they reconnect, so only another reading finds them. Until
+//! they have had time to return, readings are repeated sooner and do not count as complete.
+
+use std::time::Duration;
+
+/// Time that nodes get to reconnect, unless the poll interval is shorter. Choria pauses for up to
+/// 30 s between two attempts.
+const RETURN_TIME: Duration = Duration::from_secs(30);
+/// The first pause between readings after a disturbance. It doubles up to the poll interval.
+const PAUSE_MIN: Duration = Duration::from_secs(5);
+/// Least number of nodes that must come or go unannounced to count as a disturbance. They must also
+/// be more than a tenth of all.
+const CHANGE_MIN: usize = 5;
+
+/// The schedule of readings after a disturbance.
+#[derive(Debug)]
+pub(crate) struct Settling {
+    poll: Duration,
+    /// The pause after the next complete reading.
+    pause: Duration,
+    /// After a disturbance, the time from which a reading may count as complete.
+    unsettled_until: Option<Duration>,
+    has_connected: bool,
+    /// The time from which a single unexpected node may bring a reading forward again.
+    hastens_at: Duration,
+}
+
+/// The numbers of identities around a reading, over all collectives.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NodeCounts {
+    /// Identities of the previous reading.
+    pub(crate) before: usize,
+    /// Identities that startup events and replies have shown since.
+    pub(crate) seen: usize,
+    /// Identities of the new reading.
+    pub(crate) after: usize,
+}
+
+impl Settling {
+    pub(crate) fn new(poll: Duration) -> Self {
+        let hastens_at = Duration::ZERO;
+        Self { poll, pause: poll, unsettled_until: None, has_connected: false, hastens_at }
+    }
+
+    /// Handles a new connection to the broker. If one was lost before, the nodes have probably lost
+    /// theirs too. The first connection only repeats readings sooner, because a gateway usually
+    /// restarts alone.
+    pub(crate) fn on_connected(&mut self, now: Duration) {
+        self.pause = PAUSE_MIN;
+        if std::mem::replace(&mut self.has_connected, true) {
+            self.disturb(now);
+        }
+    }
+
+    /// Compares a reading with the previous one. Many nodes come or go at once when another server
+    /// of the cluster restarts, or a network in between fails.
+    pub(crate) fn on_counted(&mut self, counts: NodeCounts, now: Duration) {
+        let NodeCounts { before, seen, after } = counts;
+        let change = before.saturating_sub(after).max(after.saturating_sub(before + seen));
+        if change >= CHANGE_MIN && change > before / 10 {
+            self.disturb(now);
+        }
+    }
+
+    /// Handles the end of a reading that began at this time.
+    pub(crate) fn on_read(&mut self, began: Duration) {
+        self.unsettled_until.take_if(|until| *until <= began);
+    }
+
+    /// Returns true if nodes had had time to return when the last reading began.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.unsettled_until.is_none()
+    }
+
+    /// Returns the pause before the next reading, and doubles the one after it.
+    pub(crate) fn next_pause(&mut self) -> Duration {
+        let pause = self.pause.min(self.poll);
+        self.pause = pause * 2;
+        pause
+    }
+
+    /// Returns true if a sign that the last reading is outdated may bring the next one forward. Any
+    /// node can cause such signs, so only one in each [`RETURN_TIME`] counts.
+    pub(crate) fn may_hasten(&mut self, now: Duration) -> bool {
+        let may = self.hastens_at <= now;
+        if may {
+            self.hastens_at = now + RETURN_TIME;
+        }
+        may
+    }
+
+    fn disturb(&mut self, now: Duration) {
+        self.pause = PAUSE_MIN;
+        self.unsettled_until = Some(now + RETURN_TIME.min(self.poll));
+    }
+}

@@ -1,0 +1,244 @@
+//! The second attempt for a request that hints sent to the wrong region.
+//!
+//! A filter matches some names that its region does not have, and a list of services may be
+//! outdated. So a request is kept if regions were left out of it. If every region that should have
+//! its node or service reports that it has not, the request goes to the regions that were left out:
+//! for a node to all of them, for a service to the nearest. No region gets a request twice, and a
+//! missing receipt causes no second attempt.
+
+mod store;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+pub(crate) use self::store::Fallbacks;
+use self::store::{Fallback, FirstAttempt, KeptRequest};
+use crate::{
+    Candidate, DropReason, Gateway, IdentityHash, Interest, RegionId, Rejection, Target, Verdict,
+    delivery::{
+        records::{MessageOutcome, RecordId},
+        request_batches::CopyId,
+    },
+    gateway::{
+        message::{
+            create::OutgoingRequest,
+            decide::{Decision, DecisionInput},
+            drops::Undelivered,
+            read::IncomingRequest,
+        },
+        region::lookups::{Listing, Waiter},
+        rules::{facts::RequestFacts, orders::check_halts},
+    },
+};
+
+/// Limit on the identities in a frame of a second attempt: at most 64 KiB of names.
+const IDENTITIES_MAX: usize = 256;
+
+/// A request that has just been decided about.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Decided<'a> {
+    pub(crate) request: &'a IncomingRequest,
+    pub(crate) facts: &'a RequestFacts,
+    pub(crate) decision: &'a Decision,
+    pub(crate) record: RecordId,
+}
+
+/// The nodes of one request that a second attempt goes to, by region.
+struct Gathered {
+    request: Arc<KeptRequest>,
+    since: Duration,
+    identities: BTreeMap<RegionId, Vec<String>>,
+}
+
+impl Gateway {
+    /// Keeps a request if its decision relies on hints that may be wrong. The caller must pass the
+    /// returned id on to the frames of the request.
+    pub(crate) fn keep_fallback(&mut self, decided: Decided<'_>) -> Option<CopyId> {
+        let Decided { request, decision, .. } = decided;
+        let left_out = left_out(&decision.candidates);
+        let refusal = decision.is_for_own_node.then(|| decision.refusal()).flatten();
+        if left_out.is_empty() && refusal.is_none() {
+            return None;
+        }
+        let (collective, mut expected) = (&request.head.collective, decision.expected.clone());
+        let mut unconfirmed = None;
+        if let Some(node) = request.target.only_node().map(IdentityHash::of) {
+            match self.listing(collective, node) {
+                Listing::Listed => return None,
+                Listing::KnownTo(_) => unconfirmed = Some(node),
+                Listing::Unlisted => {}
+            }
+        }
+        expected.extend(unconfirmed.map(|_| self.me.region.clone()));
+        let first = if decision.accepted().next().is_none() {
+            FirstAttempt::StayedLocal(refusal)
+        } else {
+            FirstAttempt::Sent(reached(&request.target, &decision.candidates))
+        };
+        let (target, since) = (request.target.clone(), self.now.mono);
+        let request = self.kept_request(decided);
+        let fallback = Fallback { request, target, since, expected, left_out, first };
+        let copy = self.traffic.fallbacks.keep(fallback, since)?;
+        if let Some(node) = unconfirmed {
+            self.look_up(collective, node, Waiter::Fallback(copy));
+        }
+        Some(copy)
+    }
+
+    fn kept_request(
+        &self,
+        Decided { request, facts, record, .. }: Decided<'_>,
+    ) -> Arc<KeptRequest> {
+        let is_same = |kept: &&Arc<KeptRequest>| {
+            kept.record == record
+                && (kept.facts.proof, &kept.facts.action) == (facts.proof, &facts.action)
+                && kept.payload == request.payload
+        };
+        self.traffic.fallbacks.latest().filter(is_same).cloned().unwrap_or_else(|| {
+            Arc::new(KeptRequest {
+                head: request.head.clone(),
+                reply_to: request.reply_to.clone(),
+                payload: request.payload.clone(),
+                facts: facts.clone(),
+                record,
+            })
+        })
+    }
+
+    pub(crate) fn expire_fallbacks(&mut self) {
+        self.traffic.fallbacks.expire(self.now.mono);
+    }
+
+    /// Makes the second attempt for all requests whose target was not where hints expected it.
+    pub(crate) fn send_fallbacks(&mut self) {
+        let mut gathered: Option<Gathered> = None;
+        for fallback in self.traffic.fallbacks.take_ready() {
+            let decision = self.reconsider(&fallback);
+            self.record_reconsidered(&fallback, &decision);
+            let Some(node) = fallback.target.only_node() else {
+                self.try_next_service(fallback, &decision);
+                continue;
+            };
+            let is_other = |open: &mut Gathered| !Arc::ptr_eq(&open.request, &fallback.request);
+            if let Some(other) = gathered.take_if(is_other) {
+                self.send_gathered(other);
+            }
+            let open = gathered.get_or_insert_with(|| Gathered {
+                request: Arc::clone(&fallback.request),
+                since: fallback.since,
+                identities: BTreeMap::new(),
+            });
+            open.since = open.since.min(fallback.since);
+            for region in decision.accepted() {
+                open.identities.entry(region.clone()).or_default().push(node.to_owned());
+            }
+        }
+        if let Some(last) = gathered {
+            self.send_gathered(last);
+        }
+    }
+
+    /// Decides which of the regions that were left out get a request now. Halts, policies and
+    /// joined brokers may have changed since the first decision.
+    fn reconsider(&self, fallback: &Fallback) -> Decision {
+        let KeptRequest { head, facts, .. } = &*fallback.request;
+        // A service request has left our region only because no local service took it.
+        let service = Some(Interest::Absent);
+        let asked = DecisionInput {
+            head,
+            origin: self.region(),
+            target: &fallback.target,
+            facts: &RequestFacts { at: self.now.mono, service, ..facts.clone() },
+            intent: self.intent(),
+            table: self.fabric.routes.peek(self.region()),
+        };
+        // A request that has left the region has paid its caller's rate already.
+        let (departure, reached) = match &fallback.first {
+            FirstAttempt::Sent(regions) => (check_halts(asked.intent.orders, head), &regions[..]),
+            FirstAttempt::StayedLocal(_) => (self.check_departure(&asked), &[][..]),
+        };
+        let joins = self.native_joins();
+        let check = |region: &RegionId| {
+            departure.clone()?;
+            self.check_destination(&asked, region)?;
+            let through = reached.iter().find(|other| joins.contains(other, region));
+            through.map_or(Ok(()), |other| Err(Rejection::HeardThrough { through: other.clone() }))
+        };
+        let candidate = |region: &RegionId| Candidate {
+            region: region.clone(),
+            verdict: check(region).map_or_else(Verdict::Rejected, |()| Verdict::Accepted),
+        };
+        let mut candidates: Vec<Candidate> = fallback.left_out.iter().map(candidate).collect();
+        self.keep_one_of_joined(&asked, &mut candidates);
+        match self.choose_service(&asked, &mut candidates) {
+            Ok(()) => Decision::of(candidates),
+            Err(rejection) => Decision::reject(rejection),
+        }
+    }
+
+    /// Corrects the record of a request. One that had stayed in our region now counts as sent, or
+    /// as refused.
+    fn record_reconsidered(&mut self, fallback: &Fallback, decision: &Decision) {
+        let KeptRequest { head, payload, facts, .. } = &*fallback.request;
+        let id = head.id.as_str();
+        let changed = decision.candidates.iter().filter(|candidate| !is_left_out(candidate));
+        let changed: Vec<Candidate> = changed.cloned().collect();
+        self.traffic.record(id, MessageOutcome::Reconsidered(&changed), self.now);
+        let FirstAttempt::StayedLocal(refusal) = fallback.first else { return };
+        if decision.accepted().next().is_some() {
+            self.charge_caller(&RequestFacts { at: self.now.mono, ..facts.clone() }, head, 1);
+        } else if let Some(reason) = decision.refusal().or(refusal) {
+            self.traffic.record(id, MessageOutcome::Rejected(reason), self.now);
+            let subject = &fallback.target.describe(head.collective.as_str());
+            let size = payload.len() as u64;
+            self.drop_message(Undelivered::Message { subject, request: Some(id), size }, reason);
+        } else {
+            return;
+        }
+        self.traffic.record(id, MessageOutcome::NotLocal(DropReason::LocalNode), self.now);
+    }
+
+    /// Sends a service request to the nearest remaining region, and keeps it for the others.
+    fn try_next_service(&mut self, fallback: Fallback, decision: &Decision) {
+        let Some(region) = decision.accepted().next().cloned() else { return };
+        let mut outgoing = outgoing(&fallback.request, fallback.target.clone(), fallback.since);
+        let (expected, left_out) = (vec![region.clone()], left_out(&decision.candidates));
+        if !left_out.is_empty() {
+            let fallback = Fallback { expected, left_out, ..fallback };
+            let copy = self.traffic.fallbacks.keep(fallback, self.now.mono);
+            outgoing.kept.extend(copy.map(|copy| (0, copy)));
+        }
+        self.send_request(outgoing, region);
+    }
+
+    fn send_gathered(&mut self, Gathered { request, since, identities }: Gathered) {
+        for (region, identities) in identities {
+            for some in identities.chunks(IDENTITIES_MAX) {
+                let target = Target::Directed { identities: some.to_vec() };
+                self.send_request(outgoing(&request, target, since), region.clone());
+            }
+        }
+    }
+}
+
+fn outgoing(kept: &KeptRequest, target: Target, since: Duration) -> OutgoingRequest {
+    let (head, reply_to, payload) =
+        (kept.head.clone(), kept.reply_to.clone(), kept.payload.clone());
+    OutgoingRequest::new(IncomingRequest { head, target, reply_to, payload }, since, kept.record)
+}
+
+/// Returns the regions that do not get a request only because of hints.
+fn left_out(candidates: &[Candidate]) -> Vec<RegionId> {
+    let left_out = candidates.iter().filter(|candidate| is_left_out(candidate));
+    left_out.map(|candidate| candidate.region.clone()).collect()
+}
+
+fn is_left_out(candidate: &Candidate) -> bool {
+    matches!(&candidate.verdict, Verdict::Rejected(rejection) if rejection.is_by_hints())
+}
+
+/// Returns the regions in which a request has been published by the time of a second attempt.
+fn reached(target: &Target, candidates: &[Candidate]) -> Vec<RegionId> {
+    let is_published = !matches!(target, Target::Service { .. });
+    let accepted = candidates.iter().filter(|candidate| is_published && candidate.is_accepted());
+    accepted.map(|candidate| candidate.region.clone()).collect()
+}

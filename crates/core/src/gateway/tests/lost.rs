@@ -1,0 +1,108 @@
+//! Regions that cannot be reached, or are not even known.
+
+use super::{
+    fallback::record,
+    hinted::{bench, hear, hints_of},
+    *,
+};
+use crate::{DialFailure, Interest, InterestAnswer};
+
+const DAY: u64 = 24 * 3600;
+
+/// Ends the link to `us`, and lets this many seconds pass after its adverts have expired.
+fn lose(bench: &mut Bench, seconds: u64) {
+    bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+    bench.wait(101);
+    bench.wait(seconds);
+}
+
+/// Publishes a broadcast. Returns the reasons for which it was dropped.
+fn ping(bench: &mut Bench) -> Vec<DropReason> {
+    let (subject, payload) = golden("v1-ping.json", 0);
+    dropped(&[bench.publish(&subject, payload), bench.wait(10)].concat())
+}
+
+fn collectives_of_us(bench: &Bench) -> Option<Vec<String>> {
+    let regions = bench.gateway.snapshot(at(bench.seconds)).regions;
+    let us = regions.into_iter().find(|view| view.region.as_str() == "us" && view.gateways > 0);
+    us.map(|view| view.collectives)
+}
+
+#[test]
+fn requests_for_a_lost_region_are_counted_for_three_days() {
+    let mut bench = Bench::new();
+    lose(&mut bench, 3 * DAY - 160);
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+    let sent = record(&bench).sent.remove(0);
+    assert_eq!((sent.region.as_str(), sent.tally.dropped[&DropReason::NoRoute]), ("us", 1));
+    assert_eq!(collectives_of_us(&bench).unwrap(), ["mcollective"]);
+    bench.wait(60);
+    assert_eq!((ping(&mut bench), collectives_of_us(&bench)), (vec![], None));
+}
+
+#[test]
+fn a_region_that_left_in_order_is_not_expected_back() {
+    let mut bench = Bench::new();
+    let mut leaving = topology_of("us-1", "us", "eu-1");
+    leaving.draft.stamp.version = 2;
+    place_of(&mut leaving).state = GatewayState::Draining;
+    hear(&mut bench, vec![leaving]);
+    lose(&mut bench, 1);
+    assert_eq!((ping(&mut bench), collectives_of_us(&bench)), (vec![], None));
+}
+
+#[test]
+fn a_region_that_returns_has_only_its_new_collectives() {
+    let mut bench = Bench::new();
+    lose(&mut bench, DAY);
+    let offer = advert("us-9", "us", AdvertContent::Offer(Offer::default()));
+    bench.greet("us-9", "us", vec![topology_of("us-9", "us", "eu-1"), offer]);
+    assert_eq!(collectives_of_us(&bench), Some(Vec::new()));
+}
+
+#[test]
+fn a_request_for_the_service_of_a_lost_region_is_dropped() {
+    let mut bench = bench();
+    hear(&mut bench, hints_of(("ap-1", "ap"), 2, true, &[], &["discovery"]));
+    lose(&mut bench, DAY);
+    let (_, payload) = golden("v1-ping.json", 0);
+    let actions = bench.publish("mcollective.broadcast.service.discovery", payload);
+    let question = actions.iter().find_map(|action| match action {
+        Action::AskInterest { question, .. } => Some(*question),
+        _ => None,
+    });
+    let answer = InterestAnswer { question: question.unwrap(), interest: Interest::Absent };
+    assert_eq!(dropped(&bench.handle(Event::InterestAnswered(answer))), [DropReason::NoRoute]);
+}
+
+#[test]
+fn a_gateway_that_never_had_a_link_drops_requests_if_a_sibling_had_routes() {
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    assert_eq!(ping(&mut bench), [], "nothing shows that there are other regions");
+    bench.handle(Event::BeaconHeard(testing::beacon("eu", "eu-2", at(bench.seconds).unix)));
+    bench.wait(20);
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+    assert_eq!(record(&bench).refused[0].reason, DropReason::NoRoute);
+}
+
+#[test]
+fn a_gateway_that_never_had_a_link_drops_requests_while_a_seed_is_silent() {
+    let endpoint: crate::Endpoint = "gateways.example.net:7440".parse().unwrap();
+    let mut bench =
+        Bench::unlinked(Config { seeds: vec![endpoint.clone()], ..config("eu", "eu-1") });
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+    let target = DialTarget::Seed { endpoint };
+    bench.handle(Event::DialFailed { target, failure: DialFailure::Ourselves });
+    assert_eq!(ping(&mut bench), [], "the only seed is this gateway");
+}
+
+#[test]
+fn a_gateway_reports_at_once_to_its_siblings_that_it_forwards() {
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    bench.wait(1);
+    let adverts = vec![topology_of("us-1", "us", "eu-1"), offer_of("us-1", "us")];
+    let actions = bench.greet("us-1", "us", adverts);
+    let actions = [bench.pass(&actions), bench.wait(0)].concat();
+    let forwards = |action: &Action| matches!(action, Action::PublishBeacon { beacon, .. } if beacon.joined && beacon.regions == 1);
+    assert!(actions.iter().any(forwards), "{actions:?}");
+}
