@@ -96,7 +96,7 @@ fn reply_subject(collective: &Collective, caller: &CallerId, id: &RequestId) -> 
 }
 
 /// Returns the request id for a number.
-fn id_of(number: u64) -> String {
+pub(crate) fn id_of(number: u64) -> String {
     format!("{number:032x}")
 }
 

@@ -134,6 +134,9 @@ pub fn build(plan: &Plan, seed: u64, make: Make) -> World {
     if plan.pings == Pings::Folded {
         world.fold_pings();
     }
+    if plan.has_small_filters {
+        world.use_small_filters();
+    }
     for (region, nodes, responses) in &plan.regions {
         world.add_region(region, *nodes, *responses);
     }
@@ -242,6 +245,10 @@ fn perform(world: &mut World, act: &Act) {
         Act::Twin(nodes, region, there) => {
             nodes.iter().for_each(|node| world.set_duplicate_node(node, region, *there));
         }
+        Act::Disconnect(nodes, away) => {
+            nodes.iter().for_each(|node| world.set_disconnected(node, *away));
+        }
+        Act::StopServices(regions) => regions.iter().for_each(|region| world.stop_services(region)),
         Act::Deaf(region, deaf) => world.set_deaf(region, *deaf),
         Act::Forge(slots, member) => slots.iter().for_each(|slot| world.forge(*slot, member)),
         Act::Split(region, slots, nodes) => world.split_broker(region, slots, *nodes),

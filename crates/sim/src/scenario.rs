@@ -1,6 +1,7 @@
 //! Scenarios in TOML: a simulated fabric, its faults, and the expected results.
 
 mod error;
+mod links;
 mod orders;
 mod plan;
 mod policy;
@@ -11,7 +12,6 @@ mod what_if;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    num::NonZeroU64,
     time::Duration,
 };
 
@@ -23,6 +23,7 @@ use toml::Spanned;
 pub(crate) use self::plan::{Complete, Expectation, Traffic};
 pub use self::{
     error::ScenarioError,
+    links::{LineSpec, LinkSpec},
     orders::OrderSpec,
     plan::{Pings, Plan},
     policy::{DefaultSpec, LimitsSpec, PolicySpec, RuleSpec},
@@ -156,42 +157,6 @@ pub struct PlaceSpec {
     pub running: Option<bool>,
 }
 
-/// The path between two regions or gateways, in both directions.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LinkSpec {
-    /// The names of the two regions or gateways.
-    pub between: Vec<String>,
-    /// The one-way delay.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub latency: Option<Between>,
-    /// The share of lost packets, from 0 to 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub loss: Option<f64>,
-    /// The share of frames that the receiving gateway gets twice, from 0 to 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub duplicate: Option<f64>,
-    /// The bandwidth of each connection, in bytes per second.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub bandwidth: Option<u64>,
-    /// The line that all connections between the two share.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub line: Option<LineSpec>,
-}
-
-/// A line that connections share.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LineSpec {
-    /// The bandwidth of each direction, in bytes per second.
-    pub bandwidth: NonZeroU64,
-    /// The time that a packet waits when the queue in front of the line is full.
-    pub queue: Span,
-    /// The number of downloads that fill the line, from the second name in `between` to the first.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub downloads: u32,
-}
-
 /// The limits and intervals of all gateways. Missing values mean the defaults.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -200,6 +165,9 @@ pub struct GatewaySpec {
     /// they cannot read them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub poll: Option<Span>,
+    /// True if filters have a single byte, so that they match many names by chance.
+    #[serde(skip_serializing_if = "is_default")]
+    pub small_filters: bool,
     /// The maximum size of the queue for one destination region, in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub queue_bytes: Option<u64>,
@@ -365,6 +333,12 @@ pub struct StepSpec {
     /// Nodes that also run in another region, under the same name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub twin: Option<MoveSpec>,
+    /// Nodes that lose their connection. They reconnect without a startup event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disconnect: Option<Vec<String>>,
+    /// Regions whose nodes stop their service agents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_services: Option<Vec<String>>,
     /// Regions whose clients do not read their messages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slow_client: Option<Vec<String>>,

@@ -1,6 +1,7 @@
 //! The observer of a simulation. It sees every event, and reports violations of the invariants at
 //! once.
 
+mod deliveries;
 mod frames;
 mod locations;
 mod node_events;
@@ -19,7 +20,7 @@ use antiphon_core::{
 };
 use antiphon_wire::Identity;
 
-use self::{locations::Locations, policies::Policies, routes::Routes};
+use self::{deliveries::Deliveries, locations::Locations, policies::Policies, routes::Routes};
 pub use self::{
     node_events::SentEvent,
     requests::{Question, Recipients, SentRequest},
@@ -41,6 +42,9 @@ pub enum Invariant {
     /// Units that are reported as delivered were published, and units that are reported as dropped
     /// were not.
     Truthful,
+    /// A connected node gets each request for it, or the request's record has a reason. Hints are
+    /// no reason, except for a node that has just moved from another region.
+    Delivery,
     /// The number of created units is the sum of those delivered, dropped, in doubt and pending. At
     /// the end, none is pending.
     Conservation,
@@ -74,10 +78,11 @@ pub enum Invariant {
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::NoLoop,
         Self::AtMostOnce,
         Self::Truthful,
+        Self::Delivery,
         Self::Conservation,
         Self::LiveRoutes,
         Self::SlowIsNotDead,
@@ -100,6 +105,7 @@ impl Invariant {
             Self::NoLoop => "no-loop",
             Self::AtMostOnce => "at-most-once",
             Self::Truthful => "truthful",
+            Self::Delivery => "delivery",
             Self::Conservation => "conservation",
             Self::LiveRoutes => "live-routes",
             Self::SlowIsNotDead => "slow-is-not-dead",
@@ -149,6 +155,7 @@ pub struct Watch {
     asked: Vec<SentRequest>,
     events: Vec<SentEvent>,
     locations: Locations,
+    deliveries: Deliveries,
     policies: Policies,
     pub(crate) routes: Routes,
     /// The CAs of the regions, and the callers that their nodes accept.

@@ -10,6 +10,7 @@ mod nodes;
 mod processes;
 mod rolling;
 mod server_moves;
+mod small_filters;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -72,6 +73,8 @@ pub struct World {
     trace: Trace,
     next_request: u64,
     handled: u64,
+    /// True if gateways advertise filters of a single byte.
+    has_small_filters: bool,
     folding: bool,
     folded: u64,
 }
@@ -151,6 +154,7 @@ impl World {
             trace: Trace::default(),
             next_request: 0,
             handled: 0,
+            has_small_filters: false,
             folding: false,
             folded: 0,
         }

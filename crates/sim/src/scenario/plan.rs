@@ -60,6 +60,8 @@ pub struct Plan {
     pub(crate) own_cas: Vec<(RegionId, BTreeSet<RegionId>)>,
     /// The regions whose gateways cannot read subscription lists.
     pub(crate) blind: Vec<RegionId>,
+    /// True if filters match many names by chance.
+    pub(crate) has_small_filters: bool,
     pub(crate) links: Vec<(Vec<(Slot, Slot)>, LinkSpec)>,
     pub(crate) traffic: Vec<Traffic>,
     pub(crate) acts: Acts,
@@ -151,6 +153,7 @@ impl Plan {
             services: services(scenario, &topology)?,
             own_cas: own_cas(scenario, &topology),
             blind: blind(scenario, &topology),
+            has_small_filters: scenario.gateway.small_filters,
             traffic: traffic(scenario, &topology)?,
             topology,
             links,

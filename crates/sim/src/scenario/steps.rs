@@ -70,6 +70,10 @@ pub enum Act {
     Move(Vec<Identity>, RegionId, Startup),
     /// Nodes that also run in another region, under the same name.
     Twin(Vec<Identity>, RegionId, bool),
+    /// Nodes that are not connected to their broker.
+    Disconnect(Vec<Identity>, bool),
+    /// Regions whose nodes stop their service agents.
+    StopServices(Vec<RegionId>),
     /// A region whose clients do not read their messages.
     Deaf(RegionId, bool),
     /// A gateway that does not exist, but is reported to these gateways by gossip.
@@ -272,6 +276,16 @@ impl Reader<'_> {
             let act = |there| Act::Twin(nodes.clone(), to.clone(), there);
             found.push(self.lasting(act(true), act(false)));
         }
+        if let Some(names) = &step.disconnect {
+            let nodes = self.identities("disconnect", names)?;
+            let act = |away| Act::Disconnect(nodes.clone(), away);
+            found.push(self.lasting(act(true), act(false)));
+        }
+        if let Some(names) = &step.stop_services {
+            let region = |name: &String| self.names.region(name, "stop_services", self.span);
+            let regions = names.iter().map(region).collect::<Result<_, _>>()?;
+            found.push(self.once("stop_services", Act::StopServices(regions))?);
+        }
         if let Some(split) = &step.split {
             let region = self.names.region(&split.region, "split.region", self.span)?;
             let slots = self.slots("split.gateways", &split.gateways)?;
@@ -287,9 +301,12 @@ impl Reader<'_> {
 
     fn places(&self, key: &str, moves: &MoveSpec) -> Result<(Vec<Identity>, RegionId), Fault> {
         let to = self.names.region(&moves.to, &format!("{key}.to"), self.span)?;
-        let wrong = |error| fault(self.span, format!("{key}.nodes: {error}"));
-        let nodes = moves.nodes.iter().map(|name| Identity::try_from(name.clone()));
-        Ok((nodes.collect::<Result<_, _>>().map_err(wrong)?, to))
+        Ok((self.identities(&format!("{key}.nodes"), &moves.nodes)?, to))
+    }
+
+    fn identities(&self, key: &str, names: &[String]) -> Result<Vec<Identity>, Fault> {
+        let nodes = names.iter().map(|name| Identity::try_from(name.clone()));
+        nodes.collect::<Result<_, _>>().map_err(|error| fault(self.span, format!("{key}: {error}")))
     }
 
     /// Parses slow clients and false gossip.

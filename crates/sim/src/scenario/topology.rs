@@ -113,6 +113,7 @@ impl Topology {
             periods,
             origin_key: Some(key(&gateway)),
             vouch_for,
+            beacon_wait: antiphon_core::BEACON_WAIT,
             grouped_replies: is_current,
             refuses_replays: is_current,
             events: if is_current { events } else { NodeEventsConfig::default() },

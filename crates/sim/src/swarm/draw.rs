@@ -1,6 +1,7 @@
 //! The generator of random scenarios.
 
 mod faults;
+mod hints;
 mod lines;
 mod rules;
 mod traffic;
@@ -38,6 +39,8 @@ const FRAME_BYTES: u64 = 4000;
 const FAULTS_MAX: usize = 6;
 /// The number of successive seeds of which one has harsh lines.
 const HARSH_EVERY: u64 = 5;
+/// The number of successive seeds of which one has misleading hints.
+const MISLEADING_EVERY: u64 = 4;
 /// The number of servers that restart, one after the other.
 const SERVER_RESTARTS: u32 = 10;
 /// The time from one restart to the next.
@@ -83,6 +86,9 @@ pub(super) fn scenario(seed: u64, shape: &Shape) -> Scenario {
     };
     if seed % HARSH_EVERY == 3 {
         draw.harshen(&mut scenario);
+    }
+    if seed.is_multiple_of(MISLEADING_EVERY) {
+        draw.mislead(&mut scenario);
     }
     scenario
 }

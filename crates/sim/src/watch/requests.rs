@@ -73,7 +73,8 @@ pub struct SentRequest {
     /// The time until the last answer from any node.
     pub took: Duration,
     pub(crate) answer_bytes: Option<usize>,
-    heard: BTreeMap<Identity, u32>,
+    /// The number of times that each node received the request.
+    pub(super) heard: BTreeMap<Identity, u32>,
     /// The region whose CA issued the client's certificate.
     ca: RegionId,
 }

@@ -32,6 +32,7 @@ impl World {
             self.watch_mut().violated(now, invariant, what);
         }
         self.inspect_routes(&living);
+        self.inspect_deliveries(&living);
     }
 
     /// Checks the invariants that hold some time after the last change.

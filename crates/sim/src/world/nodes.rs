@@ -12,6 +12,9 @@ use crate::broker::Apart;
 /// The time until all gateways know the hints of a region.
 const SPREADING: Duration = Duration::from_secs(4);
 
+/// The time that hints may need on a bad line, beyond that after which they should show a node.
+const SLOW_SPREADING: Duration = Duration::from_secs(6);
+
 /// The announcement of a node when it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Startup {
@@ -28,6 +31,28 @@ impl World {
         if let Some(broker) = self.brokers.get_mut(region) {
             broker.services = services;
         }
+    }
+
+    /// Makes all filters so small that they match many names by chance.
+    pub fn use_small_filters(&mut self) {
+        self.has_small_filters = true;
+    }
+
+    /// Stops the service agents of a region's nodes.
+    pub fn stop_services(&mut self, region: &RegionId) {
+        self.set_services(region, BTreeSet::new());
+    }
+
+    /// Disconnects a node from its broker, or connects it again without a startup event.
+    pub fn set_disconnected(&mut self, node: &Identity, disconnected: bool) {
+        let Some(region) = self.watch.region_of(node).cloned() else { return };
+        let Some(broker) = self.brokers.get_mut(&region) else { return };
+        if disconnected {
+            broker.nodes.remove(node);
+        } else {
+            broker.nodes.add(node.clone());
+        }
+        self.watch.connected(node, if disconnected { Duration::MAX } else { self.now });
     }
 
     /// Sets whether the monitoring port of a region's broker answers.
@@ -57,6 +82,9 @@ impl World {
             // A startup event names the node but not its services.
             self.watch.unsettled(to, self.now + self.time_to_find(to, Startup::Silent));
         }
+        // The startup event may be lost in a fault, and the previous region still lists the node.
+        let must_get_from = self.now + self.time_to_find(to, Startup::Silent) + SLOW_SPREADING;
+        self.watch.expect_deliveries(node, must_get_from);
         let Some(broker) = self.brokers.get_mut(to) else { return };
         broker.nodes.add(node.clone());
         self.watch.moved(self.now, node, to, found_from);
@@ -103,7 +131,9 @@ impl World {
         let Some(broker) = self.brokers.get_mut(region) else { return };
         let nodes = broker.nodes.iter().rev().take(nodes).cloned().collect();
         let apart = Apart { gateways: gateways.iter().copied().collect(), nodes };
+        let whole_from = if apart == Apart::default() { self.now } else { Duration::MAX };
         broker.apart = apart;
+        self.watch.cluster_is_whole(region, whole_from);
         self.watch.may_alarm("two-clusters");
     }
 }

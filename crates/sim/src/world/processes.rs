@@ -8,7 +8,7 @@ use antiphon_core::{
 };
 use bytes::Bytes;
 
-use super::{QueuedEvent, Slot, World};
+use super::{QueuedEvent, Slot, World, small_filters};
 use crate::process::{Generation, Skew};
 
 /// The time that a gateway needs to sign an advert.
@@ -210,7 +210,10 @@ impl World {
         self.schedule(slot, VERIFYING, Event::Verified { ticket, proof, signed });
     }
 
-    pub(super) fn sign(&mut self, slot: Slot, draft: AdvertDraft) {
+    pub(super) fn sign(&mut self, slot: Slot, mut draft: AdvertDraft) {
+        if self.has_small_filters {
+            small_filters::shrink(&mut draft.content);
+        }
         let advert = Advert { draft, sealed: Bytes::new() };
         self.schedule(slot, SIGNING, Event::Originated { advert });
     }

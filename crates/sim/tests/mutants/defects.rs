@@ -77,6 +77,8 @@ pub(crate) enum Defect {
     ClosesSilentLinks,
     /// A link whose pongs arrive after the next ping has the lowest cost.
     TakesFarForNear,
+    /// Receipts never report that the region lacks a node, so a filter's "maybe" counts as found.
+    TrustsFilters,
 }
 
 impl Defect {
@@ -442,6 +444,9 @@ impl Mutant {
                     message: Control::Receipts(all),
                 }));
             }
+            (Defect::TrustsFilters, Action::Link(LinkOrder::Control { link, message })) => {
+                actions.push(Action::Link(LinkOrder::Control { link, message: listed(message) }));
+            }
             (
                 Defect::ResendsInANewEpoch,
                 Action::Link(LinkOrder::Send {
@@ -522,6 +527,22 @@ fn undated(message: Control) -> Control {
     Control::Adverts { adverts, answered }
 }
 
+/// Removes from receipts that nodes are not listed.
+fn listed(message: Control) -> Control {
+    match message {
+        Control::Receipts(mut all) => {
+            let unlisted = all.receipts.iter_mut().filter(|one| one.outcome == Outcome::Unlisted);
+            unlisted.for_each(|one| one.outcome = Outcome::Delivered);
+            Control::Receipts(all)
+        }
+        Control::Relayed(relayed) => {
+            let message = relayed.message.map(|message| Box::new(listed(*message)));
+            Control::Relayed(Relayed { message, ..relayed })
+        }
+        message => message,
+    }
+}
+
 /// Marks all filters as complete.
 fn completed(message: Control) -> Control {
     let Control::Adverts { mut adverts, answered } = message else { return message };
@@ -559,6 +580,11 @@ impl Machine for Mutant {
 
     fn snapshot(&self, now: Now) -> Snapshot {
         self.machine.snapshot(now)
+    }
+
+    fn gateway(&self) -> Option<&Gateway> {
+        // Only this defect is detected by the records of requests.
+        (self.defect == Defect::TrustsFilters).then_some(&self.machine)
     }
 
     fn publishes_after_leaving(&self) -> Duration {

@@ -113,6 +113,7 @@ fn all() -> Vec<Known> {
         PublishesTooSoon, 55, "at-most-once";
         ClosesSilentLinks, 13, "slow-is-not-dead";
         TakesFarForNear, 138, "short-routes";
+        TrustsFilters, 4, "delivery";
     }
     .into()
 }
@@ -129,10 +130,14 @@ fn found(make: Make) -> Option<(u64, &'static str)> {
     (1..=SEEDS).find_map(|seed| Some((seed, broken(make, seed)?)))
 }
 
+/// `DEFECT` selects defects by a part of their names.
 #[test]
 fn every_planted_defect_is_caught() {
+    let only = std::env::var("DEFECT").unwrap_or_default();
     let mut wrong = Vec::new();
-    for Known { make, name, seed, invariant } in all() {
+    for Known { make, name, seed, invariant } in
+        all().into_iter().filter(|known| known.name.contains(&only))
+    {
         assert!(seed <= SEEDS, "{name}");
         let seen = broken(make, seed);
         println!("{name}: seed {seed} violates {}", seen.unwrap_or("nothing"));

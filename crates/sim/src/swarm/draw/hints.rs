@@ -1,0 +1,32 @@
+//! Hints that are wrong: filters that collide, and a node that reconnects without an announcement.
+
+use std::time::Duration;
+
+use super::{CALM, Draw, FAULTS, unspanned};
+use crate::scenario::{Scenario, Span, StepSpec, TrafficSpec};
+
+/// The longest time for which a node is disconnected. Its region misses it in several readings.
+const AWAY_MAX: Duration = Duration::from_secs(45);
+
+impl Draw {
+    /// Gives all regions small filters, and disconnects a node for a while. Clients of another
+    /// region keep asking for it.
+    pub(super) fn mislead(&mut self, scenario: &mut Scenario) {
+        let poll = self.chance.between(Duration::from_secs(8), Duration::from_secs(25));
+        scenario.gateway.poll.get_or_insert(Span(poll));
+        scenario.gateway.small_filters = true;
+        let to = self.name();
+        let others: Vec<&String> = self.names.iter().filter(|name| **name != to).collect();
+        let from = self.chance.pick(&others).map(|name| (*name).clone()).unwrap_or_default();
+        if let Some(region) = scenario.regions.get_mut(&to) {
+            region.get_mut().monitored = None;
+        }
+        let at = Span(self.chance.between(FAULTS.0, FAULTS.0 * 2));
+        let lasts = Some(Span(self.chance.between(Duration::from_secs(1), AWAY_MAX)));
+        let disconnect = Some(vec![format!("n1.{to}.example.net")]);
+        scenario.step.push(unspanned(StepSpec { at, lasts, disconnect, ..StepSpec::default() }));
+        let (to, every, until) = (Some(to), Span(Duration::from_secs(1)), Some(Span(CALM)));
+        let asking = TrafficSpec { from, to, list: true, every, until, ..TrafficSpec::default() };
+        scenario.traffic.get_or_insert_default().push(unspanned(asking));
+    }
+}

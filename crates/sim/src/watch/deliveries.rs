@@ -1,0 +1,170 @@
+//! The check that a connected node gets each request for it, or the request's record has a reason.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use antiphon_core::{Incarnation, RegionId, RegionUnits, RequestView, RequestsQuery, Snapshot};
+use antiphon_wire::Identity;
+
+use super::{Invariant, Recipients, SentRequest, Watch};
+use crate::{
+    message::id_of,
+    world::{Slot, World},
+};
+
+/// The age at which a request is checked. A unit that is still pending then counts as a reason.
+const AGE: Duration = Duration::from_secs(15);
+/// The label with which a record shows that hints ruled out a region. It is not a reason.
+const HINTED: &str = "not-there";
+
+/// The state of the check.
+#[derive(Debug, Default)]
+pub(crate) struct Deliveries {
+    /// The number of requests that have been checked.
+    checked: u64,
+    /// The requests that failed the last check. A gateway that has just resumed may still be working
+    /// on them, so they are checked once more.
+    suspects: Vec<u64>,
+    /// The time from which each node that has moved must get requests again.
+    moved: BTreeMap<Identity, Duration>,
+    /// The time from which each node that was disconnected has been connected.
+    connected: BTreeMap<Identity, Duration>,
+    /// The time from which the cluster of a region has been whole.
+    clusters: BTreeMap<RegionId, Duration>,
+    /// Since when each process has known that a region has nodes for it. Before that, its records
+    /// cannot name the region.
+    known: BTreeMap<(Slot, RegionId), (Incarnation, Duration)>,
+}
+
+impl Watch {
+    /// Records the time from which a node that has moved must get the requests for it.
+    pub(crate) fn expect_deliveries(&mut self, node: &Identity, from: Duration) {
+        self.deliveries.moved.insert(node.clone(), from);
+    }
+
+    /// Records the time from which a node is connected.
+    pub(crate) fn connected(&mut self, node: &Identity, from: Duration) {
+        self.deliveries.connected.insert(node.clone(), from);
+    }
+
+    /// Records the time from which a message on a region's broker reaches all its nodes.
+    pub(crate) fn cluster_is_whole(&mut self, region: &RegionId, from: Duration) {
+        self.deliveries.clusters.insert(region.clone(), from);
+    }
+
+    fn note_known_regions(&mut self, at: Duration, slot: Slot, view: &Snapshot) {
+        let known = &mut self.deliveries.known;
+        known.retain(|(of, _), (incarnation, _)| *of != slot || *incarnation == view.incarnation);
+        for region in &view.regions {
+            let key = (slot, region.region.clone());
+            if region.gateways == 0 || !region.observed.is_empty() {
+                known.remove(&key);
+            } else if !region.collectives.is_empty() {
+                known.entry(key).or_insert((view.incarnation, at));
+            }
+        }
+    }
+
+    /// Returns the nodes of other regions that were connected and have not received a request, with
+    /// their regions.
+    fn unreached<'a>(&'a self, asked: &'a SentRequest) -> Vec<(&'a Identity, &'a RegionId)> {
+        let addressed: Vec<&Identity> = match &asked.whom {
+            Recipients::AllNodes => self.nodes.keys().collect(),
+            Recipients::Node(node) => vec![node],
+            Recipients::Nodes(nodes) => nodes.iter().collect(),
+            // Neither follows a node wherever it is.
+            Recipients::Federated(..) | Recipients::Service(_) => Vec::new(),
+        };
+        let in_time = |from: Option<&Duration>| from.is_none_or(|from| *from < asked.at);
+        let must_get = |(node, region): &(&Identity, &RegionId)| {
+            **region != asked.region
+                && in_time(self.deliveries.moved.get(*node))
+                && in_time(self.deliveries.connected.get(*node))
+                && in_time(self.deliveries.clusters.get(*region))
+                && !self.locations.has_duplicate(node)
+                && !self.is_malicious(region)
+        };
+        let unheard = addressed.into_iter().filter(|node| !asked.heard.contains_key(*node));
+        unheard.filter_map(|node| Some((node, self.region_of(node)?))).filter(must_get).collect()
+    }
+}
+
+impl World {
+    /// Checks the requests that are old enough. Joined brokers and regions with their own CA are
+    /// left out, because gateways cannot see what their nodes receive and accept.
+    pub(super) fn inspect_deliveries(&mut self, living: &[(Slot, Snapshot)]) {
+        let now = self.now().mono;
+        let watch = self.watch_mut();
+        if !watch.native.is_empty() || !watch.trust.is_common() {
+            return;
+        }
+        for (slot, view) in living {
+            watch.note_known_regions(now, *slot, view);
+        }
+        let due = watch.asked.partition_point(|asked| asked.at + AGE <= now) as u64;
+        let checked = std::mem::replace(&mut watch.deliveries.checked, due);
+        let suspects = std::mem::take(&mut watch.deliveries.suspects);
+        for number in suspects.into_iter().chain(checked + 1..=due) {
+            let Some((asked_at, what)) = self.unexplained(number) else { continue };
+            // After the end of the traffic, there is only one more check.
+            if number <= checked || asked_at + AGE * 2 <= now {
+                self.watch_mut().violated(now, Invariant::Delivery, what);
+            } else {
+                self.watch_mut().deliveries.suspects.push(number);
+            }
+        }
+    }
+
+    /// Returns the time of a request and a description, if a node did not get it and the records
+    /// show no reason.
+    fn unexplained(&self, number: u64) -> Option<(Duration, String)> {
+        let watch = self.watch();
+        let asked = watch.request(number).filter(|asked| !watch.is_malicious(&asked.region))?;
+        let unreached = watch.unreached(asked);
+        if unreached.is_empty() {
+            return None;
+        }
+        let records = self.records_of(number, asked)?;
+        let is_unexplained = |(_, region): &&(&Identity, &RegionId)| {
+            records.iter().all(|(slot, record)| {
+                let known = watch.deliveries.known.get(&(*slot, (*region).clone()));
+                known.is_some_and(|(_, since)| *since <= asked.at)
+                    && !has_reason(record, region, &asked.whom)
+            })
+        };
+        let (node, region) = unreached.iter().find(is_unexplained)?;
+        let (from, seconds) = (&asked.region, asked.at.as_secs_f64());
+        let what = format!(
+            "{node} in {region} did not get request {number}, sent in {from} at {seconds:.3} s, and \
+             its record has no reason"
+        );
+        Some((asked.at, what))
+    }
+
+    /// Returns the records of the gateways that took a request from its broker. Returns `None` if
+    /// they lack one of its messages: no gateway took it, or that gateway has ended or is impaired.
+    fn records_of(&self, number: u64, asked: &SentRequest) -> Option<Vec<(Slot, RequestView)>> {
+        let query = RequestsQuery { request: Some(id_of(number)), after: 0, limit: 1 };
+        let record = |slot| {
+            let (gateway, now) = self.gateway(slot)?;
+            let record = gateway.requests(&query, now).requests.pop()?;
+            (record.messages > 0 && record.observed.is_none()).then_some((slot, record))
+        };
+        let is_entry = |slot: &Slot| self.config(*slot).region == asked.region;
+        let entries = self.slots().filter(is_entry).filter(|slot| self.is_healthy(*slot));
+        let records: Vec<_> = entries.filter_map(record).collect();
+        let taken: u64 = records.iter().map(|(_, record)| record.messages).sum();
+        let is_broadcast = asked.whom == Recipients::AllNodes;
+        let published = if is_broadcast { 1 } else { self.watch().expected(asked) };
+        (taken == published).then_some(records)
+    }
+}
+
+/// Returns true if a record shows why a node of this region may not have got the request. A request
+/// for single nodes may also have failed in another region that hints led it to.
+fn has_reason(record: &RequestView, region: &RegionId, whom: &Recipients) -> bool {
+    let concerns = |other: &RegionId| other == region || *whom != Recipients::AllNodes;
+    let has_failed = |units: &RegionUnits| units.tally.delivered < units.tally.created;
+    !record.refused.is_empty()
+        || record.sent.iter().any(|units| concerns(&units.region) && has_failed(units))
+        || record.kept_from.iter().any(|kept| concerns(&kept.region) && kept.why != HINTED)
+}
