@@ -10,7 +10,7 @@ pub(super) fn shrink(content: &mut AdvertContent) {
     let AdvertContent::HintsPart(part) = content else { return };
     for slice in &mut Arc::make_mut(part).slices {
         // A probe's position grows in proportion to the size of the filter, so each bit of the
-        // small one stands for an eighth of the large one.
+        // small one covers an eighth of the large one.
         let bytes = slice.filter.bytes();
         let is_set =
             |bit: &usize| bytes.get(bit / 8).is_some_and(|byte| byte & (1 << (bit % 8)) != 0);

@@ -5,7 +5,7 @@
 //! brokers report whether a local service is subscribed. It leaves the region only if no local
 //! service is, and then goes to the region that has the service at the lowest cost.
 //!
-//! That region asks its brokers too. If the service has stopped, it does not publish the request,
+//! The destination asks its brokers too. If the service has stopped, it does not publish the request,
 //! and its receipt lets the request go to the next region.
 
 use std::{collections::BTreeMap, time::Duration};

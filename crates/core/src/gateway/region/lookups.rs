@@ -19,7 +19,7 @@ const ANSWER_TIME: Duration = Duration::from_secs(2);
 /// Limit on the look-ups without an answer.
 const LOOKUPS_MAX: usize = 1 << 17;
 
-/// What this gateway knows about a node in the list of our region.
+/// The state of a node in the list of our region, as far as this gateway knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Listing<'a> {
     Listed,
