@@ -55,6 +55,19 @@ impl Load {
     /// # Panics
     /// If the broker is not there.
     pub async fn begin(fabric: &Fabric, region: &str, rate: u32) -> Self {
+        Self::for_nodes(fabric, region, rate, fabric.identities().into_iter().collect()).await
+    }
+
+    /// Starts a load like [`Load::begin`], which only these nodes must answer.
+    ///
+    /// # Panics
+    /// If the broker is not there.
+    pub async fn for_nodes(
+        fabric: &Fabric,
+        region: &str,
+        rate: u32,
+        nodes: BTreeSet<String>,
+    ) -> Self {
         let lab = &fabric.lab;
         let mut listener = Peer::connect(lab, region).await;
         listener.subscribe("mcollective.reply.>").await;
@@ -62,7 +75,6 @@ impl Load {
         let stop = CancellationToken::new();
         let tick = Duration::from_secs(1) / rate;
         let publishing = tokio::spawn(publish(client, sign(lab, region), tick, stop.clone()));
-        let nodes = fabric.identities().into_iter().collect();
         Self { stop, task: tokio::spawn(listen(listener, publishing, nodes)) }
     }
 
@@ -147,7 +159,7 @@ impl Answered {
     }
 
     fn is_complete(&self) -> bool {
-        self.answers.values().all(|one| one.len() >= self.nodes.len())
+        self.answers.values().all(|one| self.nodes.iter().all(|node| one.contains_key(node)))
     }
 
     /// Returns the number of requests.

@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::{find::usable_gateways, line::LineFault};
-use crate::Use;
+use crate::{UnappliedConfig, Use};
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]
@@ -46,6 +46,12 @@ pub enum Fault<'a> {
     RecentLosses(u64),
     /// The policy in this file cannot be read, so the old one stays in force.
     PolicyRefused(&'a str),
+    /// The configuration file has changed, and is not in force.
+    ConfigNotApplied { file: &'a str, changes: &'a UnappliedConfig },
+    /// This policy file has changed, and is not in force.
+    PolicyNotApplied(&'a str),
+    /// Halts and other orders cannot be stored for the next start, for this reason.
+    OrdersNotStored(&'a str),
     /// The audit log cannot be written. Its lines wait in memory for a while.
     NotAudited { lasted: Duration, reason: &'a str },
     /// The gateway knows no other region.
@@ -104,6 +110,9 @@ impl Fault<'_> {
             | Self::Overflows(_)
             | Self::RecentLosses(_)
             | Self::PolicyRefused(_)
+            | Self::ConfigNotApplied { .. }
+            | Self::PolicyNotApplied(_)
+            | Self::OrdersNotStored(_)
             | Self::NoOtherRegion
             | Self::NoRoute(_)
             | Self::GatewaysMissing { .. } => None,
@@ -138,6 +147,9 @@ impl Fault<'_> {
             | Self::Overflows(_)
             | Self::RecentLosses(_)
             | Self::PolicyRefused(_)
+            | Self::ConfigNotApplied { .. }
+            | Self::PolicyNotApplied(_)
+            | Self::OrdersNotStored(_)
             | Self::NotAudited { .. }
             | Self::NoOtherRegion
             | Self::GatewaysMissing { .. }

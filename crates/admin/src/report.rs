@@ -3,6 +3,7 @@
 //! Reports of other releases and of archives must stay readable, so new fields need defaults.
 
 mod certificates;
+mod files;
 mod links;
 mod policy;
 mod settings;
@@ -14,7 +15,9 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_core::{Alarm, RegionId, RegionPaths, Snapshot};
 use serde::{Deserialize, Serialize};
 
-pub use self::{certificates::*, links::*, policy::*, settings::*, troubles::*, trust::*};
+pub use self::{
+    certificates::*, files::*, links::*, policy::*, settings::*, troubles::*, trust::*,
+};
 use crate::nodes::NodeCounts;
 
 /// Schema of [`Report`] as JSON.
@@ -79,6 +82,9 @@ pub struct Daemon {
     /// The origin of the policy in force.
     #[serde(default)]
     pub policy: PolicyFacts,
+    /// The files that have changed and are not applied, or that cannot be written.
+    #[serde(default, skip_serializing_if = "FileFacts::is_empty")]
+    pub files: FileFacts,
     /// The CAs and keys that it trusts.
     #[serde(default)]
     pub trust: TrustFacts,

@@ -1,4 +1,4 @@
-//! The topics on which gateways answer. No question changes anything.
+//! The topics on which gateways answer. Only a reload changes anything.
 //!
 //! A topic has one entry in the table below, and one arm in the gateway's `shell/answers.rs`. Names
 //! and the JSON of queries and replies travel between releases, so new fields need defaults.
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::table::{Audience, Question};
 use crate::{
-    Answer, Reply, Report, Right,
+    Answer, ReloadOutcome, ReloadQuery, Reply, Report, Right,
     audit::{AuditPage, AuditQuery},
     nodes::{NodesQuery, NodesView},
 };
@@ -46,6 +46,10 @@ table::topics! {
     /// The latest changes of nodes.
     NodeChanges(NodeChangesQuery) -> Answer<NodeChangesView> {
         name: "node-changes", right: Read, audience: Nodes, paged: false
+    }
+    /// A reload of the gateway's own files.
+    Reload(ReloadQuery) -> ReloadOutcome {
+        name: "reload", right: Change, audience: Siblings, paged: false
     }
 }
 

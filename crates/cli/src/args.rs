@@ -165,7 +165,7 @@ pub enum Command {
     /// Run Puppet tasks on nodes
     #[command(subcommand)]
     Tasks(TasksCommand),
-    /// Run a gateway
+    /// Run a gateway, or reload its configuration
     #[command(subcommand)]
     Gateway(gateway::Command),
     /// Run Choria nodes, and check their files

@@ -15,6 +15,7 @@ mod end_to_end;
 mod events;
 pub mod evidence;
 pub mod facts;
+mod files;
 mod identity;
 mod joined;
 pub mod junit;
@@ -103,7 +104,7 @@ pub const CATEGORIES: &[Category] = &[
             events::CHECKS,
         ],
     },
-    Category { name: "runtime", checks: &[runtime::CHECKS] },
+    Category { name: "runtime", checks: &[runtime::CHECKS, files::CHECKS] },
     Category { name: "versions", checks: &[versions::CHECKS] },
     Category { name: "end to end", checks: &[end_to_end::CHECKS] },
     Category { name: "before the first start", checks: preflight::CHECKS },

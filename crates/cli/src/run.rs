@@ -26,7 +26,7 @@ use crate::{
 pub(crate) fn run(Cli { command }: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| read::run(&resource, &args).map(Into::into);
     match command {
-        Command::Gateway(command) => Ok(gateway::run(command)),
+        Command::Gateway(command) => gateway::run(command),
         Command::Config(command) => config::run(command).map(Into::into),
         Command::Identity(command) => identity::run(command).map(Into::into),
         Command::Node(command) => node::run(command),

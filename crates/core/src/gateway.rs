@@ -4,6 +4,7 @@ mod alarms;
 mod fabric;
 mod message;
 mod operator;
+mod reconfigure;
 mod region;
 mod rules;
 mod steps;
@@ -82,7 +83,7 @@ impl Gateway {
             fabric: Fabric::new(&config),
             hints: Hinting::new(&config, now.mono),
             traffic: Traffic::new(&config),
-            rules: Rules::new(now),
+            rules: Rules::new(config.region.clone(), now),
             alarms: Alarms::default(),
             drain: None,
             questions: Questions::default(),
@@ -163,7 +164,10 @@ impl Gateway {
                 self.on_verified(ticket, VerifiedCaller { proof, signed });
             }
             Event::Ordered { order } => self.on_ordered(*order),
+            Event::OrdersRestored { orders } => self.on_orders_restored(orders),
             Event::PolicyApplied { policy } => self.on_policy(*policy),
+            Event::Reconfigured { config } => self.on_reconfigured(*config),
+            Event::Distrusted { gateways } => self.on_distrusted(&gateways),
             Event::Ask { ticket, to, topic, body, timeout } => {
                 self.on_ask(Ask { ticket, to, topic, body, timeout });
             }

@@ -70,8 +70,8 @@ pub use model::node_event::{
 pub use model::node_query::{NODE_NAME_BYTES_MAX, NodeQuery, QUERIED_NODES_MAX, QueriedNode};
 pub use model::now::Now;
 pub use model::order::{
-    ORDER_LASTS_MAX, ORDER_TEXT_MAX, ORDERS_MAX, Order, OrderError, OrderGiven, OrderView, Orders,
-    Stop,
+    FOREVER, ORDER_LASTS_MAX, ORDER_TEXT_MAX, ORDERS_FIRST_MAX, ORDERS_MAX, Order, OrderError,
+    OrderGiven, OrderView, Orders, Stop, StoredOrder,
 };
 pub use model::policy;
 pub use model::priority::Priority;

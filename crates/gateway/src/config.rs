@@ -12,6 +12,7 @@ mod identity;
 mod link;
 mod policy;
 mod proxy;
+mod reloadable;
 mod resolve;
 mod selectors;
 mod vault;
@@ -35,6 +36,7 @@ use antiphon_identity::vault::VaultConfig;
 
 pub(crate) use certificates::UsedCertificate;
 pub use policy::{ReadPolicy, policy, policy_replacing, policy_text};
+pub(crate) use reloadable::changes;
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 
 use crate::{
@@ -71,6 +73,10 @@ pub const AUDIT_KEEP_DEFAULT: Duration = Duration::from_secs(365 * 86_400);
 pub struct Config {
     /// The configuration file, for messages.
     pub file: PathBuf,
+    /// The text of the file, with which a reload compares the new one.
+    pub text: String,
+    /// True if the command line makes the gateway observe all collectives, whatever the file sets.
+    pub always_observes: bool,
     /// The names of this gateway, and the other settings of the state machine. [`Config::core`]
     /// completes them.
     pub core: antiphon_core::Config,
@@ -148,7 +154,7 @@ pub struct NamingRules {
 /// The policy, its file, and the settings for verifying callers.
 #[derive(Clone, Debug, Default)]
 pub struct PolicySource {
-    /// The policy file, which is read again at SIGHUP and by `antiphon policy apply`; `None`: the
+    /// The policy file, which is read again at a reload and by `antiphon policy apply`; `None`: the
     /// default policy applies.
     pub file: Option<PathBuf>,
     /// The policy as it was when the file was first read.
@@ -223,6 +229,12 @@ pub fn check_text(path: &Path, text: &str) -> Result<Config, Problems> {
 }
 
 impl Config {
+    /// Makes the gateway observe all collectives, also after a reload.
+    pub(crate) fn observe_always(&mut self) {
+        self.always_observes = true;
+        self.core.observe = Some(self.core.export.clone());
+    }
+
     /// Returns the core's part of the configuration, for one incarnation of the process.
     #[must_use]
     pub fn core(&self, incarnation: Incarnation) -> antiphon_core::Config {

@@ -21,7 +21,7 @@ use crate::{
         http::{self, HttpError},
         policies::Policies,
     },
-    shell::{ShellError, ShellHandle},
+    shell::{OrderStorage, OrdersFile, OrdersFileError, Reloads, ShellError, ShellHandle},
 };
 
 /// Time limit for closing connections after the gateway has left the fabric.
@@ -32,6 +32,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Daemon {
     shell: ShellHandle,
     policies: Policies,
+    reloads: Reloads,
     links: LinkHandle,
     tasks: JoinSet<Result<(), ShellError>>,
     names: BTreeMap<Id, &'static str>,
@@ -50,6 +51,9 @@ pub enum StartError {
     /// The entries of `[identity] names` contradict each other.
     #[error("identity.names")]
     Names(#[from] NamesError),
+    /// The stored orders of operators cannot be read.
+    #[error(transparent)]
+    Orders(#[from] OrdersFileError),
     /// The admin service cannot listen.
     #[error(transparent)]
     Admin(#[from] AdminListenError),
@@ -98,13 +102,16 @@ impl Daemon {
                 "identity.common_name is on: a Common Name counts as a host name; use certificates with URIs or DNS names, then turn it off"
             );
         }
+        let file = environment.state.as_deref().map(|folder| OrdersFile::new(folder, &config));
+        let (orders, storing) = OrderStorage::open(file)?;
         let admin = AdminListener::open(&config.admin, &environment.certificates).await?;
         let http = match config.http {
             Some(address) => Some(http::bind(address).await?),
             None => None,
         };
-        let builder = Builder::new(config, environment.clock, loaded, names);
-        Ok(builder.build(environment, admin, http))
+        let mut builder = Builder::new(config, environment.clock, loaded, names);
+        builder.spawn_for_shell("orders", storing);
+        Ok(builder.build(environment, orders, admin, http))
     }
 
     /// Returns the handle that queries and drains the gateway.
@@ -117,6 +124,12 @@ impl Daemon {
     #[must_use]
     pub fn policies(&self) -> &Policies {
         &self.policies
+    }
+
+    /// Returns the handle that reloads the configuration.
+    #[must_use]
+    pub fn reloads(&self) -> &Reloads {
+        &self.reloads
     }
 
     /// Waits until the gateway has left the fabric, after [`ShellHandle::drain`], then closes the

@@ -8,7 +8,7 @@ use antiphon_broker::{Broker, ConfigError, MonitorUrl, Monitors, TlsOptions};
 use antiphon_config::BrokerSection;
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
-    Credentials, CredentialsError, NamesError,
+    Credentials, CredentialsError, IdentityError, Names, NamesError,
     tls::BrokerTls,
     vault::{Keeper, VaultError},
 };
@@ -136,9 +136,17 @@ pub(crate) async fn real(config: &Config) -> Result<Environment, EnvironmentErro
 pub(crate) fn keeper(config: &Config) -> Result<Option<Keeper>, EnvironmentError> {
     let Some(vault) = &config.vault else { return Ok(None) };
     let names = config.naming.to_names(&config.fabric)?;
-    let (region, gateway) = (config.region.to_string(), config.gateway.to_string());
-    let check = move |own: &Credentials| is_ours(own, &names, &region, &gateway);
+    let check = enrolment_check(config, names);
     Ok(Some(Keeper::new(vault.clone(), config.link.tls.files.clone(), check)?))
+}
+
+/// Returns the check that a certificate from Vault must pass.
+pub(crate) fn enrolment_check(
+    config: &Config,
+    names: Arc<Names>,
+) -> impl Fn(&Credentials) -> Result<(), IdentityError> + use<> {
+    let (region, gateway) = (config.region.to_string(), config.gateway.to_string());
+    move |own| is_ours(own, &names, &region, &gateway)
 }
 
 /// Returns TLS settings for the broker's monitoring ports, if one of them requires TLS.

@@ -5,3 +5,4 @@ pub(crate) mod http;
 pub(crate) mod log;
 pub(crate) mod metrics;
 pub mod policies;
+pub(crate) mod reload;

@@ -4,7 +4,7 @@ mod supervisor;
 
 use std::{io, path::Path, pin::pin, process::ExitCode, time::Duration};
 
-use antiphon_admin::Purpose;
+use antiphon_admin::ReloadQuery;
 use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
 use anyhow::Context;
@@ -18,7 +18,7 @@ use tokio::{
 use self::supervisor::{Watchdog, notify};
 use crate::{
     config::{self, Config},
-    daemon::Daemon,
+    daemon::{Daemon, StartError},
     environment,
     operator::log,
 };
@@ -43,9 +43,9 @@ pub enum RunPurpose {
 
 /// Runs a gateway until it has drained: `antiphon gateway run`.
 ///
-/// SIGHUP reads the policy file again. SIGTERM and SIGINT start a drain; a second one ends the
-/// process at once. Returns 0 after a drain, 64 for an invalid configuration, and 2 for any other
-/// failure.
+/// SIGHUP reloads the configuration and the policy. SIGTERM and SIGINT start a drain; a second one
+/// ends the process at once. Returns 0 after a drain, 64 for an invalid configuration or a damaged
+/// file of orders, and 2 for any other failure.
 #[must_use]
 pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
     let mut config = match config::check(path) {
@@ -56,7 +56,7 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
         }
     };
     if purpose == RunPurpose::Observe {
-        config.observe = Some(config.export.clone());
+        config.observe_always();
     }
     log::start(&config.log);
     for warning in &config.warnings {
@@ -82,7 +82,9 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!(error = format!("{error:#}"), "gateway failed");
-            Exit::Problem.into()
+            // The supervisor need not try again until the operator has acted.
+            let is_damaged = matches!(error.downcast_ref(), Some(StartError::Orders(_)));
+            if is_damaged { Exit::Usage.into() } else { Exit::Problem.into() }
         }
     }
 }
@@ -91,8 +93,6 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     let mut signals = Signals::new().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
-    let file = config.file.clone();
-    let at_start = tokio::fs::read(&file).await.ok();
     let watchdog = Watchdog::start();
     let mut notified = false;
     let environment = {
@@ -115,7 +115,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     if !notified {
         notify(NotifyState::Ready);
     }
-    let (shell, policies) = (daemon.shell().clone(), daemon.policies().clone());
+    let (shell, reloads) = (daemon.shell().clone(), daemon.reloads().clone());
     watchdog.watch(shell.clone());
     let mut wait = pin!(daemon.wait());
     loop {
@@ -124,11 +124,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
             () = signals.next() => break,
             _ = hangup.recv() => {
                 // An error means that the shell has ended, which `wait` reports.
-                drop(policies.reload(Purpose::Apply, "SIGHUP").await);
-                if tokio::fs::read(&file).await.ok() != at_start {
-                    let file = file.display();
-                    tracing::warn!(%file, "the configuration has changed: restart the gateway to apply it");
-                }
+                drop(reloads.reload(ReloadQuery { dry_run: false, by: "SIGHUP".to_owned() }).await);
             }
         }
     }

@@ -20,13 +20,16 @@ mod policy;
 mod query;
 mod rates;
 mod reach;
+mod reload;
 mod report;
+mod slot;
 mod statements;
+mod trust;
 mod verifiers;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use antiphon_admin::{PolicyFacts, TrustFacts};
+use antiphon_admin::{FileFacts, PolicyFacts, TrustFacts};
 use antiphon_broker::BrokerEvent;
 use antiphon_core::{Action, DialTarget, Endpoint, Event, Gateway, LinkOrder, Member};
 use antiphon_identity::vault::Enrolment;
@@ -64,9 +67,15 @@ pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
 pub(crate) use copies::copy_nodes;
 pub(crate) use inputs::Inputs;
 pub(crate) use interest::{InterestOut, interest};
+pub use orders::OrdersFileError;
+pub(crate) use orders::{OrderStorage, OrdersFile};
 pub(crate) use policy::PolicyOrder;
 pub(crate) use query::{EncodedQuestion, Query};
 pub use query::{ShellGone, ShellHandle};
+pub use reload::Reloads;
+pub(crate) use reload::{NewConfig, ReloadOrder, Reloadable};
+pub(crate) use slot::TaskSlot;
+pub(crate) use trust::TrustUsers;
 use verifiers::Job;
 pub(crate) use verifiers::{Verdict, VerifierPool, verifier_pool};
 
@@ -111,6 +120,9 @@ pub(crate) struct Shell {
     pub(crate) verifiers: VerifierPool,
     pub(crate) answers: Answers,
     pub(crate) audit: AuditLog,
+    pub(crate) orders: OrderStorage,
+    pub(crate) trust_users: TrustUsers,
+    pub(crate) reloadable: Reloadable,
     pub(crate) state: State,
 }
 
@@ -118,6 +130,9 @@ pub(crate) struct Shell {
 #[derive(Default)]
 pub(crate) struct State {
     policy: PolicyFacts,
+    files: FileFacts,
+    /// The content of the policy file when it was last read; `None`: it is invalid or was not read.
+    policy_on_disk: Option<antiphon_core::policy::Policy>,
     open_links: OpenLinks,
     beacons: BeaconShare,
     counters: ReportCounters,
@@ -140,6 +155,7 @@ impl Shell {
         self.update_trust(&self.notary.credentials());
         self.publish_member();
         self.policy_at_start();
+        self.restore_orders();
         self.drive(Event::Tick);
         while !self.state.stopping {
             let deadline = self.next_deadline();
@@ -230,6 +246,7 @@ impl Shell {
             next = following.pop_front();
         }
         self.state.reach.update(&self.core);
+        self.orders.follow(&self.core);
     }
 
     /// Passes one event to the state machine, and records it if a recording is wanted.

@@ -9,7 +9,7 @@
 pub use config::{KeyType, SecretId, Subject, VaultConfig, VaultUrl, VaultUrlError};
 pub use enroller::{Enroller, Rehearsal};
 pub use error::VaultError;
-pub use keeper::{Keeper, is_due};
+pub use keeper::{Keeper, KeeperTarget, is_due};
 pub use schedule::{backoff, renewal_due, renewal_due_of};
 pub use state::{Enrolment, EnrolmentFailure};
 

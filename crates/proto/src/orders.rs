@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, time::Duration};
 
-use antiphon_core::{ORDER_TEXT_MAX, ORDERS_MAX, Order, Orders, RegionId, Stop};
+use antiphon_core::{ORDER_TEXT_MAX, ORDERS_FIRST_MAX, ORDERS_MAX, Order, Orders, RegionId, Stop};
 
 use crate::{
     FieldError,
@@ -12,7 +12,9 @@ use crate::{
 
 impl From<&Orders> for v1::Orders {
     fn from(orders: &Orders) -> Self {
-        Self { orders: orders.orders.iter().map(v1::Order::from).collect() }
+        // 0.1.0 rejects an advert with more orders in the first list.
+        let mut all = orders.orders.iter().map(v1::Order::from);
+        Self { orders: all.by_ref().take(ORDERS_FIRST_MAX).collect(), more: all.collect() }
     }
 }
 
@@ -21,8 +23,9 @@ impl TryFrom<v1::Orders> for Orders {
 
     /// Skips kinds of orders that only newer gateways know.
     fn try_from(orders: v1::Orders) -> Result<Self, FieldError> {
-        let orders = list("orders", orders.orders, ORDERS_MAX)?;
-        let known = orders.into_iter().filter(|order| order.stop.is_some());
+        let first = list("orders", orders.orders, ORDERS_FIRST_MAX)?;
+        let more = list("more", orders.more, ORDERS_MAX - ORDERS_FIRST_MAX)?;
+        let known = first.into_iter().chain(more).filter(|order| order.stop.is_some());
         Ok(Self { orders: known.map(Order::try_from).collect::<Result<_, _>>()? })
     }
 }
@@ -92,4 +95,27 @@ fn plain(field: &str, line: String) -> Result<String, FieldError> {
         return Err(invalid(field, &"control characters are not allowed"));
     }
     Ok(line)
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_core::FOREVER;
+
+    use super::*;
+
+    #[test]
+    fn all_orders_travel_and_the_first_list_fits_the_previous_release() {
+        let halt = |number| Order {
+            stop: Stop::Caller { caller: format!("choria=c{number}").parse().unwrap() },
+            is_stop: true,
+            by: String::new(),
+            reason: String::new(),
+            made: Duration::from_secs(1),
+            until: FOREVER,
+        };
+        let orders = Orders { orders: (0..ORDERS_MAX).map(halt).collect() };
+        let sent = v1::Orders::from(&orders);
+        assert_eq!(sent.orders.len(), 32);
+        assert_eq!(Orders::try_from(sent), Ok(orders));
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use antiphon_core::{Config, Event, Now, policy::Policy};
+use antiphon_core::{Config, Event, Now, StoredOrder, policy::Policy};
 
 use crate::{broker::ConnectionId, machine::Machine, world::FoldedPing};
 
@@ -31,6 +31,8 @@ pub(crate) struct Process {
     pub(crate) config: Config,
     /// The content of the policy file, if there is one.
     pub(crate) policy: Option<Policy>,
+    /// The orders in the state directory.
+    pub(crate) orders: Vec<StoredOrder>,
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) generation: Generation,
     pub(crate) started: Duration,
@@ -72,6 +74,7 @@ impl Process {
             name,
             config,
             policy: None,
+            orders: Vec::new(),
             machine: None,
             generation: Generation(0),
             started: Duration::ZERO,

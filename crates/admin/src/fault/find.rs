@@ -7,7 +7,7 @@ use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, Snapshot};
 use antiphon_identity::{ExpiryStage, Lifetime};
 
 use super::Fault;
-use crate::{Report, Use};
+use crate::{Daemon, Report, Use};
 
 impl Report {
     /// Returns all faults, in the order in which `antiphon status` shows those of one severity.
@@ -33,6 +33,7 @@ impl Report {
         let losses = self.recent_losses();
         faults.extend((losses > 0).then_some(Fault::RecentLosses(losses)));
         faults.extend(daemon.policy.refused.iter().map(|new| Fault::PolicyRefused(&new.source)));
+        faults.extend(self.file_faults());
         if let Some(trouble) = daemon.enrolment.as_ref().and_then(|vault| vault.trouble.as_ref()) {
             let lasted = at.saturating_sub(trouble.since);
             let left = daemon.certificate.lifetime().left(*at);
@@ -61,6 +62,15 @@ impl Report {
         // An event that our own policy keeps here has a destination, but was never on its way.
         let lost = routed.filter(|view| view.reason != DropReason::PolicyExport);
         lost.map(|view| view.recent).fold(0, u64::saturating_add)
+    }
+
+    fn file_faults(&self) -> impl Iterator<Item = Fault<'_>> {
+        let Daemon { config: file, files, policy, .. } = &self.daemon;
+        let config = files.config.as_ref().map(|changes| Fault::ConfigNotApplied { file, changes });
+        let is_unread = files.policy_changed && policy.refused.is_none();
+        let policy = is_unread.then_some(Fault::PolicyNotApplied(&policy.file));
+        let orders = files.orders_problem.as_deref().map(Fault::OrdersNotStored);
+        [config, policy, orders].into_iter().flatten()
     }
 
     fn expiry(&self, of: Use, lifetime: Lifetime) -> Option<Fault<'_>> {

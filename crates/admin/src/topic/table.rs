@@ -21,6 +21,8 @@ pub enum Audience {
     Explain,
     Nodes,
     Audit,
+    /// No key: only the gateways of the same region may ask.
+    Siblings,
     /// No key: the answer shows only adverts and links, which all gateways know.
     Fabric,
 }

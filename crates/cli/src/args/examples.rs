@@ -113,6 +113,8 @@ const EXAMPLES: &[Example] = &[
     ("antiphon tasks status 0f3c6a2e9b7d4c5e8a1b2c3d4e5f6071 --wait", "until done"),
     ("antiphon gateway run --config /etc/antiphon/gateway.toml", ""),
     ("antiphon gateway run --config gateway.toml --observe", "forwards nothing"),
+    ("antiphon gateway reload", "apply the changed gateway.toml"),
+    ("antiphon gateway reload --whole-region --dry-run", "what would change"),
     ("antiphon node run --config /etc/choria/server.conf", "a Choria server"),
     ("antiphon node run --config node.toml --emulate 100", "a hundred test nodes"),
     ("antiphon node check /etc/choria/server.conf", "errors in its files"),

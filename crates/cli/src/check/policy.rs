@@ -440,11 +440,15 @@ fn orders(evidence: &Evidence) -> Outcome {
     let findings = held.iter().map(|((what, region), (view, at, places))| {
         let Order { by, reason, made, until, .. } = &view.order;
         let since = human::span(at.saturating_sub(*made));
-        let left = human::span(until.saturating_sub(*at));
+        let left = if view.order.is_forever() {
+            "until it is lifted".to_owned()
+        } else {
+            format!("for another {}", human::span(until.saturating_sub(*at)))
+        };
         let places = human::list(places);
         let what = format!("{what}: halted in {places} {since} ago by {by} of region {region}");
         let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
-        let finding = Finding::warning(format!("{what}{because}, for another {left}"));
+        let finding = Finding::warning(format!("{what}{because}, {left}"));
         finding.next(match view.order.stop.is_halt() {
             true => "antiphon resume, once the reason is gone",
             false => "antiphon link up REGION, once the reason is gone",

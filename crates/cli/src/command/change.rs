@@ -6,4 +6,5 @@ pub mod link;
 pub mod log_level;
 pub mod observe;
 pub mod policy;
+pub mod reload;
 pub mod undrain;

@@ -1,8 +1,11 @@
-//! `antiphon gateway run`.
+//! `antiphon gateway`.
 
 use std::{path::PathBuf, process::ExitCode};
 
 use antiphon_gateway::RunPurpose;
+
+use super::change::reload;
+use crate::Failure;
 
 /// The subcommands of `antiphon gateway`.
 #[derive(Debug, clap::Subcommand)]
@@ -16,11 +19,20 @@ pub enum Command {
         #[arg(long)]
         observe: bool,
     },
+    /// Apply a changed configuration and policy without a restart, and show what changed
+    Reload(Box<reload::Args>),
 }
 
-/// Runs a gateway, which logs its own errors.
-#[must_use]
-pub fn run(Command::Run { config, observe }: Command) -> ExitCode {
-    let purpose = if observe { RunPurpose::Observe } else { RunPurpose::Configured };
-    antiphon_gateway::run(&config, purpose)
+/// Runs the subcommand. A running gateway logs its own errors.
+///
+/// # Errors
+/// Fails if the gateway that is to reload does not answer.
+pub fn run(command: Command) -> Result<ExitCode, Failure> {
+    match command {
+        Command::Run { config, observe } => {
+            let purpose = if observe { RunPurpose::Observe } else { RunPurpose::Configured };
+            Ok(antiphon_gateway::run(&config, purpose))
+        }
+        Command::Reload(args) => reload::run(&args).map(Into::into),
+    }
 }

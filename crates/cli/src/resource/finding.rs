@@ -2,7 +2,7 @@
 
 mod advice;
 
-use antiphon_admin::{Fault, LineFault, Report, Severity, Use};
+use antiphon_admin::{Fault, LineFault, Report, Severity, UnappliedConfig, Use};
 use antiphon_core::Alarm;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -117,6 +117,13 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::PolicyRefused(file) => {
             format!("cannot read the policy from {file}; the old one stays in force")
         }
+        Fault::ConfigNotApplied { file, changes } => describe_unapplied(file, changes),
+        Fault::PolicyNotApplied(file) => {
+            format!("{file} differs from the policy in force: run antiphon policy apply")
+        }
+        Fault::OrdersNotStored(reason) => {
+            format!("halts are not stored, so a restart of all gateways undoes them: {reason}")
+        }
         Fault::NotAudited { lasted, reason } => {
             format!("no audit log for {}: {reason}", span(lasted))
         }
@@ -128,6 +135,19 @@ fn describe(fault: &Fault<'_>) -> String {
         }
         Fault::Alarm(alarm) => describe_alarm(alarm),
     }
+}
+
+fn describe_unapplied(file: &str, changes: &UnappliedConfig) -> String {
+    let UnappliedConfig { reloadable, restart, invalid } = changes;
+    if *invalid {
+        return format!("{file} has changed and is invalid: run antiphon config check {file}");
+    }
+    let (keys, next) = if restart.is_empty() {
+        (reloadable, "run antiphon gateway reload")
+    } else {
+        (restart, "restart the gateway")
+    };
+    format!("{file} has changed and is not applied ({}): {next}", human::list(keys))
 }
 
 fn describe_line(fault: LineFault) -> String {

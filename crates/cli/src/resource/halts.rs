@@ -54,7 +54,10 @@ fn row(view: &OrderView, report: &Report) -> Vec<Cell> {
         view.region.as_str().into(),
         order.by.as_str().into(),
         Cell::measure(human::span(since), since.as_secs()),
-        Cell::measure(human::span(left), left.as_secs()),
+        Cell::measure(
+            if order.is_forever() { "forever".to_owned() } else { human::span(left) },
+            left.as_secs(),
+        ),
         Cell::optional(Some(&order.reason).filter(|text| !text.is_empty())),
     ]
 }
@@ -128,7 +131,7 @@ struct Halt<'a> {
     reason: &'a str,
     /// The time of the command, RFC 3339 in UTC.
     since: Timestamp,
-    /// The time when it expires, RFC 3339 in UTC.
+    /// The time when it expires, RFC 3339 in UTC; 9999-12-31T23:59:59Z if it does not.
     until: Timestamp,
 }
 

@@ -300,7 +300,7 @@ pub fn absolute_path(path: &Path) -> String {
 
 /// Returns the operator's user name and host, which the gateway records with each change. They are
 /// not verified, because the operator's own machine supplies them.
-fn who() -> String {
+pub(crate) fn who() -> String {
     let user = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok());
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     format!("{}@{}", user.unwrap_or_else(|| "unknown".to_owned()), host.trim())

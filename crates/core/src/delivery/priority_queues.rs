@@ -32,6 +32,12 @@ impl PriorityQueues {
         }
     }
 
+    pub(crate) fn set_limit(&mut self, queue_bytes: u64) {
+        for priority in Priority::ALL {
+            self.of_mut(priority).set_limit(priority.queue_bytes_max(queue_bytes));
+        }
+    }
+
     /// Returns the queues of one priority.
     pub(crate) fn of(&self, priority: Priority) -> &Queues {
         match priority {

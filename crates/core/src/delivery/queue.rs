@@ -69,6 +69,11 @@ impl Queues {
         }
     }
 
+    /// Changes the limit. A longer queue is cut when its next frame arrives.
+    pub(crate) fn set_limit(&mut self, bytes_max: u64) {
+        self.bytes_max = bytes_max;
+    }
+
     /// Adds a frame, and returns the frames that have to be dropped to stay within the limit. The
     /// new frame may be among them.
     pub(crate) fn push(&mut self, lane: Lane, mut queued: Queued, now: Duration) -> Discarded {

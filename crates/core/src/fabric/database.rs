@@ -105,6 +105,17 @@ impl Database {
         }
     }
 
+    /// Changes the limit on gateways. Adverts beyond a lower limit stay until room is needed.
+    pub(crate) fn set_limit(&mut self, gateways_max: usize) {
+        self.gateways_max = gateways_max;
+    }
+
+    /// Returns the signed bytes of every gateway's topology.
+    pub(crate) fn signed_topologies(&self) -> impl Iterator<Item = (&GatewayId, &bytes::Bytes)> {
+        let topologies = self.entries.iter().filter(|(key, _)| key.kind == AdvertKind::Topology);
+        topologies.map(|(key, entry)| (&key.gateway, &entry.advert.sealed))
+    }
+
     /// Takes an advert if it is newer than the known one, and from the same region.
     pub(crate) fn take(&mut self, advert: &Advert, now: Duration) -> Taken {
         let taken = self.store(advert, now);

@@ -74,6 +74,19 @@ impl Dialer {
         }
     }
 
+    /// Replaces the seeds, and ends all pauses: the new configuration may be what failed attempts
+    /// were waiting for.
+    pub(crate) fn reconfigure(&mut self, config: &Config, now: Duration) {
+        self.seeds.retain(|endpoint, _| config.seeds.contains(endpoint));
+        for endpoint in &config.seeds {
+            self.seeds.entry(endpoint.clone()).or_default();
+        }
+        let seeds = self.seeds.values_mut().map(|seed| &mut seed.attempts);
+        for attempts in seeds.chain(self.members.values_mut()) {
+            attempts.until = attempts.until.min(now);
+        }
+    }
+
     /// Adds a member, with the time before which it must not be dialled.
     pub(crate) fn add(&mut self, gateway: &GatewayId, not_before: Duration) {
         let attempts = Attempts { until: not_before, ..Attempts::default() };

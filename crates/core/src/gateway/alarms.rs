@@ -33,7 +33,11 @@ impl Alarms {
 
     /// Adds an alarm. Returns false if it is active already, or if there are too many.
     fn add(&mut self, alarm: &Alarm) -> bool {
-        let is_new = self.active.len() < ALARMS_MAX && !self.active.contains_key(alarm);
+        // The store of orders has a limit of its own, and many halts must not hide other alarms.
+        let counts =
+            |alarm: &&Alarm| !matches!(alarm, Alarm::Halted { .. } | Alarm::LinkOrderedDown { .. });
+        let has_room = || !counts(&alarm) || self.active.keys().filter(counts).count() < ALARMS_MAX;
+        let is_new = !self.active.contains_key(alarm) && has_room();
         if is_new {
             self.active.insert(alarm.clone(), None);
         }

@@ -10,7 +10,7 @@ pub(crate) mod queue_groups;
 pub(crate) mod siblings;
 pub(crate) mod subscriptions;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use self::{
     beacons::Beacons, broker::Broker, joins::NewJoins, lookups::Lookups, queue_groups::QueueGroups,
@@ -38,6 +38,8 @@ pub(crate) struct LocalRegion {
     pub(crate) lookups: Lookups,
     /// The subjects on which our nodes answer requests from other regions.
     pub(crate) reply_subjects: BTreeSet<String>,
+    /// When those of them end that only an earlier configuration had; `None`: there are none.
+    pub(crate) former_replies_until: Option<Duration>,
 }
 
 impl LocalRegion {
@@ -53,6 +55,7 @@ impl LocalRegion {
             services: Services::default(),
             lookups: Lookups::default(),
             reply_subjects: reply_subjects(config),
+            former_replies_until: None,
         }
     }
 }

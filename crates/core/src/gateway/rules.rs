@@ -7,7 +7,7 @@ pub(crate) mod policing;
 pub(crate) mod verification;
 
 use self::{orders::OrderState, policing::Policing, verification::Verification};
-use crate::Now;
+use crate::{Now, RegionId};
 
 /// The rules that decide about requests, besides routes.
 #[derive(Debug)]
@@ -19,10 +19,10 @@ pub(crate) struct Rules {
 
 impl Rules {
     /// Creates the rules of a gateway that starts now. It allows everything.
-    pub(crate) fn new(now: Now) -> Self {
+    pub(crate) fn new(ours: RegionId, now: Now) -> Self {
         Self {
             policing: Policing::default(),
-            orders: OrderState::new(now.unix),
+            orders: OrderState::new(ours, now.unix),
             verification: Verification::default(),
         }
     }

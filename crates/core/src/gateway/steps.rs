@@ -48,6 +48,7 @@ const STEPS: &[Step] = &[
     step(Gateway::expire_services, Due(|gateway| gateway.local.services.next_deadline())),
     step(Gateway::expire_probes, Due(|gateway| gateway.probes.next_deadline())),
     step(Gateway::expire_alarms, Due(|gateway| gateway.alarms.next_deadline())),
+    step(Gateway::expire_reply_subjects, Due(|gateway| gateway.local.former_replies_until)),
     // Update rules, routes, queue groups and adverts, and send the batches that are due.
     step(Gateway::update_orders, Due(|gateway| gateway.rules.orders.next_deadline())),
     step(

@@ -10,14 +10,14 @@ use crate::{
     model::{
         action::DialTarget,
         advert::{Advert, GatewayState},
-        config::Reach,
+        config::{Config, Reach},
         frame::Hello,
         hints::{InterestAnswer, InterestRead},
         id::{
             BarrierId, Endpoint, GatewayId, Incarnation, LinkId, RegionId, SubscriptionId, TicketId,
         },
         link::LinkFact,
-        order::OrderGiven,
+        order::{OrderGiven, StoredOrder},
         policy::{CallerProof, Policy},
         question::QuestionKey,
     },
@@ -136,10 +136,26 @@ pub enum Event {
         /// The order.
         order: Box<OrderGiven>,
     },
+    /// The orders that the driver stored before the start; see [`crate::Gateway::stored_orders`].
+    OrdersRestored {
+        /// The orders.
+        orders: Vec<StoredOrder>,
+    },
     /// A new policy is in force from now on.
     PolicyApplied {
         /// The policy.
         policy: Box<Policy>,
+    },
+    /// A new configuration is in force from now on.
+    Reconfigured {
+        /// The configuration. Names, incarnation and origin key stay as they were at the start.
+        config: Box<Config>,
+    },
+    /// The certificates of these gateways are no longer trusted, so their adverts no longer count.
+    /// The driver closes their links.
+    Distrusted {
+        /// The gateways.
+        gateways: Vec<GatewayId>,
     },
 
     /// A question to a gateway. The result is [`crate::Action::Answered`].

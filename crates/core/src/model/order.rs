@@ -7,7 +7,8 @@
 //! either of its two regions until the region that gave the order lifts it. Whether gateways
 //! forward the requests of a collective, or only observe them, is decided by each region for itself.
 //!
-//! Every gateway advertises all orders of its region, so a restarted gateway learns them again.
+//! Every gateway advertises all orders of its region, so a restarted gateway learns them again. For
+//! a restart of all gateways, the driver stores them: see [`StoredOrder`].
 //! Cost: a region that other regions follow can halt anything there, and each gateway uses its own
 //! clock to decide when an order expires.
 
@@ -19,9 +20,14 @@ use serde::{Deserialize, Serialize};
 use crate::model::{id::RegionId, policy::Pattern};
 
 /// Limit on the orders kept for one region, and so on the orders in one advert.
-pub const ORDERS_MAX: usize = 32;
-/// Longest duration of an order, and the default.
+pub const ORDERS_MAX: usize = 256;
+/// The number of orders at the start of an advert that gateways of 0.1.0 read.
+pub const ORDERS_FIRST_MAX: usize = 32;
+/// Longest duration of an order that expires, and the default.
 pub const ORDER_LASTS_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The end of an order that does not expire: the last second of the year 9999. Gateways of 0.1.0
+/// shorten it to [`ORDER_LASTS_MAX`], so the order is renewed for them.
+pub const FOREVER: Duration = Duration::from_secs(253_402_300_799);
 /// Longest reason of an order, and longest name of its operator, in bytes.
 pub const ORDER_TEXT_MAX: usize = 256;
 
@@ -78,7 +84,26 @@ pub struct Order {
     /// counts.
     pub made: Duration,
     /// The time when the order expires, since 1970-01-01 UTC. All gateways forget it then.
+    /// [`FOREVER`] if it lasts until another order replaces it.
     pub until: Duration,
+}
+
+impl Order {
+    /// Returns true if the order does not expire.
+    #[must_use]
+    pub fn is_forever(&self) -> bool {
+        self.until == FOREVER
+    }
+}
+
+/// An order that the driver keeps for the next start: a halt, an order about links, or the lift of
+/// one. Without the lifts, a gateway that was off would bring a halt back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredOrder {
+    /// The region that gave it.
+    pub region: RegionId,
+    /// The order.
+    pub order: Order,
 }
 
 /// The orders of a region, as one of its gateways knows them.
@@ -101,7 +126,7 @@ pub struct OrderGiven {
     pub by: String,
     /// The reason. A longer text is cut to [`ORDER_TEXT_MAX`] bytes.
     pub reason: String,
-    /// The duration, at most [`ORDER_LASTS_MAX`], which is also the default.
+    /// The duration: [`FOREVER`], or at most [`ORDER_LASTS_MAX`], which is also the default.
     pub lasts: Option<Duration>,
 }
 

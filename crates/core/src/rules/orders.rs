@@ -1,5 +1,7 @@
 //! The orders of all regions, and which of them are in force here.
 
+mod lasting;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_wire::{CallerParts, Collective};
@@ -14,8 +16,8 @@ use crate::{
     },
 };
 
-/// Limit on the orders kept for all regions together.
-const STORE_MAX: usize = 1024;
+/// Limit on the orders kept for all regions together. Those of our region may exceed it.
+const STORE_MAX: usize = 32 * ORDERS_MAX;
 /// Time for which an order about forwarding is valid at least: it is renewed before that. It has no
 /// end, because a region must not stop forwarding by itself.
 const RENEWED_FOR: Duration = Duration::from_secs(ORDER_LASTS_MAX.as_secs() / 2);
@@ -33,6 +35,8 @@ pub(crate) struct OrderStore {
     force: ActiveOrders,
     /// The time when this gateway started, since 1970-01-01 UTC.
     started: Duration,
+    /// Our region, whose orders always have room.
+    ours: Option<RegionId>,
 }
 
 /// The key of an order: its matter, and the region that gave it.
@@ -60,27 +64,33 @@ pub(crate) struct ActiveOrders {
 }
 
 impl OrderStore {
-    /// Creates the store of a gateway that starts at `unix`.
-    pub(crate) fn new(unix: Duration) -> Self {
-        Self { started: unix, ..Self::default() }
+    /// Creates the store of a gateway of this region that starts at `unix`.
+    pub(crate) fn new(ours: RegionId, unix: Duration) -> Self {
+        Self { started: unix, ours: Some(ours), ..Self::default() }
     }
 
     /// Takes an order of this region. Returns true if it is newer than the known one.
     pub(crate) fn take(&mut self, mut order: Order, region: &RegionId, unix: Duration) -> bool {
-        order.until = order.until.min(unix.saturating_add(ORDER_LASTS_MAX));
-        if order.until <= unix || order.made > unix.saturating_add(AHEAD_MAX) {
+        if !order.is_forever() {
+            order.until = order.until.min(unix.saturating_add(ORDER_LASTS_MAX));
+        }
+        order.made <= unix.saturating_add(AHEAD_MAX) && self.enter(order, region, unix)
+    }
+
+    /// Adds an order whose times are trusted. Returns true if it is newer than the known one.
+    fn enter(&mut self, order: Order, region: &RegionId, unix: Duration) -> bool {
+        if order.until <= unix {
             return false;
         }
         let key = (order.stop.clone(), region.clone());
         let known = self.orders.get(&key, unix);
-        if known.is_some_and(|known| known.made >= order.made) {
-            return false;
-        }
+        let Some(order) = lasting::successor(known, order) else { return false };
         let is_known = known.is_some();
         if !is_known && self.of_region(region).count() >= ORDERS_MAX {
             self.forget_oldest(region);
         }
-        let has_room = is_known || self.orders.len() < STORE_MAX;
+        let is_ours = self.ours.as_ref() == Some(region);
+        let has_room = is_known || is_ours || self.orders.len() < STORE_MAX;
         if has_room {
             let until = order.until;
             self.orders.insert(key, order, until);
@@ -94,8 +104,7 @@ impl OrderStore {
         let is_forwarding = matches!(stop, Stop::Forwarding { .. });
         let unix = if is_forwarding { unix.max(self.started) } else { unix };
         let about = self.orders.iter().filter(|((known, _), _)| known == stop);
-        let newest = about.map(|(_, order)| order.made).max();
-        newest.map_or(unix, |newest| unix.max(newest.saturating_add(Duration::from_micros(1))))
+        about.map(|(_, order)| lasting::time_after(order)).fold(unix, Duration::max)
     }
 
     /// Returns the orders of one region.
@@ -128,6 +137,7 @@ impl OrderStore {
     /// Updates the orders in force. Returns true if they have changed.
     pub(crate) fn review(&mut self, me: &RegionId, follow: &Follow, unix: Duration) -> bool {
         self.renew(me, unix);
+        self.renew_endless(me, unix);
         self.orders.expire(unix);
         let next = self.following(me, follow);
         let changed = next != self.force;

@@ -100,6 +100,7 @@ pub(super) fn answer(table: &Table<'_>) -> BTreeMap<String, BTreeSet<RegionId>> 
         Audience::Explain => audience("explain", AudienceWord::All),
         Audience::Nodes => audience("nodes", AudienceWord::All),
         Audience::Audit => audience("audit", AudienceWord::Own),
+        Audience::Siblings => Some(BTreeSet::new()),
         Audience::Fabric => None,
     };
     let answered = |topic: Topic| Some((topic.as_str().to_owned(), regions(topic)?));

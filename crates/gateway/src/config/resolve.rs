@@ -38,7 +38,7 @@ pub(super) fn config(path: &Path, text: &str) -> Result<Config, Problems> {
     let (config, warnings) = file.findings().accept(config)?;
     let mut warnings = [file.escapes(), warnings].concat();
     warnings.sort_by_key(|warning| (warning.file != path, warning.line.unwrap_or(usize::MAX)));
-    Ok(Config { warnings, ..config })
+    Ok(Config { warnings, text: text.to_owned(), ..config })
 }
 
 /// Builds the configuration. Reads all sections before it returns `None` for an invalid one, so that
@@ -76,6 +76,8 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     core_keys::read(&root, &mut core);
     let config = Config {
         file: path.into(),
+        text: String::new(),
+        always_observes: false,
         core,
         broker,
         link: link?,

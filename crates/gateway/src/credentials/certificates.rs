@@ -20,10 +20,27 @@ impl OwnCertificates {
         self.lock().values().cloned().collect()
     }
 
-    /// Records that a certificate is in use from now on.
+    /// Records that a renewed certificate is in use from now on.
     pub(crate) fn used(&self, of: Use, files: &CredentialFiles, credentials: &Credentials) {
-        let mut all = self.lock();
-        let renewals = all.get(&of).map_or(0, |known| known.renewals + 1);
+        let renewals = self.lock().get(&of).map_or(0, |known| known.renewals + 1);
+        self.insert(of, files, credentials, renewals);
+    }
+
+    /// Records the certificate of a configuration. A reload that keeps it is not a renewal.
+    pub(crate) fn configured(&self, of: Use, files: &CredentialFiles, credentials: &Credentials) {
+        let fingerprint = credentials.fingerprint().to_string();
+        let count =
+            |known: &OwnCertificate| known.renewals + u64::from(known.fingerprint != fingerprint);
+        let renewals = self.lock().get(&of).map_or(0, count);
+        self.insert(of, files, credentials, renewals);
+    }
+
+    /// Records that no certificate is configured for this purpose.
+    pub(crate) fn remove(&self, of: Use) {
+        self.lock().remove(&of);
+    }
+
+    fn insert(&self, of: Use, files: &CredentialFiles, credentials: &Credentials, renewals: u64) {
         let Lifetime { end, length } = credentials.leaf().validity.into();
         let own = OwnCertificate {
             of,
@@ -35,7 +52,7 @@ impl OwnCertificates {
             renewals,
             refused: None,
         };
-        all.insert(of, own);
+        self.lock().insert(of, own);
     }
 
     /// Records the reason why the current content of the files is not used, or `None` if it is used

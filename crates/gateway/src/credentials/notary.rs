@@ -45,7 +45,6 @@ const SCHEMES: [(u16, &str); 4] = [
 #[derive(Debug)]
 pub struct Notary {
     fabric: RegionId,
-    names: Arc<Names>,
     current: RwLock<Arc<Current>>,
     renewals: AtomicU64,
     /// `None` if the system provides no random numbers. Our messages are then unsigned, and other
@@ -56,6 +55,7 @@ pub struct Notary {
 #[derive(Debug)]
 struct Current {
     credentials: Credentials,
+    names: Arc<Names>,
     verifier: StatementVerifier,
     /// The adverts that were recently verified with these credentials.
     verified: Mutex<VerifiedCache>,
@@ -116,10 +116,10 @@ impl Notary {
     /// Creates a notary for one fabric.
     #[must_use]
     pub fn new(fabric: RegionId, names: Arc<Names>, credentials: Credentials) -> Self {
-        let current = Current::new(credentials, &names);
+        let current = Current::new(credentials, names);
         let current = RwLock::new(Arc::new(current));
         let (renewals, origin) = (AtomicU64::new(0), OriginPair::generate());
-        Self { fabric, names, current, renewals, origin }
+        Self { fabric, current, renewals, origin }
     }
 
     /// Returns the public key for the messages of our region that other regions carry.
@@ -129,13 +129,18 @@ impl Notary {
     }
 
     /// Returns the rules by which certificates name regions.
-    pub(crate) fn names(&self) -> &Names {
-        &self.names
+    pub(crate) fn names(&self) -> Arc<Names> {
+        Arc::clone(&self.current().names)
     }
 
     /// Replaces the credentials with renewed ones.
     pub fn renew(&self, credentials: Credentials) {
-        let renewed = Arc::new(Current::new(credentials, &self.names));
+        self.replace(credentials, self.names());
+    }
+
+    /// Replaces the credentials, with their CAs, and the rules by which certificates name regions.
+    pub(crate) fn replace(&self, credentials: Credentials, names: Arc<Names>) {
+        let renewed = Arc::new(Current::new(credentials, names));
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = renewed;
         self.renewals.fetch_add(1, Ordering::Release);
     }
@@ -322,9 +327,9 @@ impl port::Notary for Notary {
 }
 
 impl Current {
-    fn new(credentials: Credentials, names: &Arc<Names>) -> Self {
-        let verifier = StatementVerifier::new(Arc::clone(credentials.trust()), Arc::clone(names));
-        Self { credentials, verifier, verified: Mutex::default() }
+    fn new(credentials: Credentials, names: Arc<Names>) -> Self {
+        let verifier = StatementVerifier::new(Arc::clone(credentials.trust()), Arc::clone(&names));
+        Self { credentials, names, verifier, verified: Mutex::default() }
     }
 
     fn verified(&self) -> MutexGuard<'_, VerifiedCache> {

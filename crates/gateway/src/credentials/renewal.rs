@@ -9,14 +9,11 @@ use std::{fmt, sync::Arc};
 use antiphon_admin::Use;
 use antiphon_errors::with_sources;
 use antiphon_identity::{CredentialFiles, Credentials, IdentityError, Names};
-use tokio::sync::{mpsc, watch as latest};
+use tokio::sync::mpsc;
 
 pub(crate) use self::watcher::{FileDigests, FileWatcher};
-use crate::{
-    credentials::{
-        certificates::OwnCertificates, ownership::names_us, tls_files::LoadedCredentials,
-    },
-    link::LinkTls,
+use crate::credentials::{
+    certificates::OwnCertificates, ownership::names_us, tls_files::LoadedCredentials,
 };
 
 /// A check that renewed credentials must pass in addition to being valid.
@@ -31,11 +28,9 @@ pub(crate) struct Files {
     watcher: FileWatcher,
 }
 
-/// The task that passes renewed credentials of the links to their users.
+/// The task that passes renewed credentials of the links to the shell.
 pub(crate) struct Renewal {
     pub(crate) files: Files,
-    pub(crate) names: Arc<Names>,
-    pub(crate) links: latest::Sender<LinkTls>,
     pub(crate) shell: mpsc::Sender<Credentials>,
 }
 
@@ -57,7 +52,7 @@ impl Files {
         own: OwnCertificates,
         check: Check,
     ) -> Self {
-        own.used(of, &tls, &loaded.credentials);
+        own.configured(of, &tls, &loaded.credentials);
         let paths = tls.paths().map(Into::into).collect();
         let watcher = FileWatcher::new(paths, loaded.digests.clone());
         Self { of, tls, check, own, watcher }
@@ -115,7 +110,6 @@ impl Renewal {
     pub(crate) async fn run(mut self) {
         loop {
             let credentials = self.files.renewed().await;
-            self.links.send_replace(LinkTls::new(&credentials, &self.names));
             if self.shell.send(credentials).await.is_err() {
                 return;
             }

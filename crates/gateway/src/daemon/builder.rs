@@ -2,10 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use antiphon_admin::Use;
 use antiphon_core::{Gateway, GatewayState, Hello, Member, Now};
 use antiphon_errors::with_sources;
-use antiphon_identity::{Credentials, Names};
+use antiphon_identity::{Names, vault::Keeper};
 use antiphon_proto::Greeting;
 use tokio::{
     net::TcpListener,
@@ -19,13 +18,7 @@ use crate::{
     audit::{AuditLog, Author},
     clock::Clock,
     config::Config,
-    credentials::{
-        certificates::OwnCertificates,
-        notary::Notary,
-        renewal::{Files, Renewal},
-        tls_files::LoadedCredentials,
-        vouch::Voucher,
-    },
+    credentials::{notary::Notary, tls_files::LoadedCredentials},
     environment::{Environment, LinkSource},
     gossip::{Gossip, GossipEvent, Identity, gossip},
     link::{self, LinkCommand, LinkConfig, LinkHandle, LinkTls, Links, TlsTransport, Transport},
@@ -35,22 +28,19 @@ use crate::{
         http::{self, Pages},
         metrics::Metrics,
         policies::Policies,
+        reload::Reloader,
     },
     record::{Begin, Recorder},
     shell::{
-        BrokerOut, Inputs, Shell, ShellError, ShellHandle, State, Verdict, VerifierPool, answers,
-        copy_nodes, interest, verifier_pool,
+        BrokerOut, Inputs, OrderStorage, Reloadable, Reloads, Shell, ShellError, ShellHandle,
+        State, TaskSlot, TrustUsers, answers, copy_nodes, interest, verifier_pool,
     },
 };
-
-/// Limit for renewed credentials that wait for the shell.
-const RENEWALS_LEN_MAX: usize = 1;
 
 /// The parts of a daemon that the others need, and the tasks that were started so far.
 pub(super) struct Builder {
     config: Arc<Config>,
     clock: Clock,
-    names: Arc<Names>,
     notary: Arc<Notary>,
     loaded: LoadedCredentials,
     member: Member,
@@ -77,14 +67,13 @@ impl Builder {
             version: env!("CARGO_PKG_VERSION").to_owned(),
         };
         let credentials = loaded.credentials.clone();
-        let notary = Notary::new(config.fabric.clone(), Arc::clone(&names), credentials);
+        let notary = Notary::new(config.fabric.clone(), names, credentials);
         let author =
             Author { region: member.region.clone(), gateway: member.gateway.clone(), clock };
         let (audit, writer) = AuditLog::new(author, config.audit.clone());
         let mut builder = Self {
             config: Arc::new(config),
             clock,
-            names,
             notary: Arc::new(notary),
             loaded,
             member,
@@ -103,20 +92,35 @@ impl Builder {
     pub(super) fn build(
         mut self,
         environment: Environment,
+        orders: OrderStorage,
         admin: AdminListener,
         http: Option<TcpListener>,
     ) -> Daemon {
         let metrics = Arc::new(Metrics::new());
-        let (shell, handle) = self.shell(environment, &metrics);
+        let (reloads, reload_orders) = Reloads::new();
+        let reloadable = Reloadable { orders: reloads.clone(), vouch: self.slot("vouch") };
+        let (mut shell, handle) = self.shell(environment, orders, reloadable, &metrics);
+        shell.watch_link_files(&self.loaded);
+        shell.start_verifying();
         let links = shell.links.clone();
         self.spawn_fallible(SHELL, shell.run());
         let policies = Policies::new(self.config.policy.clone(), handle.clone());
+        let reloader = Reloader {
+            config: Arc::clone(&self.config),
+            shell: handle.clone(),
+            policies: policies.clone(),
+            operators: admin.operators.clone(),
+            drain_grace: watch::Sender::new(self.config.drain_grace),
+            audit: self.audit.clone(),
+            invalid: None,
+        };
         let service = admin::Service {
             shell: handle.clone(),
             policies: policies.clone(),
-            drain_grace: self.config.drain_grace,
+            drain_grace: reloader.drain_grace.subscribe(),
             audit: self.audit.clone(),
         };
+        self.spawn_for_shell("reload", reloader.run(reload_orders));
         self.spawn("admin", admin::serve(admin, service, self.cancelled.clone()));
         if let Some(listener) = http {
             let pages = Pages { shell: handle.clone(), metrics };
@@ -125,6 +129,7 @@ impl Builder {
         Daemon {
             shell: handle,
             policies,
+            reloads,
             links,
             tasks: self.tasks,
             names: self.task_names,
@@ -134,14 +139,26 @@ impl Builder {
     }
 
     /// Creates the shell, and starts the tasks that work for it.
-    fn shell(&mut self, environment: Environment, metrics: &Metrics) -> (Shell, ShellHandle) {
+    fn shell(
+        &mut self,
+        environment: Environment,
+        orders: OrderStorage,
+        reloadable: Reloadable,
+        metrics: &Metrics,
+    ) -> (Shell, ShellHandle) {
         let Environment { seed, broker, monitors, links, enrolment, certificates, state, .. } =
             environment;
         let (handle, queries) = ShellHandle::new();
-        let (transport, renewals) = self.transport(links, certificates.clone());
+        let (transport, handshakes) = self.transport(links);
+        let trust_users = TrustUsers {
+            handshakes,
+            renewal: self.slot("renewal"),
+            enrolment: enrolment.as_ref().map(Keeper::target),
+        };
         let (links, link_events) = link::start(self.links(transport), &self.cancelled);
         let (gossip, gossip_events) = self.gossip(links.clone());
-        let (verifiers, verdicts) = self.verifiers(&certificates);
+        let (verifiers, verifier, verdicts) = verifier_pool(self.audit.clone());
+        self.spawn_for_shell("verifier", verifier.run());
         let state = state.filter(|_| monitors.is_some());
         let (gateway, region) = (self.member.gateway.as_str(), &self.member.region);
         let nodes = Arc::new(Nodes::open(self.clock, state.as_deref(), gateway, region));
@@ -177,7 +194,8 @@ impl Builder {
                 gossip: gossip_events,
                 interest: interest_events,
                 queries,
-                renewals,
+                // The shell replaces this when it starts to watch the files.
+                renewals: mpsc::channel(1).1,
                 verdicts,
             },
             broker: BrokerOut::new(
@@ -193,6 +211,9 @@ impl Builder {
             verifiers,
             answers,
             audit: self.audit.clone(),
+            orders,
+            trust_users,
+            reloadable,
             state: State::default(),
         };
         (shell, handle)
@@ -214,34 +235,16 @@ impl Builder {
         }
     }
 
-    /// Creates the transport for links, and the queue of renewed certificates. For sockets, also
-    /// starts the task that watches the certificates.
-    fn transport(
-        &mut self,
-        links: LinkSource,
-        own: OwnCertificates,
-    ) -> (Transport, mpsc::Receiver<Credentials>) {
-        let (renewed, renewals) = mpsc::channel(RENEWALS_LEN_MAX);
-        let files = self.config.link.tls.files.clone();
-        let transport = match links {
-            LinkSource::Memory(memory) => {
-                own.used(Use::Link, &files, &self.notary.credentials());
-                Transport::Memory(memory)
-            }
+    /// Creates the transport for links, and for sockets the handle that replaces its TLS settings.
+    fn transport(&self, links: LinkSource) -> (Transport, Option<watch::Sender<LinkTls>>) {
+        match links {
+            LinkSource::Memory(memory) => (Transport::Memory(memory), None),
             LinkSource::Sockets(listener) => {
-                let tls = LinkTls::new(&self.notary.credentials(), &self.names);
-                let (links, tls) = watch::channel(tls);
-                let (region, gateway) = (&self.config.region, &self.config.gateway);
-                let check =
-                    Renewal::same_identity(&self.names, region.to_string(), gateway.to_string());
-                let files = Files::new((Use::Link, files), &self.loaded, own, check);
-                let names = Arc::clone(&self.names);
-                let renewal = Renewal { files, names, links, shell: renewed };
-                self.spawn_for_shell("renewal", renewal.run());
-                Transport::Tls(TlsTransport { listener, tls })
+                let tls = LinkTls::new(&self.notary.credentials(), &self.notary.names());
+                let (handshakes, tls) = watch::channel(tls);
+                (Transport::Tls(TlsTransport { listener, tls }), Some(handshakes))
             }
-        };
-        (transport, renewals)
+        }
     }
 
     fn links(&self, transport: Transport) -> Links {
@@ -276,23 +279,17 @@ impl Builder {
         (gossip, events)
     }
 
-    /// Starts the threads that verify callers, and that sign requests for callers of other regions.
-    fn verifiers(&mut self, own: &OwnCertificates) -> (VerifierPool, mpsc::Receiver<Verdict>) {
-        let voucher = self.config.vouch.clone().map(|first| {
-            let (voucher, following) = Voucher::start(first, own.clone());
-            self.spawn_for_shell("vouch", following);
-            voucher
-        });
-        let callers = self.config.policy.callers.clone();
-        let (pool, verifier, verdicts) = verifier_pool(callers, voucher, self.audit.clone());
-        self.spawn_for_shell("verifier", verifier.run());
-        (pool, verdicts)
+    /// Starts a task whose work the shell sets.
+    fn slot(&mut self, name: &'static str) -> TaskSlot {
+        let (slot, task) = TaskSlot::new();
+        self.spawn_for_shell(name, task);
+        slot
     }
 
     /// Starts a task that works for the shell, and stops it when the daemon closes. If the task has
     /// nothing more to do before, it is kept open until then, because any task that ends before the
     /// shell counts as a failure.
-    fn spawn_for_shell(
+    pub(super) fn spawn_for_shell(
         &mut self,
         name: &'static str,
         task: impl Future<Output = ()> + Send + 'static,

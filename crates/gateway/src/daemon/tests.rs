@@ -3,6 +3,7 @@
 
 mod asked;
 mod audited;
+mod reloaded;
 mod renewed;
 mod secured;
 
@@ -98,6 +99,8 @@ impl Fabric {
         let auth = antiphon_broker::Auth::Anonymous;
         Config {
             file: "gateway.toml".into(),
+            text: String::new(),
+            always_observes: false,
             core: antiphon_core::Config {
                 seeds: seeds.into_iter().map(endpoint).collect(),
                 export: ["mcollective".parse().unwrap()].into(),

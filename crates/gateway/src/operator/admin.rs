@@ -3,12 +3,13 @@
 
 mod connections;
 mod listener;
+mod operators;
 mod socket;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use antiphon_admin::{Purpose, Question, Right, Rights, Topic};
-use antiphon_core::{AskFailure, OrderError, OrderGiven, RequestsQuery, Stop};
+use antiphon_admin::{Purpose, Question, ReloadQuery, Right, Rights, Topic};
+use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, RequestsQuery, Stop};
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
     ExplainReply, ExplainRequest, LogReply, LogRequest, OrderReply, OrderRequest, RequestsReply,
@@ -21,13 +22,17 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
+    sync::watch,
     task::JoinSet,
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, body::Body};
 
-use self::connections::{Connections, Refusal};
+use self::{
+    connections::{Connections, Refusal},
+    operators::Peer,
+};
 use crate::{
     audit::AuditLog,
     operator::{log, policies::Policies},
@@ -35,6 +40,7 @@ use crate::{
 };
 
 pub use listener::{AdminListenError, AdminListener};
+pub(crate) use operators::Operators;
 
 /// Most open calls on one connection.
 const CALLS_MAX: u32 = 32;
@@ -62,11 +68,12 @@ pub(crate) async fn serve(
             let accepted = connections.accept().await;
             let incoming = listener.accept().await;
             let (service, connections) = (service.clone(), connections.clone());
+            let operators = listener.operators.clone();
             tasks.spawn(async move {
-                let Some((stream, operator)) = incoming.open().await else { return };
-                match connections.admit(&operator, accepted) {
+                let Some((stream, peer)) = incoming.open().await else { return };
+                match connections.admit(&operators.find(&peer), accepted) {
                     Ok(slot) => {
-                        answer(stream, operator, service).await;
+                        answer(stream, peer, operators, service).await;
                         drop(slot);
                     }
                     Err(refusal) => refuse(stream, refusal).await,
@@ -80,12 +87,14 @@ pub(crate) async fn serve(
 
 async fn answer(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    operator: Operator,
+    peer: Peer,
+    operators: Operators,
     service: AdminServer<Service>,
 ) {
     let calls = service_fn(move |mut request: http::Request<Incoming>| {
         let mut service = service.clone();
-        request.extensions_mut().insert(operator.clone());
+        // A reload may have changed the rights since the connection was opened.
+        request.extensions_mut().insert(operators.find(&peer));
         async move { Ok::<_, Infallible>(infallible(tower::Service::call(&mut service, request).await)) }
     });
     let connection = http2().serve_connection(TokioIo::new(stream), calls);
@@ -134,7 +143,7 @@ pub(crate) struct Service {
     pub(crate) shell: ShellHandle,
     pub(crate) policies: Policies,
     /// The default time limit for a drain.
-    pub(crate) drain_grace: Duration,
+    pub(crate) drain_grace: watch::Receiver<Duration>,
     pub(crate) audit: AuditLog,
 }
 
@@ -212,7 +221,7 @@ impl Admin for Service {
     async fn drain(&self, request: Request<DrainRequest>) -> Result<Response<DrainReply>, Status> {
         let who = authorize(&request, Right::Change)?.claiming(&request.get_ref().who);
         let grace_ms = request.into_inner().grace_ms;
-        let grace = grace_ms.map_or(self.drain_grace, Duration::from_millis);
+        let grace = grace_ms.map_or(*self.drain_grace.borrow(), Duration::from_millis);
         self.audit.note(&who, "drain", &format!("within {} ms", grace.as_millis()));
         self.shell.drain(Some(grace)).await.map_err(gone)?;
         let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
@@ -258,11 +267,16 @@ impl Admin for Service {
     async fn ask(&self, request: Request<AskRequest>) -> Result<Response<AskReply>, Status> {
         // An unknown topic is passed on, because the other gateway may run a later release.
         let topic = Topic::named(&request.get_ref().topic);
-        authorize(&request, topic.map_or(Right::Read, Topic::right))?;
-        let AskRequest { gateway, topic, body, timeout_ms } = request.into_inner();
+        let operator = authorize(&request, topic.map_or(Right::Read, Topic::right))?;
+        let AskRequest { gateway, topic: name, mut body, timeout_ms } = request.get_ref().clone();
+        if topic == Some(Topic::Reload) {
+            // Only this gateway knows who the operator is.
+            let query: ReloadQuery = read(&body)?;
+            body = to_json(&ReloadQuery { by: operator.claiming(&query.by), ..query })?;
+        }
         let to = gateway.parse().map_err(|error| Status::invalid_argument(format!("{error}")))?;
         let timeout = Duration::from_millis(timeout_ms);
-        let question = EncodedQuestion { to, topic, body, timeout };
+        let question = EncodedQuestion { to, topic: name, body, timeout };
         let json = self.shell.ask(question).await.map_err(gone)?.map_err(unanswered)?;
         Ok(Response::new(AskReply { json: json.into() }))
     }
@@ -295,7 +309,9 @@ fn verb(order: &OrderGiven) -> &'static str {
 }
 
 fn detail(order: &OrderGiven) -> String {
-    let lasts = order.lasts.map(|lasts| format!(" for {} s", lasts.as_secs()));
+    let lasts = order.lasts.map(|lasts| {
+        if lasts == FOREVER { " forever".to_owned() } else { format!(" for {} s", lasts.as_secs()) }
+    });
     let reason: String = order.reason.chars().filter(|c| !c.is_control()).collect();
     let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
     format!("{}{}{why}", order.stop, lasts.unwrap_or_default())

@@ -63,6 +63,16 @@ pub(crate) fn set_filter(text: &str) -> Result<(), LogError> {
     HANDLE.get().ok_or(LogError::Foreign)?.reload(filter).map_err(|_| LogError::Foreign)
 }
 
+/// Applies a changed `[log] filter`, unless the environment variable takes precedence.
+pub(crate) fn configure(log: &Log) {
+    let outranking = std::env::var(FILTER_VARIABLE).unwrap_or_default();
+    if let Some(Err(error)) =
+        HANDLE.get().map(|handle| handle.reload(first_filter(&outranking, &log.filter).0))
+    {
+        tracing::warn!(%error, "cannot change the log filter");
+    }
+}
+
 /// Returns the filter in `outranking`, or the configured one if that is empty or invalid. Also
 /// returns the error if it is invalid.
 fn first_filter(outranking: &str, configured: &str) -> (EnvFilter, Option<ParseError>) {

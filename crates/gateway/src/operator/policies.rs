@@ -7,6 +7,7 @@ use std::{path::Path, sync::Arc};
 
 use antiphon_admin::{OUTCOME_SCHEMA, PolicyOutcome, Purpose};
 use antiphon_errors::with_sources;
+use tokio::sync::{Mutex, MutexGuard};
 
 use crate::{
     config::{PolicySource, Problems, ReadPolicy},
@@ -17,7 +18,8 @@ use crate::{
 /// A handle that tries policies and puts them in force. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Policies {
-    source: Arc<PolicySource>,
+    /// Locked until a policy is in force, so that it never undoes a reload of the CAs of callers.
+    source: Arc<Mutex<Arc<PolicySource>>>,
     shell: ShellHandle,
 }
 
@@ -26,7 +28,12 @@ type Read = (ReadPolicy, Option<Arc<Callers>>);
 
 impl Policies {
     pub(crate) fn new(source: PolicySource, shell: ShellHandle) -> Self {
-        Self { source: Arc::new(source), shell }
+        Self { source: Arc::new(Mutex::new(Arc::new(source))), shell }
+    }
+
+    /// Returns the settings, to replace them. No policy is applied meanwhile.
+    pub(super) async fn lock(&self) -> MutexGuard<'_, Arc<PolicySource>> {
+        self.source.lock().await
     }
 
     /// Reads the configured policy file again, and the CAs of callers.
@@ -34,13 +41,14 @@ impl Policies {
     /// # Errors
     /// Returns an error if the shell has ended.
     pub async fn reload(&self, purpose: Purpose, by: &str) -> Result<PolicyOutcome, ShellGone> {
+        let settings = self.lock().await;
         // Without a file, no policy was refused, so the report must not show a fault.
-        let Some(file) = self.source.file.clone() else {
+        let Some(file) = settings.file.clone() else {
             let problems = vec!["no policy file is configured: set file in [policy]".to_owned()];
             let schema = OUTCOME_SCHEMA.to_owned();
             return Ok(PolicyOutcome { schema, problems, ..PolicyOutcome::default() });
         };
-        let (files, name) = (Arc::clone(&self.source), file.display().to_string());
+        let (files, name) = (Arc::clone(&settings), file.display().to_string());
         let read = off_loop(move || {
             with_problem_texts(files.read(&file)).and_then(|policy| with_callers(&files, policy))
         });
@@ -57,7 +65,8 @@ impl Policies {
         purpose: Purpose,
         by: &str,
     ) -> Result<PolicyOutcome, ShellGone> {
-        let (files, source) = (Arc::clone(&self.source), name.clone());
+        let settings = self.lock().await;
+        let (files, source) = (Arc::clone(&settings), name.clone());
         let read = off_loop(move || {
             let policy = files.read_text(Path::new(&name), &text);
             with_problem_texts(policy).and_then(|policy| with_callers(&files, policy))

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_admin::{
     Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
-    Topic, TraceQuery, UNKNOWN_TOPIC, audit::AuditQuery, nodes::NodesQuery,
+    ReloadQuery, Topic, TraceQuery, UNKNOWN_TOPIC, audit::AuditQuery, nodes::NodesQuery,
 };
 use antiphon_core::{
     AdvertKey, AdvertKind, AskFailure, Event, ExplainQuery, Explanation, GatewayId, QuestionKey,
@@ -19,13 +19,13 @@ use antiphon_wire::EventSubject;
 use bytes::Bytes;
 use tokio::sync::{
     mpsc::{self, error::TrySendError},
-    oneshot,
+    oneshot, watch,
 };
 
 pub(super) use self::packing::unpack;
 use self::{
     folders::Folders,
-    packing::{Unpacked, awaited, blocking, pack, pack_all, ready, without_folders},
+    packing::{Unpacked, Work, awaited, blocking, pack, pack_all, ready, without_folders},
     shares::{Asker, Shares},
 };
 use super::{EncodedQuestion, Shell, ShellHandle};
@@ -46,7 +46,7 @@ const TRACE_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 pub(crate) struct Answers {
     unpacked: mpsc::Sender<Unpacked>,
     shares: Shares,
-    folders: Folders,
+    folders: watch::Sender<Folders>,
     last_ticket: u64,
     open: BTreeMap<u64, oneshot::Sender<Result<Bytes, AskFailure>>>,
 }
@@ -57,17 +57,23 @@ pub(crate) fn answers(
     config: &Config,
 ) -> (Answers, impl Future<Output = ()> + use<>) {
     let (unpacked, queue) = mpsc::channel(UNPACKED_LEN_MAX);
+    let (folders, hidden) = watch::channel(Folders::of(config));
     let answers = Answers {
         unpacked,
         shares: Shares::default(),
-        folders: Folders::of(config),
+        folders,
         last_ticket: 0,
         open: BTreeMap::new(),
     };
-    (answers, pack_all(queue, Folders::of(config), shell))
+    (answers, pack_all(queue, hidden, shell))
 }
 
 impl Answers {
+    /// Hides the folders of another configuration from now on.
+    pub(super) fn configure(&self, config: &Config) {
+        self.folders.send_replace(Folders::of(config));
+    }
+
     pub(super) fn begin(
         &mut self,
         question: EncodedQuestion,
@@ -129,7 +135,7 @@ impl Shell {
             }
             AnyQuestion::Report(_) => without_folders(
                 self.report(),
-                self.answers.folders.with_policies(&self.state.policy),
+                self.answers.folders.borrow().with_policies(&self.state.policy),
             ),
             AnyQuestion::Advert(query) => {
                 let key = AdvertKey { gateway: asked.from.clone(), kind: AdvertKind::Topology };
@@ -159,9 +165,32 @@ impl Shell {
                 let changes = self.core.node_changes(&query, now);
                 ready(&query, self.answer_with(NODE_CHANGES_SCHEMA, changes))
             }
+            AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };
         self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
         Ok(None)
+    }
+
+    /// Returns the work for a reload that an operator requests through the gateway `from`.
+    fn reload_for(
+        &self,
+        from: &GatewayId,
+        asker: &Asker,
+        mut query: ReloadQuery,
+    ) -> Result<Work, &'static str> {
+        if *asker != Asker::OwnRegion {
+            return Err("only a gateway of its region that has a link to it may request a reload");
+        }
+        // That release passes on unknown topics for every operator who may read.
+        if self.state.open_links.version_of(from).is_some_and(|version| version == "0.1.0") {
+            return Err("a gateway of release 0.1.0 may not request a reload");
+        }
+        if *from != self.member.gateway {
+            query.by = format!("{}, through {from}", query.by.escape_debug());
+        }
+        let reloads = self.reloadable.orders.clone();
+        let reload = async move { reloads.reload(query).await.map_err(|gone| gone.to_string()) };
+        Ok(awaited::<ReloadQuery>(reload))
     }
 
     /// Returns the records of requests.
@@ -246,8 +275,13 @@ mod tests {
         };
         let (sender, waiting) = mpsc::channel(1);
         let (shares, open) = (Shares::default(), BTreeMap::new());
-        let answers =
-            Answers { unpacked: sender, shares, folders: Folders::default(), last_ticket: 0, open };
+        let answers = Answers {
+            unpacked: sender,
+            shares,
+            folders: watch::Sender::default(),
+            last_ticket: 0,
+            open,
+        };
         answers.pack(unpacked()).unwrap();
         assert_eq!(answers.pack(unpacked()).unwrap_err(), "too many open questions");
         drop(waiting);

@@ -1,9 +1,6 @@
 //! Translates between the links and the core.
 
-use std::sync::Arc;
-
 use antiphon_core::{DialFailure, DialTarget, Event, GatewayId, LinkOrder};
-use antiphon_identity::{CertificateDer, Credentials, IdentityError, Purpose, UnixTime};
 
 use super::{Shell, facts::News};
 use crate::link::{LinkCommand, LinkEvent};
@@ -14,7 +11,11 @@ impl Shell {
             LinkEvent::Up { link, peer, dialed, certificates } => {
                 let gateway = peer.gateway.clone();
                 let now = self.clock.now().unix;
+                let is_outdated = self.is_outdated(&peer, &certificates.chains);
                 self.state.open_links.add(link, peer.clone(), dialed.is_some(), certificates, now);
+                if is_outdated {
+                    self.close_untrusted_links();
+                }
                 match &dialed {
                     Some(_) => self.state.one_way.remove(&gateway),
                     None => self.suspect_one_way(&gateway),
@@ -128,26 +129,6 @@ impl Shell {
         }
         for link in due.close {
             let reason = "a certificate has expired or is no longer trusted".to_owned();
-            self.links.submit(LinkCommand::Order(LinkOrder::CloseLink { link, reason }));
-        }
-    }
-
-    /// Closes links to peers that are no longer trusted, after the trusted CAs have changed.
-    pub(super) fn close_untrusted_links(&mut self, credentials: &Credentials) {
-        let notary = Arc::clone(&self.notary);
-        let names = notary.names();
-        let now = UnixTime::since_unix_epoch(self.clock.now().unix);
-        let verify = |chain: &[CertificateDer<'static>]| {
-            let (leaf, rest) = chain.split_first().ok_or(IdentityError::NoCertificate)?;
-            credentials.trust().verify(leaf, rest, now, Purpose::Statement)?;
-            names.identify(leaf).map(|_| ())
-        };
-        let at_once = |error: &IdentityError| *error == IdentityError::Revoked;
-        let unix = self.clock.now().unix;
-        for (link, gateway, error) in self.state.open_links.untrusted(unix, verify, at_once) {
-            let detail = format!("{gateway}: {error}");
-            self.refused("link", error.kind(), &detail);
-            let reason = format!("the peer's certificate is no longer trusted: {error}");
             self.links.submit(LinkCommand::Order(LinkOrder::CloseLink { link, reason }));
         }
     }

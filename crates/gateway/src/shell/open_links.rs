@@ -97,6 +97,12 @@ impl OpenLinks {
         peers.find(|hello| hello.gateway == *gateway).map(|hello| &hello.region)
     }
 
+    /// Returns the release of a gateway, or `None` if no link to it is up.
+    pub(super) fn version_of(&self, gateway: &GatewayId) -> Option<&str> {
+        let mut peers = self.links.values().map(|peer| &peer.hello);
+        peers.find(|hello| hello.gateway == *gateway).map(|hello| hello.version.as_str())
+    }
+
     /// Returns how often a link came up beside another one to the same gateway.
     pub(super) fn handovers(&self) -> u64 {
         self.handovers
@@ -157,13 +163,14 @@ impl OpenLinks {
     pub(super) fn untrusted<E>(
         &mut self,
         now: Duration,
-        verify: impl Fn(&[CertificateDer<'static>]) -> Result<(), E>,
+        verify: impl Fn(&Hello, &[CertificateDer<'static>]) -> Result<(), E>,
         at_once: impl Fn(&E) -> bool,
     ) -> Vec<(LinkId, GatewayId, E)> {
         let mut untrusted = Vec::new();
         for (link, peer) in &mut self.links {
             let Some(end) = peer.end else { continue };
-            let refused = peer.certificates.chains.iter().find_map(|chain| verify(chain).err());
+            let mut chains = peer.certificates.chains.iter();
+            let refused = chains.find_map(|chain| verify(&peer.hello, chain).err());
             let Some(error) = refused else { continue };
             if at_once(&error) {
                 (peer.end, peer.renewal) = (None, None);
@@ -305,8 +312,8 @@ mod tests {
     #[test]
     fn an_untrusted_peer_is_returned_once() {
         let mut links = links(true, Duration::ZERO, HOUR);
-        assert!(links.untrusted(MARGIN, |_| Ok::<_, &str>(()), |_| true).is_empty());
-        let refuse = |_: &[CertificateDer<'static>]| Err("revoked");
+        assert!(links.untrusted(MARGIN, |_, _| Ok::<_, &str>(()), |_| true).is_empty());
+        let refuse = |_: &Hello, _: &[CertificateDer<'static>]| Err("revoked");
         let found = links.untrusted(MARGIN, refuse, |_| true);
         assert_eq!(found, [(LinkId(1), "us-1".parse().unwrap(), "revoked")]);
         assert!(links.untrusted(MARGIN, refuse, |_| true).is_empty());
@@ -315,7 +322,7 @@ mod tests {
     #[test]
     fn a_peer_that_may_have_renewed_is_dialled_before_its_link_is_closed() {
         let mut ours = links(true, Duration::ZERO, HOUR);
-        let refuse = |_: &[CertificateDer<'static>]| Err("untrusted");
+        let refuse = |_: &Hello, _: &[CertificateDer<'static>]| Err("untrusted");
         assert!(ours.untrusted(MARGIN, refuse, |_| false).is_empty());
         assert!(renewed(&mut ours, MARGIN));
         assert_eq!(ours.due(MARGIN + GRACE).close, [LinkId(1)]);

@@ -1,9 +1,14 @@
-//! Passes operators' orders, such as halts, to the state machine.
+//! Passes operators' orders, such as halts, to the state machine, and keeps them for the next start.
+
+mod file;
+mod store;
 
 use antiphon_admin::Answer;
 use antiphon_core::{Event, OrderError, OrderGiven, OrderView};
 use tokio::sync::oneshot;
 
+pub use self::file::OrdersFileError;
+pub(crate) use self::{file::OrdersFile, store::OrderStorage};
 use super::{Query, Shell, ShellGone, ShellHandle};
 
 /// Schema of the list of orders.
@@ -26,6 +31,14 @@ impl ShellHandle {
 }
 
 impl Shell {
+    pub(super) fn restore_orders(&mut self) {
+        let orders = self.orders.take_restored();
+        if !orders.is_empty() {
+            tracing::info!(orders = orders.len(), "read the stored halts and their lifts");
+            self.drive(Event::OrdersRestored { orders });
+        }
+    }
+
     pub(super) fn on_order(
         &mut self,
         order: Box<OrderGiven>,
@@ -36,8 +49,13 @@ impl Shell {
             self.drive(Event::Ordered { order });
         }
         let answer = possible.map(|()| self.answer_with(ORDERS_SCHEMA, self.core.orders()));
-        if sender.send(answer).is_err() {
-            tracing::debug!("the caller left before the order was accepted");
-        }
+        // The order is in force already, but the operator also expects it to survive a crash.
+        let written = self.orders.written();
+        tokio::spawn(async move {
+            written.await;
+            if sender.send(answer).is_err() {
+                tracing::debug!("the caller left before the order was accepted");
+            }
+        });
     }
 }

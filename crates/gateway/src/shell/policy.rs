@@ -27,7 +27,7 @@ pub(crate) struct PolicyOrder {
 impl Shell {
     pub(super) fn policy_at_start(&mut self) {
         let source = &self.config.policy;
-        let file = source.file.as_ref().map_or(String::new(), |file| file.display().to_string());
+        let file = self.policy_file();
         let unmatched = texts(&source.unmatched);
         self.state.policy =
             PolicyFacts { source: file.clone(), file, unmatched, ..PolicyFacts::default() };
@@ -35,6 +35,11 @@ impl Shell {
             let policy = Box::new(source.policy.clone());
             self.drive(Event::PolicyApplied { policy });
         }
+    }
+
+    /// Returns the name of the configured policy file, or an empty text without a file.
+    pub(super) fn policy_file(&self) -> String {
+        self.config.policy.file.as_ref().map_or(String::new(), |file| file.display().to_string())
     }
 
     /// Tries a policy, and puts it in force if requested. Requests that are under way continue.
@@ -65,6 +70,8 @@ impl Shell {
             self.state.trust.callers = callers.as_deref().map(facts::caller_facts);
             self.verifiers.renew(callers);
             let file = std::mem::take(&mut self.state.policy.file);
+            let is_on_disk = self.state.policy_on_disk.as_ref() == Some(&policy);
+            self.state.files.policy_changed &= source != file && !is_on_disk;
             let unmatched = texts(&unmatched);
             self.state.policy = PolicyFacts { file, source, by, unmatched, refused: None };
             self.drive(Event::PolicyApplied { policy: Box::new(policy) });

@@ -7,8 +7,8 @@ use std::{
 };
 
 use antiphon_admin::{
-    CertificateFacts, Daemon, DialFacts, EnrolmentFacts, GossipFacts, LinkTraffic, REPORT_SCHEMA,
-    Report, TroubleFacts,
+    CertificateFacts, Daemon, DialFacts, EnrolmentFacts, FileFacts, GossipFacts, LinkTraffic,
+    REPORT_SCHEMA, Report, TroubleFacts,
 };
 use antiphon_core::{Alarm, Dropped, Gateway, LinkId, RegionId, RegionPaths};
 use antiphon_identity::{Date, Lifetime};
@@ -124,6 +124,7 @@ impl Shell {
             gossip: self.gossip_facts(links.gossip_dropped),
             settings: facts::settings(&self.config),
             policy: self.state.policy.clone(),
+            files: FileFacts { orders_problem: self.orders.problem(), ..self.state.files.clone() },
             trust: self.state.trust.clone(),
             process: facts::process(),
             troubles: self.trouble_facts(),

@@ -65,21 +65,6 @@ impl Shell {
         }
     }
 
-    /// Starts to use renewed credentials. Earlier statements stay valid until the old certificate
-    /// expires, and are signed again at their next refresh.
-    pub(super) fn on_renewed(&mut self, credentials: Credentials) {
-        let not_after = antiphon_identity::Date(credentials.not_after());
-        tracing::info!(%not_after, "certificate renewed");
-        self.update_trust(&credentials);
-        self.close_untrusted_links(&credentials);
-        let same = credentials.fingerprint() == self.notary.credentials().fingerprint();
-        self.notary.renew(credentials);
-        if !same {
-            self.state.open_links.renew_all(self.clock.now().unix);
-        }
-        self.publish_member();
-    }
-
     /// Collects the trusted CAs and keys for reports.
     pub(super) fn update_trust(&mut self, credentials: &Credentials) {
         let callers = self.verifiers.callers();

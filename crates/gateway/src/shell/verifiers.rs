@@ -21,6 +21,7 @@ use crate::{
 pub(crate) struct VerifierPool {
     jobs: mpsc::Sender<Job>,
     callers: watch::Sender<Option<Arc<Callers>>>,
+    voucher: watch::Sender<Option<Voucher>>,
 }
 
 /// A request to verify.
@@ -56,22 +57,19 @@ pub(crate) struct Verifier {
     jobs: mpsc::Receiver<Job>,
     done: mpsc::Sender<Verdict>,
     callers: watch::Receiver<Option<Arc<Callers>>>,
-    voucher: Option<Voucher>,
+    voucher: watch::Receiver<Option<Voucher>>,
     audit: AuditLog,
 }
 
 /// Creates the shell's handle, the task, and the channel of the results. The core never has more
 /// than [`VERIFYING_MAX`] requests open, so no channel is ever full.
-pub(crate) fn verifier_pool(
-    callers: Option<Arc<Callers>>,
-    voucher: Option<Voucher>,
-    audit: AuditLog,
-) -> (VerifierPool, Verifier, mpsc::Receiver<Verdict>) {
+pub(crate) fn verifier_pool(audit: AuditLog) -> (VerifierPool, Verifier, mpsc::Receiver<Verdict>) {
     let (jobs, jobs_in) = mpsc::channel(2 * VERIFYING_MAX);
     let (done, verdicts) = mpsc::channel(2 * VERIFYING_MAX);
-    let (callers, current) = watch::channel(callers);
-    let verifier = Verifier { jobs: jobs_in, done, callers: current, voucher, audit };
-    (VerifierPool { jobs, callers }, verifier, verdicts)
+    let (callers, current) = watch::channel(None);
+    let (voucher, vouching) = watch::channel(None);
+    let verifier = Verifier { jobs: jobs_in, done, callers: current, voucher: vouching, audit };
+    (VerifierPool { jobs, callers, voucher }, verifier, verdicts)
 }
 
 impl VerifierPool {
@@ -94,6 +92,11 @@ impl VerifierPool {
     pub(super) fn renew(&self, callers: Option<Arc<Callers>>) {
         self.callers.send_replace(callers);
     }
+
+    /// Replaces the keys that sign for callers of other regions.
+    pub(super) fn vouch_with(&self, voucher: Option<Voucher>) {
+        self.voucher.send_replace(voucher);
+    }
 }
 
 impl Verifier {
@@ -104,7 +107,7 @@ impl Verifier {
             let slot =
                 Arc::clone(&slots).acquire_owned().await.expect("the semaphore is never closed");
             let (done, callers) = (self.done.clone(), self.callers.borrow().clone());
-            let (voucher, audit) = (self.voucher.clone(), self.audit.clone());
+            let (voucher, audit) = (self.voucher.borrow().clone(), self.audit.clone());
             // Not awaited, because the semaphore limits the number of threads.
             drop(tokio::task::spawn_blocking(move || {
                 let verdict = job.verdict(callers.as_deref(), voucher.as_ref(), &audit);

@@ -1,6 +1,7 @@
 //! Renewal of a certificate from Vault, for as long as a process runs.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use antiphon_errors::with_sources;
@@ -20,13 +21,37 @@ use crate::error::IdentityError;
 /// A check that a new certificate must pass in addition to being valid.
 type Check = Box<dyn Fn(&Credentials) -> Result<(), IdentityError> + Send + Sync>;
 
+/// The files that a [`Keeper`] renews, and its check. They can be replaced while it runs.
+#[derive(Clone)]
+pub struct KeeperTarget(watch::Sender<Arc<(CredentialFiles, Check)>>);
+
+impl KeeperTarget {
+    /// Replaces the files and the check, from the next renewal on.
+    pub fn replace(
+        &self,
+        files: CredentialFiles,
+        check: impl Fn(&Credentials) -> Result<(), IdentityError> + Send + Sync + 'static,
+    ) {
+        self.0.send_replace(Arc::new((files, Box::new(check))));
+    }
+
+    fn current(&self) -> Arc<(CredentialFiles, Check)> {
+        Arc::clone(&self.0.borrow())
+    }
+}
+
+impl fmt::Debug for KeeperTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("KeeperTarget").field(&self.current().0).finish()
+    }
+}
+
 /// The task that renews certificates and the log-in. If an attempt fails, the files stay unchanged,
 /// and the next attempt follows after a pause that grows to one minute.
 pub struct Keeper {
     enroller: Enroller,
     subject: Subject,
-    files: CredentialFiles,
-    check: Check,
+    target: KeeperTarget,
     state: watch::Sender<Enrolment>,
     enrol_at: Instant,
     /// The earliest time to renew the log-in, because of the pause after a failure.
@@ -47,8 +72,7 @@ impl Keeper {
         Ok(Self {
             subject: config.subject.clone(),
             enroller: Enroller::new(config)?,
-            files,
-            check: Box::new(check),
+            target: KeeperTarget(watch::Sender::new(Arc::new((files, Box::new(check))))),
             state: watch::Sender::new(Enrolment::default()),
             enrol_at: now,
             keep_at: now,
@@ -61,6 +85,12 @@ impl Keeper {
         self.state.subscribe()
     }
 
+    /// Returns the handle that replaces the files and the check.
+    #[must_use]
+    pub fn target(&self) -> KeeperTarget {
+        self.target.clone()
+    }
+
     /// Waits until the files contain usable credentials. Returns at once if they already do.
     /// Otherwise has a certificate signed, and retries until that succeeds. Cancel-safe.
     ///
@@ -68,7 +98,8 @@ impl Keeper {
     /// case. The wrapping token expires long before a certificate does, and an invalid one must not
     /// be noticed only at the next renewal.
     pub async fn first(&mut self) {
-        if let Some(wait) = wait(&self.files, &self.subject, &self.check) {
+        let (files, check) = &*self.target.current();
+        if let Some(wait) = wait(files, &self.subject, check) {
             let wait = if self.enroller.unwraps() { Duration::ZERO } else { wait };
             self.enrol_at = Instant::now() + wait;
             self.state.send_modify(|state| state.next_in(wait));
@@ -97,7 +128,8 @@ impl Keeper {
     }
 
     async fn enrol(&mut self) -> bool {
-        let outcome = self.enroller.enrol(&self.files, &self.check).await;
+        let (files, check) = &*self.target.current();
+        let outcome = self.enroller.enrol(files, check).await;
         let good = outcome.is_ok();
         let wait = match outcome {
             Ok(credentials) => {

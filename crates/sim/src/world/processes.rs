@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Advert, AdvertDraft, Event, Incarnation, OrderGiven, RegionId, TicketId,
+    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderGiven, RegionId, TicketId,
     policy::{CallerProof, Policy},
 };
 use bytes::Bytes;
@@ -52,6 +52,10 @@ impl World {
             None => self.watch.policy_applied(now, slot, Policy::default()),
             Some(policy) => self.handle(slot, Event::PolicyApplied { policy: Box::new(policy) }),
         }
+        let orders = std::mem::take(&mut self.process_mut(slot).orders);
+        if !orders.is_empty() {
+            self.handle(slot, Event::OrdersRestored { orders });
+        }
         self.watch.routes.host_disturbed(self.now, slot);
         self.spread_news(slot);
         self.after(Duration::from_millis(2), QueuedEvent::Connect { slot, generation });
@@ -78,7 +82,9 @@ impl World {
             broker.disconnect(slot);
         }
         let process = self.process_mut(slot);
-        process.machine = None;
+        let machine = process.machine.take();
+        let gateway = machine.as_ref().and_then(|machine| machine.gateway());
+        process.orders = gateway.map(Gateway::stored_orders).unwrap_or_default();
         process.powered_off = ending == Ending::Silent;
         process.folded.clear();
         process.connection = None;

@@ -1,4 +1,4 @@
-# @summary Runs the service. A new policy reloads it, a new configuration restarts it.
+# @summary Runs the service. A new policy or configuration reloads it, or restarts it if a changed key needs that.
 #
 # @api private
 class antiphon::gateway::service {
@@ -9,14 +9,26 @@ class antiphon::gateway::service {
         onlyif      => 'systemctl is-active --quiet antiphon-gateway',
         refreshonly => true,
         subscribe   => File['/etc/antiphon/policy.toml'],
+        require     => File['/etc/antiphon/gateway.toml'],
         before      => Service['antiphon-gateway'],
       }
     }
 
+    # The file has passed the checks, so the reload fails only if the gateway needs a restart, runs a release that cannot
+    # reload, or has no admin socket in the usual place.
+    exec { 'apply the configuration of antiphon-gateway':
+      command     => 'runuser -u antiphon -- antiphon gateway reload || systemctl restart antiphon-gateway',
+      path        => ['/usr/sbin', '/usr/bin', '/sbin', '/bin'],
+      provider    => shell,
+      onlyif      => 'systemctl is-active --quiet antiphon-gateway',
+      refreshonly => true,
+      subscribe   => File['/etc/antiphon/gateway.toml'],
+      before      => Service['antiphon-gateway'],
+    }
+
     service { 'antiphon-gateway':
-      ensure    => $antiphon::gateway::service_ensure,
-      enable    => $antiphon::gateway::service_enable,
-      subscribe => File['/etc/antiphon/gateway.toml'],
+      ensure => $antiphon::gateway::service_ensure,
+      enable => $antiphon::gateway::service_enable,
     }
   }
 }

@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_admin::Fault;
 use antiphon_core::{
-    ORDER_LASTS_MAX, OrderGiven, OrderView, RegionId, RequestView, RequestsQuery, Stop,
+    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderView, RegionId, RequestView, RequestsQuery, Stop,
     policy::{Pattern, PatternError},
 };
 use antiphon_gateway::config::{CallerIds, complete_caller, unmatched_caller};
@@ -20,7 +21,7 @@ use crate::{
         human,
         screen::{Screen, message},
     },
-    resource::{Held, Resource},
+    resource::{Held, Resource, finding::Finding},
     source::admin::{AdminArgs, AdminConnection},
 };
 
@@ -82,12 +83,21 @@ struct What {
 /// The duration and the reason of an operator's order.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Terms {
-    /// Duration, such as 30m or 12h, at most 30d [default: until it is lifted, at most 30d]
+    /// Duration, such as 30m or 12h, at most 30d [default: 30d]
     #[arg(long = "for", value_name = "TIME", value_parser = lasts)]
-    pub(super) lasts: Option<Duration>,
+    lasts: Option<Duration>,
+    /// Last until it is lifted, however long that takes
+    #[arg(long, conflicts_with = "lasts")]
+    forever: bool,
     /// The reason, which is shown to all operators
     #[arg(long, value_name = "TEXT", default_value = "")]
     pub(super) reason: String,
+}
+
+impl Terms {
+    pub(super) fn lasts(&self) -> Option<Duration> {
+        self.forever.then_some(FOREVER).or(self.lasts)
+    }
 }
 
 fn caller(text: &str) -> Result<Pattern, PatternError> {
@@ -123,11 +133,11 @@ pub fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
     if let Some(List::List(args)) = &args.list {
         return read::run(&Resource::Halts, args);
     }
-    let Terms { lasts, reason } = &args.terms;
+    let (lasts, reason) = (args.terms.lasts(), &args.terms.reason);
     match args.what.stop()? {
         Some(stop) => {
             require_callers(&stop)?;
-            give(&args.admin, vec![order(stop, true, reason, *lasts)])
+            give(&args.admin, vec![order(stop, true, reason, lasts)])
         }
         None if lasts.is_some() || !reason.is_empty() => {
             let wanted = "nothing to halt: add --collective, --caller or --between";
@@ -193,8 +203,18 @@ pub(super) fn give(admin: &AdminArgs, orders: Vec<OrderGiven>) -> Result<Exit, F
                 tell_if_unseen(&mut asked, caller).await;
             }
         }
+        tell_if_not_stored(&mut asked).await;
         Ok(Exit::Good)
     })
+}
+
+/// Prints a warning if the gateway could not store its orders for the next start.
+async fn tell_if_not_stored(asked: &mut AdminConnection) {
+    // An operator who may give orders may lack the right to read reports.
+    let Ok(report) = asked.report().await else { return };
+    if let Some(reason) = &report.daemon.files.orders_problem {
+        message(Finding::of(&Fault::OrdersNotStored(reason)).text);
+    }
 }
 
 fn tell(asked: &AdminConnection, given: &OrderGiven, known: &[OrderView]) {
@@ -220,7 +240,11 @@ fn tell(asked: &AdminConnection, given: &OrderGiven, known: &[OrderView]) {
     let ours = known.iter().find(|view| view.order.stop == *stop && view.holds);
     match ours.filter(|_| *is_stop) {
         Some(view) => {
-            let until = human::moment(view.order.until);
+            let until = if view.order.is_forever() {
+                "it is lifted".to_owned()
+            } else {
+                human::moment(view.order.until)
+            };
             message(format_args!("{}: {stop}: {held} until {until}", asked.address()));
             limits(stop).into_iter().for_each(message);
         }

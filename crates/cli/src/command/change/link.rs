@@ -38,7 +38,7 @@ pub enum Command {
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Down { region, terms, admin } => {
-            let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts);
+            let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts());
             give(&admin, vec![order])
         }
         Command::Up { region, reason, admin } => {

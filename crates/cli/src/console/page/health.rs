@@ -132,7 +132,8 @@ fn orders(commands: &Commands, now: &Now) -> Markup {
             @for view in orders {
                 @let left = Duration::from_secs(view.order.until.saturating_sub(now.fabric.at).as_secs());
                 p class="order" {
-                    b { (halts::what(view)) } ", by " (view.order.by) ", for another " (human::span(left))
+                    b { (halts::what(view)) } ", by " (view.order.by)
+                    @if view.order.is_forever() { ", until it is lifted" } @else { ", for another " (human::span(left)) }
                     @if !view.order.reason.is_empty() { ": " (view.order.reason) }
                 }
                 (change("To lift it", commands.changing(halts::lift(view), now.fabric.running(&view.region)).as_ref()))

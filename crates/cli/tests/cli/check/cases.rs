@@ -707,6 +707,14 @@ fn runtime() -> Vec<(&'static str, Break)> {
         ("RUNT-010", |evidence| {
             first(evidence).daemon.audit = Some(AuditFacts { lost: 3, ..AuditFacts::default() });
         }),
+        ("RUNT-020", |evidence| first(evidence).daemon.files.policy_changed = true),
+        ("RUNT-020", |evidence| {
+            let changes = first(evidence).daemon.files.config.insert(Default::default());
+            changes.restart.push("link.listen".to_owned());
+        }),
+        ("RUNT-021", |evidence| {
+            first(evidence).daemon.files.orders_problem = Some("disk full".to_owned());
+        }),
         ("RUNT-009", |evidence| evidence.asked[0].took = Some(Duration::from_secs(3))),
         ("VERS-001", |evidence| {
             everywhere(evidence, "us-2", |member| member.version = "0.1.1".to_owned());

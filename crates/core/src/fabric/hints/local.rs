@@ -77,6 +77,26 @@ impl Local {
         }
     }
 
+    /// Applies a new configuration, as for [`Self::new`]. The hints are not complete until the next
+    /// reading, because the last one did not look for the nodes of new collectives.
+    pub(crate) fn reconfigure(
+        &mut self,
+        collectives: &BTreeSet<Collective>,
+        configured: &BTreeSet<Identity>,
+        poll: Duration,
+    ) {
+        let mut next = Self::new(collectives, configured, poll).collectives;
+        for (collective, new) in &mut next {
+            let Some(mut known) = self.collectives.remove(collective) else { continue };
+            known.fresh.retain(|_, seen| *seen != FOR_EVER);
+            known.fresh.append(&mut new.fresh);
+            *new = known;
+        }
+        (self.collectives, self.poll) = (next, poll);
+        self.count_fresh();
+        self.doubt();
+    }
+
     pub(crate) fn collectives(&self) -> impl Iterator<Item = (&Collective, &Known)> {
         self.collectives.iter()
     }

@@ -77,6 +77,11 @@ impl HintStore {
         }
     }
 
+    /// Changes the limit on summaries. Those beyond a lower limit stay.
+    pub(crate) fn set_limit(&mut self, gateways_max: usize) {
+        self.gateways_max = gateways_max;
+    }
+
     /// Takes an advert with hints if it is newer than the known one.
     pub(crate) fn take(&mut self, advert: Advert, now: Duration) -> Taken {
         let key = advert.draft.key();

@@ -41,6 +41,8 @@ pub(crate) struct Hinting {
     settling: Settling,
     /// When the current reading began.
     reading: Option<Now>,
+    /// True if the configuration has changed since the current reading began.
+    outdated: bool,
     /// When to read the brokers again, or to check whether this gateway has to; `None` without
     /// monitors or broker.
     next_read: Option<Duration>,
@@ -73,6 +75,7 @@ impl Hinting {
             duplicates: DuplicateFinder::default(),
             settling: Settling::new(hints.poll),
             reading: None,
+            outdated: false,
             next_read: None,
             reads: false,
             generation: 0,
@@ -168,6 +171,20 @@ impl Gateway {
         self.hints.touch(self.now);
     }
 
+    /// Reads the brokers again if the collectives or the settings for hints have changed.
+    pub(crate) fn reconfigure_hints(&mut self, before: &Config) {
+        let Config { export, hints, .. } = &self.config;
+        if (export, hints) == (&before.export, &before.hints) {
+            return;
+        }
+        self.hints.local.reconfigure(export, &hints.identities, hints.poll);
+        self.hints.settling = Settling::new(hints.poll);
+        self.hints.outdated = self.hints.reading.is_some();
+        self.hints.next_read = self.hints.next_read.map(|_| self.now.mono);
+        self.hints.dirty = (0..self.hints.layout.len()).collect();
+        self.hints.touch(self.now);
+    }
+
     fn read_interest(&mut self) {
         if self.hints.reading.is_some_and(|began| began.mono + READING_MAX <= self.now.mono) {
             self.hints.reading = None;
@@ -211,6 +228,11 @@ impl Gateway {
 
     pub(crate) fn on_interest_read(&mut self, reading: InterestRead) {
         let Some(began) = self.hints.reading.take() else { return };
+        if std::mem::take(&mut self.hints.outdated) {
+            // The reading would prove that a new collective has no nodes here.
+            self.hints.next_read = Some(self.now.mono);
+            return;
+        }
         let (is_complete, counts) = (reading.complete, self.hints.local.counts());
         for name in &reading.names {
             self.hints.duplicates.on_name(IdentityHash::of(name), name, self.now.mono);

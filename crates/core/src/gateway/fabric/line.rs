@@ -68,7 +68,10 @@ impl Line {
         let least = self.round_trip.take_least();
         match configured {
             Some(cost) => self.cost = Cost::fixed(cost),
-            None => self.cost.review(least, self.trouble(now), now),
+            None => {
+                self.cost.release();
+                self.cost.review(least, self.trouble(now), now);
+            }
         }
         self.cost() != before
     }

@@ -127,13 +127,26 @@ impl Gateway {
                 return;
             }
         }
-        if self.may_dial(&member) && !leaves(&member) {
+        self.plan_dial(&member);
+        self.members.enter(member);
+    }
+
+    /// Applies new seeds and a new list of regions to dial. Links that are up stay.
+    pub(crate) fn reconfigure_dialing(&mut self) {
+        self.members.dialer.reconfigure(&self.config, self.now.mono);
+        let members: Vec<Member> =
+            self.members.iter().map(|(_, known)| known.member.clone()).collect();
+        members.iter().for_each(|member| self.plan_dial(member));
+        self.members.dialing.wake();
+    }
+
+    fn plan_dial(&mut self, member: &Member) {
+        if self.may_dial(member) && !leaves(member) {
             let not_before = self.now.mono + self.dial_delay(&member.gateway, &member.region);
             self.members.dialer.add(&member.gateway, not_before);
         } else {
             self.members.dialer.remove(&member.gateway);
         }
-        self.members.enter(member);
     }
 
     /// Returns true if gossip also sees a gateway of another region under the name of this member,

@@ -40,6 +40,11 @@ pub(crate) struct QueueGroups {
     memberships: BTreeMap<Intake, Membership>,
     /// The collectives whose requests may arrive without a queue group.
     observed: BTreeSet<Collective>,
+    /// The subject of each subscription, until its end is confirmed.
+    subjects: BTreeMap<SubscriptionId, String>,
+    /// True while a gateway that had joined follows a new configuration. It still counts as joined,
+    /// because it keeps taking the messages of all other intakes.
+    adjusting: bool,
 }
 
 /// The facts that decide whether to be in the queue groups.
@@ -73,7 +78,41 @@ impl JoinConditions {
 impl QueueGroups {
     /// Returns true if the broker has processed all subscriptions.
     pub(crate) fn is_joined(&self) -> bool {
-        self.takes_part && self.memberships.values().all(Membership::is_joined)
+        self.takes_part && (self.adjusting || self.memberships.values().all(Membership::is_joined))
+    }
+
+    /// Notes that the intakes are about to change with the configuration.
+    pub(crate) fn begin_adjusting(&mut self) {
+        self.adjusting = self.is_joined();
+    }
+
+    /// Ends the adjustment if the broker has processed all subscriptions.
+    pub(crate) fn end_adjusting(&mut self) {
+        self.adjusting &= !self.memberships.values().all(Membership::is_joined);
+    }
+
+    /// Notes the subject of a new subscription.
+    pub(crate) fn set_subject(&mut self, subscription: SubscriptionId, subject: String) {
+        self.subjects.insert(subscription, subject);
+    }
+
+    /// Returns the subscriptions of an intake by subject; `None` unless the gateway is in its groups
+    /// or is joining them.
+    pub(crate) fn subjects_of(
+        &mut self,
+        intake: &Intake,
+    ) -> Option<BTreeMap<String, SubscriptionId>> {
+        let subscriptions = self.memberships.get_mut(intake)?.subscriptions_mut()?;
+        let named = |id: &SubscriptionId| Some((self.subjects.get(id)?.clone(), *id));
+        Some(subscriptions.iter().filter_map(named).collect())
+    }
+
+    /// Replaces the subscriptions of an intake that the gateway stays in.
+    pub(crate) fn replace(&mut self, intake: &Intake, next: Vec<SubscriptionId>) {
+        let membership = self.memberships.get_mut(intake);
+        if let Some(subscriptions) = membership.and_then(Membership::subscriptions_mut) {
+            *subscriptions = next;
+        }
     }
 
     /// Returns true if the gateway is in the groups or is joining them.
@@ -134,7 +173,7 @@ impl QueueGroups {
 
     /// Starts to leave all groups. Returns the subscriptions that have to end.
     pub(crate) fn leave(&mut self) -> Vec<SubscriptionId> {
-        self.takes_part = false;
+        (self.takes_part, self.adjusting) = (false, false);
         self.keep_only(&BTreeSet::new())
     }
 
@@ -148,6 +187,7 @@ impl QueueGroups {
 
     /// Handles the end of a subscription.
     pub(crate) fn on_unsubscribed(&mut self, subscription: SubscriptionId) {
+        self.subjects.remove(&subscription);
         for membership in self.memberships.values_mut() {
             membership.on_unsubscribed(subscription);
         }

@@ -9,6 +9,10 @@ use crate::{
     gateway::region::queue_groups::{Intake, JoinConditions},
 };
 
+/// Time for which answers are still taken on a subject that is no longer configured, because nodes
+/// answer earlier requests there. Few agents have a longer timeout.
+const FORMER_REPLIES: Duration = Duration::from_secs(600);
+
 /// A subscription for messages that this gateway handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct IntakeSubscription {
@@ -31,6 +35,7 @@ impl Gateway {
             self.local.queue_groups.enter();
             self.update_intakes();
         }
+        self.local.queue_groups.end_adjusting();
         let ready = self.local.queue_groups.is_joined();
         if ready && self.state == GatewayState::Starting {
             self.state = GatewayState::Active;
@@ -94,13 +99,49 @@ impl Gateway {
             Intake::Requests(collective) => self.traffic.observations.end(collective),
             Intake::Events | Intake::Replies | Intake::FederatedRequests => {}
         }
-        let mut subscriptions = Vec::new();
-        for IntakeSubscription { subject, group } in self.subscriptions(&intake) {
-            let subscription = self.local.broker.new_subscription();
-            subscriptions.push(subscription);
-            self.actions.push(Action::Subscribe { subscription, subject, group });
-        }
+        let wanted = self.subscriptions(&intake).into_iter();
+        let subscriptions = wanted.map(|wanted| self.subscribe(wanted)).collect();
         self.local.queue_groups.join(intake, subscriptions);
+    }
+
+    fn subscribe(&mut self, wanted: IntakeSubscription) -> SubscriptionId {
+        let IntakeSubscription { subject, group } = wanted;
+        let subscription = self.local.broker.new_subscription();
+        self.local.queue_groups.set_subject(subscription, subject.clone());
+        self.actions.push(Action::Subscribe { subscription, subject, group });
+        subscription
+    }
+
+    /// Follows a new configuration. Subscriptions whose subjects are still needed stay untouched.
+    pub(crate) fn reconfigure_subscriptions(&mut self) {
+        let configured = reply_subjects(&self.config);
+        let has_former = !self.local.reply_subjects.is_subset(&configured);
+        self.local.former_replies_until = has_former.then(|| self.now.mono + FORMER_REPLIES);
+        self.local.reply_subjects.extend(configured);
+        for intake in [Intake::Events, Intake::Replies, Intake::FederatedRequests] {
+            self.adjust(&intake);
+        }
+        self.local.queue_groups.begin_adjusting();
+        self.local.joining.wake();
+    }
+
+    /// Ends the subscriptions for answers on the subjects of earlier configurations, if that is due.
+    pub(crate) fn expire_reply_subjects(&mut self) {
+        if self.local.former_replies_until.take_if(|until| *until <= self.now.mono).is_some() {
+            self.local.reply_subjects = reply_subjects(&self.config);
+            self.adjust(&Intake::Replies);
+        }
+    }
+
+    /// Makes the missing subscriptions of an intake, and ends those that it no longer needs.
+    fn adjust(&mut self, intake: &Intake) {
+        let Some(mut current) = self.local.queue_groups.subjects_of(intake) else { return };
+        let mut next = Vec::new();
+        for wanted in self.subscriptions(intake) {
+            next.push(current.remove(&wanted.subject).unwrap_or_else(|| self.subscribe(wanted)));
+        }
+        self.local.queue_groups.replace(intake, next);
+        self.unsubscribe(current.into_values().collect());
     }
 
     /// Returns the kinds of messages that this gateway takes from its broker.

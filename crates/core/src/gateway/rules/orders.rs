@@ -4,17 +4,21 @@
 //! as possible without parsing the request), and where it leaves. Replies are never checked,
 //! because they belong to a request that was allowed.
 
-use std::time::Duration;
+use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 
 use antiphon_wire::RequestHead;
 
 use crate::{
-    AdvertContent, AdvertDraft, AdvertKind, Body, DropReason, EndToEnd, Gateway, ORDER_LASTS_MAX,
-    ORDER_TEXT_MAX, ORDERS_MAX, Order, OrderError, OrderGiven, OrderView, Orders, RegionId,
-    Rejection, Stop,
+    AdvertContent, AdvertDraft, AdvertKind, Body, DropReason, EndToEnd, Gateway, ORDER_TEXT_MAX,
+    ORDERS_FIRST_MAX, ORDERS_MAX, Order, OrderError, OrderGiven, OrderView, Orders, RegionId,
+    Rejection, Stop, StoredOrder,
     model::policy::Policy,
     rules::orders::{ActiveOrders, OrderOrigin, OrderStore},
 };
+
+/// Longest time between two reviews of the orders. Their ends are times of the wall clock, which may
+/// have been corrected since.
+const REVIEW_MAX: Duration = Duration::from_secs(3600);
 
 /// The known orders, and when they have to be reviewed.
 #[derive(Debug, Default)]
@@ -24,12 +28,14 @@ pub(crate) struct OrderState {
     pub(crate) stale: bool,
     /// When the next order expires, as far as that is known.
     due: Option<Duration>,
+    /// See [`Gateway::order_reviews`].
+    reviews: u64,
 }
 
 impl OrderState {
-    /// Creates the state of a gateway that starts at `unix`.
-    pub(crate) fn new(unix: Duration) -> Self {
-        Self { store: OrderStore::new(unix), ..Self::default() }
+    /// Creates the state of a gateway of this region that starts at `unix`.
+    pub(crate) fn new(ours: RegionId, unix: Duration) -> Self {
+        Self { store: OrderStore::new(ours, unix), ..Self::default() }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
@@ -99,21 +105,32 @@ impl Gateway {
         self.rules.orders.store.views(&self.me.region, &self.policy().follow_halts)
     }
 
+    /// Returns the orders that the driver has to keep for the next start.
+    #[must_use]
+    pub fn stored_orders(&self) -> Vec<StoredOrder> {
+        self.rules.orders.store.stored()
+    }
+
+    /// Returns a number that grows whenever [`Self::stored_orders`] may have changed.
+    #[must_use]
+    pub const fn order_reviews(&self) -> u64 {
+        self.rules.orders.reviews
+    }
+
+    pub(crate) fn on_orders_restored(&mut self, orders: Vec<StoredOrder>) {
+        self.rules.orders.store.restore(orders, self.now.unix);
+        self.rules.orders.stale = true;
+    }
+
     /// Handles an order that an operator gives here, in the name of our region.
     pub(crate) fn on_ordered(&mut self, given: OrderGiven) {
         if self.may_order(&given).is_err() {
             return;
         }
-        let OrderGiven { stop, is_stop, by, reason, lasts } = given;
-        let lasts = lasts.filter(|_| is_stop).unwrap_or(ORDER_LASTS_MAX).min(ORDER_LASTS_MAX);
-        let order = Order {
-            made: self.rules.orders.store.next_time(&stop, self.now.unix),
-            stop,
-            is_stop,
-            by: cut(format!("{by} at {}", self.me.gateway)),
-            reason: cut(reason),
-            until: self.now.unix.saturating_add(lasts),
-        };
+        let (made, until) = self.rules.orders.store.period_of(&given, self.now.unix);
+        let OrderGiven { stop, is_stop, by, reason, lasts: _ } = given;
+        let by = cut(format!("{by} at {}", self.me.gateway));
+        let order = Order { stop, is_stop, by, reason: cut(reason), made, until };
         self.rules.orders.stale |=
             self.rules.orders.store.take(order, &self.me.region, self.now.unix);
     }
@@ -140,7 +157,9 @@ impl Gateway {
         let follow = &self.rules.policing.policy.follow_halts;
         let changed = self.rules.orders.store.review(&me, follow, self.now.unix);
         let ends = self.rules.orders.store.ends(&me);
-        self.rules.orders.due = ends.map(|ends| self.now.mono + ends.saturating_sub(self.now.unix));
+        let left = ends.map(|ends| ends.saturating_sub(self.now.unix).min(REVIEW_MAX));
+        self.rules.orders.due = left.map(|left| self.now.mono + left);
+        self.rules.orders.reviews += 1;
         self.fabric.adverts.task.wake();
         if changed {
             self.carry_out(before);
@@ -150,7 +169,8 @@ impl Gateway {
     /// Applies a change of the orders in force to alarms, links and waiting frames.
     fn carry_out(&mut self, before: Vec<crate::Alarm>) {
         let after = self.rules.orders.store.alarms(&self.me.region);
-        for alarm in before.into_iter().filter(|alarm| !after.contains(alarm)) {
+        let staying: BTreeSet<_> = after.iter().collect();
+        for alarm in before.into_iter().filter(|alarm| !staying.contains(alarm)) {
             self.clear_alarm(alarm);
         }
         for alarm in after {
@@ -165,8 +185,12 @@ impl Gateway {
 
     /// Returns the advert with the orders of our region, or `None` if there have never been any.
     pub(crate) fn orders_to_advertise(&self) -> Option<AdvertContent> {
-        let orders: Vec<Order> =
+        let mut orders: Vec<Order> =
             self.rules.orders.store.of_region(&self.me.region).cloned().collect();
+        if orders.len() > ORDERS_FIRST_MAX {
+            // Gateways of 0.1.0 read only the first ones: give them the stops, then the latest lifts.
+            orders.sort_by_key(|order| Reverse((order.is_stop, order.made)));
+        }
         let advertised = self.fabric.adverts.has_advertised(AdvertKind::Orders);
         (advertised || !orders.is_empty()).then_some(AdvertContent::Orders(Orders { orders }))
     }

@@ -132,7 +132,8 @@ impl Gateway {
     }
 
     /// Returns the policy in force.
-    pub(crate) fn policy(&self) -> &Policy {
+    #[must_use]
+    pub fn policy(&self) -> &Policy {
         &self.rules.policing.policy
     }
 

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 use antiphon_config::{File, Program};
 
 use crate::{
-    config::{CallerIds, check, policy, policy_text, resolve},
+    config::{CallerIds, Config, check, policy, policy_text, reloadable::is_reloadable, resolve},
     testing::Authority,
 };
 
@@ -107,6 +107,23 @@ fn every_key_of_the_configuration_is_documented() {
 }
 
 #[test]
+fn the_manual_lists_exactly_the_keys_that_need_a_restart() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md");
+    let page = fs::read_to_string(path).unwrap();
+    let (_, rest) = page.split_once("| needs a restart | keys |").unwrap();
+    let rows = rest.split("\n\n").next().unwrap();
+    let listed: Vec<&str> = rows.split('`').skip(1).step_by(2).collect();
+    let keys = keys_of(OPTIONAL_TABLES, |file| drop(resolve::read(Path::new(""), file)));
+    let is_in = |key: &str, table: &str| key == table || key.starts_with(&format!("{table}."));
+    let is_table = |key: &str| keys.iter().any(|other| other != key && is_in(other, key));
+    for key in keys.iter().filter(|key| !is_table(key)) {
+        let is_listed = listed.iter().any(|listed| is_in(key, listed));
+        let hint = "belongs either in config/reloadable.rs or in the manual's table of restarts";
+        assert_ne!(is_listed, is_reloadable(key), "{key} {hint}");
+    }
+}
+
+#[test]
 fn every_key_of_a_policy_is_documented() {
     let rules = "[[export]]\n[[accept]]\n[[transit]]\n";
     let keys = keys_of(rules, |file| drop(policy::read(&file.root(), &CallerIds::Any)));
@@ -121,7 +138,8 @@ fn documented_defaults_apply_without_the_key() {
     let path = authority.folder().join("gateway.toml");
     let read = |text: &str| {
         fs::write(&path, text).unwrap();
-        format!("{:?}", check(&path).unwrap_or_else(|problems| panic!("{text}: {problems:?}")))
+        let config = check(&path).unwrap_or_else(|problems| panic!("{text}: {problems:?}"));
+        format!("{:?}", Config { text: String::new(), ..config })
     };
     let without = read(BASE);
     let mut compared = 0;

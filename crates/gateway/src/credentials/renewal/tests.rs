@@ -16,7 +16,6 @@ struct Watched {
     authority: Authority,
     own: OwnCertificates,
     renewed: mpsc::Receiver<Credentials>,
-    links: latest::Receiver<LinkTls>,
 }
 
 async fn watched() -> Watched {
@@ -28,15 +27,14 @@ async fn watched_by(adjust: impl FnOnce(&mut Files)) -> Watched {
     let files = authority.issue("gw", EU, &[]);
     let names = Arc::new(Names::new("acme", &[].into(), CommonName::Ignored).unwrap());
     let first = LoadedCredentials::load(&files).unwrap();
-    let (links, receiver) = latest::channel(LinkTls::new(&first.credentials, &names));
     let (shell, renewed) = mpsc::channel(1);
     let check = Renewal::same_identity(&names, "eu".to_owned(), "eu-1".to_owned());
     let own = OwnCertificates::default();
     let mut files = Files::new((Use::Link, files), &first, own.clone(), check);
     adjust(&mut files);
-    tokio::spawn(Renewal { files, names, links, shell }.run());
+    tokio::spawn(Renewal { files, shell }.run());
     tokio::task::yield_now().await;
-    Watched { authority, own, renewed, links: receiver }
+    Watched { authority, own, renewed }
 }
 
 impl Watched {
@@ -55,18 +53,16 @@ impl Watched {
             }
         };
         let reason = timeout(10 * PERIOD, refused).await.expect("a refusal");
-        assert!(self.renewed.try_recv().is_err());
-        assert!(!self.links.has_changed().unwrap(), "the old certificate stays in use");
+        assert!(self.renewed.try_recv().is_err(), "the old certificate stays in use");
         reason
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_renewed_certificate_reaches_the_next_handshake_and_the_shell() {
+async fn a_renewed_certificate_reaches_the_shell() {
     let mut watched = watched().await;
     let files = watched.authority.issue("gw", EU, &[]);
     let renewed = watched.renewed.recv().await.unwrap();
-    assert!(watched.links.has_changed().unwrap());
     let expected = files.load().unwrap();
     assert_eq!(renewed.fingerprint(), expected.fingerprint());
     let own = &watched.own.all()[0];

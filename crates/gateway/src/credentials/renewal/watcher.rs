@@ -22,7 +22,7 @@ pub(super) const RETRY: Duration = Duration::from_secs(1);
 const REPORT_AFTER: Duration = Duration::from_secs(2);
 
 /// Digests of files; `None` for one that cannot be read.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FileDigests(Vec<Option<[u8; 32]>>);
 
 /// Watched files.

@@ -3,6 +3,7 @@
 use std::{future::Future, path::Path, sync::Arc};
 
 use antiphon_admin::Use;
+use antiphon_identity::{CredentialFiles, Credentials};
 use tokio::sync::watch;
 
 use super::Vouching;
@@ -23,7 +24,10 @@ impl Voucher {
         first: Arc<Vouching>,
         own: OwnCertificates,
     ) -> (Self, impl Future<Output = ()> + Send + 'static) {
-        show(&first, &own);
+        match certificate(&first) {
+            Some((tls, credentials)) => own.configured(Use::Vouch, tls, credentials),
+            None => own.remove(Use::Vouch),
+        }
         let paths = first.settings.paths().map(Path::to_owned).collect();
         let watcher = FileWatcher::new(paths, first.digests.clone());
         let (renewed, current) = watch::channel(first);
@@ -50,17 +54,17 @@ async fn follow(
             None => report_tokens(usable),
         };
         let next = watcher.renewed(read, report).await;
-        show(&next, &own);
+        if let Some((tls, credentials)) = certificate(&next) {
+            own.used(Use::Vouch, tls, credentials);
+        }
         tracing::info!("reloaded the files of [vouch]");
         renewed.send_replace(Arc::new(next));
     }
 }
 
-fn show(vouching: &Vouching, own: &OwnCertificates) {
+fn certificate(vouching: &Vouching) -> Option<(&CredentialFiles, &Credentials)> {
     let Vouching { settings, keys, .. } = vouching;
-    if let Some((tls, certificate)) = settings.tls.as_ref().zip(keys.certificate.as_ref()) {
-        own.used(Use::Vouch, tls, certificate.credentials());
-    }
+    Some((settings.tls.as_ref()?, keys.certificate.as_ref()?.credentials()))
 }
 
 fn report_tokens(usable: Result<(), &str>) {

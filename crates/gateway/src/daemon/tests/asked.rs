@@ -34,6 +34,7 @@ impl Fabric {
             Topic::Nodes => serde_json::to_vec(&NodesQuery::default()),
             Topic::Audit => serde_json::to_vec(&AuditQuery::default()),
             Topic::NodeChanges => serde_json::to_vec(&NodeChangesQuery::default()),
+            Topic::Reload => serde_json::to_vec(&antiphon_admin::ReloadQuery::default()),
             Topic::Report | Topic::Advert | Topic::Trace | Topic::Explain => Ok(Vec::new()),
         };
         let (topic, body) = (topic.as_str().to_owned(), Bytes::from(body.unwrap()));
@@ -106,4 +107,14 @@ async fn only_the_own_region_sees_in_which_folders_files_are() {
     assert_eq!(other["daemon"]["certificates"][0]["file"], "eu-1.pem");
     assert_eq!(other["daemon"]["policy"]["source"], "policy.toml");
     serde_json::from_value::<Report>(other).unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_gateway_of_the_same_region_may_request_a_reload() {
+    let fabric = Fabric::of(&["us-1", "eu-1", "eu-2"]).await;
+    fabric.until_meshed().await;
+    let refused = fabric.ask("us-1", "eu-1", Topic::Reload).await.unwrap_err().to_string();
+    assert!(refused.contains("only a gateway of its region"), "{refused}");
+    let outcome = fabric.ask("eu-2", "eu-1", Topic::Reload).await.unwrap();
+    assert_eq!(outcome["file"], "gateway.toml");
 }

@@ -1,10 +1,8 @@
 //! Listens for operators' connections, and finds out who connects.
 
-use std::{
-    collections::BTreeMap, net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration,
-};
+use std::{net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
-use antiphon_admin::{Rights, Use};
+use antiphon_admin::Use;
 use antiphon_identity::{CertificateDer, CredentialsError, Leaf, tls};
 use rustls::ServerConfig;
 use tokio::{
@@ -15,7 +13,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use super::{
-    Operator, WHO_MAX,
+    operators::{Operators, Peer},
     socket::{self, Access, SocketError},
 };
 use crate::{
@@ -34,16 +32,14 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct AdminListener {
     kind: Kind,
+    pub(crate) operators: Operators,
 }
 
 #[derive(Debug)]
 enum Kind {
-    Unix { listener: UnixListener, path: PathBuf, users: Arc<Users> },
-    Tcp { listener: TcpListener, guard: Guard, files: Box<Files> },
+    Unix { listener: UnixListener, path: PathBuf },
+    Tcp { listener: TcpListener, tls: Arc<ServerConfig>, files: Box<Files> },
 }
-
-/// The users of this machine that may connect, by name or number.
-type Users = BTreeMap<String, Rights>;
 
 /// The reason why the gateway cannot listen for operators.
 #[derive(Debug, thiserror::Error)]
@@ -66,17 +62,10 @@ pub enum AdminListenError {
     Credentials(#[from] CredentialsError),
 }
 
-/// The certificate of the TCP listener, and the operators that may connect.
-#[derive(Clone, Debug)]
-pub(super) struct Guard {
-    tls: Arc<ServerConfig>,
-    operators: Arc<BTreeMap<String, Rights>>,
-}
-
 /// An accepted connection. Its operator has not been checked yet.
 pub(super) enum Incoming {
-    Unix(UnixStream, Arc<Users>),
-    Tcp(TcpStream, Guard),
+    Unix(UnixStream),
+    Tcp(TcpStream, Arc<ServerConfig>),
 }
 
 /// A stream of bytes in both directions.
@@ -95,23 +84,21 @@ impl AdminListener {
     ) -> Result<Self, AdminListenError> {
         let kind = match admin {
             config::Admin::Unix { path, users } => {
-                let access = if users.is_empty() { Access::Owner } else { Access::AllUsers };
-                let listener = socket::listen_at(path, access)?;
-                Kind::Unix { listener, path: path.clone(), users: Arc::new(users.clone()) }
+                let listener = socket::listen_at(path, Access::of(users))?;
+                Kind::Unix { listener, path: path.clone() }
             }
-            config::Admin::Tcp { listen, tls, operators } => {
+            config::Admin::Tcp { listen, tls, .. } => {
                 let loaded = tls.credentials()?;
                 let listener = TcpListener::bind(listen)
                     .await
                     .map_err(|source| AdminListenError::Listen { address: *listen, source })?;
                 let tls_config = tls::admin_server_config(&loaded.credentials);
-                let guard = Guard { tls: tls_config, operators: Arc::new(operators.clone()) };
                 let files = (Use::Admin, tls.files.clone());
                 let files = Files::new(files, &loaded, certificates.clone(), Box::new(|_| Ok(())));
-                Kind::Tcp { listener, guard, files: Box::new(files) }
+                Kind::Tcp { listener, tls: tls_config, files: Box::new(files) }
             }
         };
-        Ok(Self { kind })
+        Ok(Self { kind, operators: Operators::new(admin) })
     }
 
     /// Returns the address if it is on TCP. The system may have chosen the port.
@@ -126,16 +113,16 @@ impl AdminListener {
     pub(super) async fn accept(&mut self) -> Incoming {
         loop {
             let incoming = match &mut self.kind {
-                Kind::Unix { listener, users, .. } => {
+                Kind::Unix { listener, .. } => {
                     let accepted = listener.accept().await;
-                    accepted.map(|(stream, _)| Incoming::Unix(stream, Arc::clone(users)))
+                    accepted.map(|(stream, _)| Incoming::Unix(stream))
                 }
-                Kind::Tcp { listener, guard, files } => tokio::select! {
+                Kind::Tcp { listener, tls, files } => tokio::select! {
                     accepted = listener.accept() => {
-                        accepted.map(|(stream, _)| Incoming::Tcp(stream, guard.clone()))
+                        accepted.map(|(stream, _)| Incoming::Tcp(stream, Arc::clone(tls)))
                     }
                     own = files.renewed() => {
-                        guard.tls = tls::admin_server_config(&own);
+                        *tls = tls::admin_server_config(&own);
                         continue;
                     }
                 },
@@ -162,83 +149,40 @@ impl Drop for AdminListener {
 }
 
 impl Incoming {
-    /// Returns the stream and its operator, who may have no rights. Returns `None` if the connection
-    /// failed before the operator was known.
-    pub(super) async fn open(self) -> Option<(Pin<Box<dyn Stream>>, Operator)> {
+    /// Returns the stream and its other end. Returns `None` if the connection failed before that was
+    /// known.
+    pub(super) async fn open(self) -> Option<(Pin<Box<dyn Stream>>, Peer)> {
         match self {
-            Self::Unix(stream, users) => {
+            Self::Unix(stream) => {
                 let peer = stream.peer_cred().ok()?;
-                let uid = peer.uid();
-                let name = users::name_of(uid);
-                let rights = if uid == 0 || uid == rustix::process::geteuid().as_raw() {
-                    Rights::all()
-                } else {
-                    rights_of(uid, name.as_deref(), &users)
-                };
-                let name = audit::local(&peer, name.as_deref());
-                Some((Box::pin(stream), Operator { name, rights }))
+                let (uid, name) = (peer.uid(), users::name_of(peer.uid()));
+                let description = audit::local(&peer, name.as_deref());
+                Some((Box::pin(stream), Peer::User { uid, name, description }))
             }
-            Self::Tcp(stream, guard) => guard.open(stream).await,
+            Self::Tcp(stream, tls) => handshake(stream, tls).await,
         }
     }
 }
 
-impl Guard {
-    /// Completes the TLS handshake and reads the operator's certificate. The CA may have issued
-    /// certificates to many users and machines, so only those with a configured name have rights.
-    async fn open(self, tcp: TcpStream) -> Option<(Pin<Box<dyn Stream>>, Operator)> {
-        let handshake = TlsAcceptor::from(self.tls).accept(tcp);
-        let stream = match timeout(HANDSHAKE_TIMEOUT, handshake).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => {
-                tracing::warn!(%error, "TLS handshake with an operator failed");
-                return None;
-            }
-            Err(_) => {
-                tracing::warn!(timeout = ?HANDSHAKE_TIMEOUT, "TLS handshake with an operator timed out");
-                return None;
-            }
-        };
-        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let names = certificate.map(names_of).unwrap_or_default();
-        let known = names.iter().find_map(|name| Some((name, self.operators.get(name)?)));
-        let (name, rights) = match known {
-            Some((name, rights)) => (name.to_owned(), rights.clone()),
-            None => (names.join(", ").chars().take(WHO_MAX).collect(), Rights::default()),
-        };
-        Some((Box::pin(stream), Operator { name: format!("{name} (certificate)"), rights }))
-    }
-}
-
-/// Returns the rights that the configuration gives to a user of this machine. The number takes
-/// precedence over the name.
-fn rights_of(uid: u32, name: Option<&str>, users: &Users) -> Rights {
-    let by_name = || users.get(name?);
-    users.get(&uid.to_string()).or_else(by_name).cloned().unwrap_or_default()
+/// Completes the TLS handshake and reads the operator's certificate.
+async fn handshake(tcp: TcpStream, tls: Arc<ServerConfig>) -> Option<(Pin<Box<dyn Stream>>, Peer)> {
+    let stream = match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(tls).accept(tcp)).await {
+        Ok(Ok(stream)) => stream,
+        Ok(Err(error)) => {
+            tracing::warn!(%error, "TLS handshake with an operator failed");
+            return None;
+        }
+        Err(_) => {
+            tracing::warn!(timeout = ?HANDSHAKE_TIMEOUT, "TLS handshake with an operator timed out");
+            return None;
+        }
+    };
+    let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+    let names = certificate.map(names_of).unwrap_or_default();
+    Some((Box::pin(stream), Peer::Certificate(names)))
 }
 
 fn names_of(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(leaf) = Leaf::parse(certificate) else { return Vec::new() };
     [leaf.common_names, leaf.dns_names, leaf.uris].concat()
-}
-
-#[cfg(test)]
-mod tests {
-
-    use antiphon_admin::Right;
-
-    use super::*;
-
-    #[test]
-    fn users_have_the_rights_of_their_number_or_name() {
-        let rights = |right: Right| Rights::from_iter([right]);
-        let users: Users =
-            [("ops".to_owned(), rights(Right::Change)), ("1004".to_owned(), rights(Right::Read))]
-                .into();
-        assert_eq!(rights_of(1001, Some("ops"), &users), rights(Right::Change));
-        assert_eq!(rights_of(1004, None, &users), rights(Right::Read));
-        assert_eq!(rights_of(1004, Some("ops"), &users), rights(Right::Read));
-        assert!(rights_of(1005, Some("alice"), &users).is_empty());
-        assert!(rights_of(1005, None, &users).is_empty());
-    }
 }

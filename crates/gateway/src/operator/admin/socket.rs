@@ -1,6 +1,7 @@
 //! The Unix socket for operators.
 
 use std::{
+    collections::BTreeMap,
     fs::Permissions,
     io,
     os::unix::{
@@ -55,6 +56,22 @@ pub(super) enum Access {
     AllUsers,
 }
 
+impl Access {
+    /// Returns the access that is needed if these further users have rights.
+    pub(super) fn of<T>(users: &BTreeMap<String, T>) -> Self {
+        if users.is_empty() { Self::Owner } else { Self::AllUsers }
+    }
+}
+
+/// Changes the mode of a socket's file.
+pub(super) fn set_access(path: &Path, access: Access) -> io::Result<()> {
+    let mode = match access {
+        Access::Owner => 0o600,
+        Access::AllUsers => 0o666,
+    };
+    std::fs::set_permissions(path, Permissions::from_mode(mode))
+}
+
 /// Listens at `path`. Sets the mode of the file before it accepts connections. Replaces a socket
 /// that an earlier process left behind, but not one that is in use.
 pub(super) fn listen_at(path: &Path, access: Access) -> Result<UnixListener, SocketError> {
@@ -86,7 +103,7 @@ fn open(path: &Path, access: Access) -> io::Result<UnixListener> {
     bind(&socket, &SocketAddrUnix::new(path)?)?;
     match access {
         Access::Owner => {}
-        Access::AllUsers => std::fs::set_permissions(path, Permissions::from_mode(0o666))?,
+        Access::AllUsers => set_access(path, access)?,
     }
     listen(&socket, BACKLOG)?;
     UnixListener::from_std(socket.into())

@@ -24,8 +24,8 @@ fn served(listener: AdminListener) -> Served {
     let (shell, rest) = shell_with(report());
     let cancelled = CancellationToken::new();
     let policies = Policies::new(config::PolicySource::default(), shell.clone());
-    let service =
-        Service { shell, policies, drain_grace: Duration::from_secs(25), audit: audit_log() };
+    let (_, drain_grace) = watch::channel(Duration::from_secs(25));
+    let service = Service { shell, policies, drain_grace, audit: audit_log() };
     let server = tokio::spawn(serve(listener, service, cancelled.clone()));
     Served { rest, cancelled, server }
 }

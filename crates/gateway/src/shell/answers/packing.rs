@@ -9,7 +9,10 @@ use bytes::Bytes;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use futures_util::future::BoxFuture;
 use serde::Serialize;
-use tokio::{sync::mpsc, task::spawn_blocking};
+use tokio::{
+    sync::{mpsc, watch},
+    task::spawn_blocking,
+};
 
 use super::{
     folders::Folders,
@@ -72,7 +75,7 @@ async fn on_thread(
 /// Packs answers one after the other and passes them to the shell, until the shell has ended.
 pub(super) async fn pack_all(
     mut unpacked: mpsc::Receiver<Unpacked>,
-    folders: Folders,
+    folders: watch::Receiver<Folders>,
     shell: ShellHandle,
 ) {
     while let Some(Unpacked { asked, asker, work, slot }) = unpacked.recv().await {
@@ -80,7 +83,7 @@ pub(super) async fn pack_all(
         if let Err(reason) = &mut packed
             && asker != Asker::OwnRegion
         {
-            folders.hide(reason);
+            folders.borrow().hide(reason);
         }
         shell.packed(asked, packed).await;
         drop(slot);

@@ -121,6 +121,16 @@ impl Troubles {
         if unreachable { self.dials.remove(&target) } else { None }
     }
 
+    /// Forgets the seeds that are no longer configured.
+    pub(in crate::shell) fn retain_seeds(&mut self, seeds: &[antiphon_core::Endpoint]) {
+        let stays = |target: &Target| match target {
+            Target::Seed(seed) => seeds.iter().any(|endpoint| endpoint.to_string() == *seed),
+            Target::Member(_) => true,
+        };
+        self.dials.retain(|target, _| stays(target));
+        self.answered.retain(|target, _| stays(target));
+    }
+
     /// Forgets failed dials to a gateway that gossip has forgotten, because it is not dialled any
     /// more.
     pub(in crate::shell) fn gone(&mut self, gateway: &GatewayId) {

@@ -46,6 +46,11 @@ impl Cost {
         Self { distance: cost, fixed: true, ..Self::default() }
     }
 
+    /// Lets measurements change the cost again, because it is no longer configured.
+    pub(super) fn release(&mut self) {
+        self.fixed = false;
+    }
+
     pub(super) fn total(&self) -> u32 {
         self.distance.saturating_add(self.surcharge).clamp(1, LINK_COST_MAX)
     }

@@ -68,6 +68,16 @@ impl Membership {
         true
     }
 
+    /// Returns the subscriptions, to change them; `None` if the gateway leaves or has left.
+    pub(super) fn subscriptions_mut(&mut self) -> Option<&mut Vec<SubscriptionId>> {
+        match self {
+            Self::Joining { subscriptions, .. } | Self::Joined { subscriptions } => {
+                Some(subscriptions)
+            }
+            Self::Apart | Self::Leaving { .. } => None,
+        }
+    }
+
     /// Returns true if all subscriptions have ended.
     pub(super) fn is_apart(&self) -> bool {
         matches!(self, Self::Apart)

@@ -1,0 +1,39 @@
+//! Checks that the files of gateways agree with their state.
+
+use antiphon_admin::Fault;
+
+use super::{Advice, Check, Evidence, Outcome, Test};
+
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        code: "RUNT-020",
+        title: "Changed files are applied",
+        meaning: "The configuration or the policy file of a gateway differs from what is in force. \
+                  The change takes effect at the next restart, perhaps by surprise. With an \
+                  invalid file, the gateway would not start.",
+        next: Advice::run_and("antiphon gateway reload", " ", "at that gateway"),
+        test: Test::Running(applied),
+    },
+    Check {
+        code: "RUNT-021",
+        title: "Halts are stored",
+        meaning: "A gateway cannot write halts and their lifts to its state directory. They are in \
+                  force, but after a restart this gateway has to learn them from another one.",
+        next: Advice::hint(
+            "make room on the disk, or set STATE_DIRECTORY to a folder that the gateway may write",
+        ),
+        test: Test::Running(stored),
+    },
+];
+
+fn applied(evidence: &Evidence) -> Outcome {
+    let findings = evidence.findings(|fault| {
+        matches!(fault, Fault::ConfigNotApplied { .. } | Fault::PolicyNotApplied(_))
+    });
+    Outcome::of(findings, "no gateway reports a changed file")
+}
+
+fn stored(evidence: &Evidence) -> Outcome {
+    let findings = evidence.findings(|fault| matches!(fault, Fault::OrdersNotStored(_)));
+    Outcome::of(findings, "no gateway reports an error")
+}

@@ -1,0 +1,63 @@
+//! Changes of the configuration and of trust while the gateway runs.
+//!
+//! Most settings are read from [`Config`] at each use, and need nothing here. A part that keeps a
+//! copy of a setting, or state that follows from it, is updated here.
+
+use bytes::Bytes;
+
+use crate::{Config, Gateway, GatewayId};
+
+impl Gateway {
+    /// Returns the signed topology advert of each other gateway. After a change of trust, the driver
+    /// verifies them again, and reports [`crate::Event::Distrusted`].
+    pub fn signed_topologies(&self) -> impl Iterator<Item = (&GatewayId, &Bytes)> {
+        let all = self.fabric.database.signed_topologies();
+        all.filter(|(gateway, _)| **gateway != self.me.gateway)
+    }
+
+    pub(crate) fn on_reconfigured(&mut self, config: Config) {
+        let config = Config {
+            fabric: self.config.fabric.clone(),
+            region: self.config.region.clone(),
+            gateway: self.config.gateway.clone(),
+            incarnation: self.config.incarnation,
+            origin_key: self.config.origin_key,
+            ..config
+        };
+        let before = std::mem::replace(&mut self.config, config);
+        self.reconfigure_subscriptions();
+        self.reconfigure_hints(&before);
+        self.reconfigure_dialing();
+        self.apply_limits();
+        if self.config.audit != before.audit {
+            // The open entries belong in the log as it was configured when they began.
+            self.write_audit(std::time::Duration::MAX);
+            self.traffic.account.records_mut().set_audit(self.config.audit);
+        }
+        if self.config.costs != before.costs {
+            self.peers.next_cost_review = self.now.mono;
+        }
+        // Routes, queue groups and adverts follow from our place in the topology.
+        self.fabric.stale.ours = true;
+    }
+
+    fn apply_limits(&mut self) {
+        let limits = &self.config.limits;
+        self.traffic.queues.set_limit(limits.queue_bytes_max);
+        self.fabric.database.set_limit(limits.gateways_max);
+        self.hints.store.set_limit(limits.gateways_max);
+    }
+
+    /// Forgets gateways at once. Until their adverts expired, their keys would still prove messages
+    /// that other gateways carry here, and they would be dialled and reported as missing.
+    pub(crate) fn on_distrusted(&mut self, gateways: &[GatewayId]) {
+        for gateway in gateways.iter().filter(|gateway| **gateway != self.me.gateway) {
+            if let Some(region) = self.fabric.database.region_of(gateway) {
+                self.members.forget_of_region(gateway, region);
+            }
+            self.fabric.database.forget(gateway);
+            self.fabric.stale.all = true;
+        }
+        self.members.dialing.wake();
+    }
+}

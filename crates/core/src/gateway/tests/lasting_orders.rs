@@ -1,0 +1,121 @@
+//! Orders that are stored for the next start, and orders without an end.
+
+use super::{hinted::hear, *};
+use crate::{FOREVER, ORDERS_MAX, Order, OrderGiven, Orders, Stop, StoredOrder};
+
+const DAY: u64 = 86_400;
+
+fn alice() -> Stop {
+    Stop::Caller { caller: "choria=alice".parse().unwrap() }
+}
+
+fn give(bench: &mut Bench, stop: Stop, is_stop: bool, lasts: Option<Duration>) -> Vec<Action> {
+    let (by, reason) = ("root".to_owned(), String::new());
+    let order = Box::new(OrderGiven { stop, is_stop, by, reason, lasts });
+    bench.handle(Event::Ordered { order })
+}
+
+fn holds(gateway: &Gateway) -> usize {
+    gateway.orders().iter().filter(|view| view.holds).count()
+}
+
+/// Returns `eu-1` with these stored orders, this many seconds after the first start.
+fn restarted(orders: Vec<StoredOrder>, seconds: u64) -> Bench {
+    let gateway = Gateway::new(config("eu", "eu-1"), 1, at(seconds));
+    let mut bench = Bench { gateway, seconds, sent: Vec::new() };
+    bench.handle(Event::OrdersRestored { orders });
+    bench.handle(Event::BrokerUp(broker()));
+    bench.link("us-1", "us");
+    bench
+}
+
+fn hear_sibling(bench: &mut Bench, order: Order, version: u64) {
+    let mut advert = advert("eu-2", "eu", AdvertContent::Orders(Orders { orders: vec![order] }));
+    (advert.draft.stamp.version, advert.draft.made) = (version, Some(at(bench.seconds).unix));
+    hear(bench, vec![advert]);
+}
+
+fn advertised(actions: &[Action]) -> Vec<Order> {
+    let orders = actions.iter().rev().find_map(|action| match action {
+        Action::Originate { draft: AdvertDraft { content: AdvertContent::Orders(all), .. } } => {
+            Some(all.orders.clone())
+        }
+        _ => None,
+    });
+    orders.unwrap_or_default()
+}
+
+#[test]
+fn stored_orders_hold_after_a_restart_until_their_end() {
+    let mut bench = Bench::new();
+    give(&mut bench, alice(), true, Some(FOREVER));
+    give(&mut bench, Stop::Link { with: "us".parse().unwrap() }, true, None);
+    let stored = bench.gateway.stored_orders();
+    assert_eq!(holds(&restarted(stored.clone(), DAY).gateway), 2);
+    assert_eq!(holds(&restarted(stored, 400 * DAY).gateway), 1);
+}
+
+#[test]
+fn a_clock_that_starts_in_1970_loses_no_stored_order() {
+    let mut bench = Bench::new();
+    give(&mut bench, alice(), true, None);
+    let orders = bench.gateway.stored_orders();
+    let mut gateway = Gateway::new(config("eu", "eu-1"), 1, Now::default());
+    gateway.handle(Event::OrdersRestored { orders: orders.clone() }, Now::default());
+    assert_eq!((holds(&gateway), gateway.stored_orders()), (1, orders));
+}
+
+#[test]
+fn a_gateway_that_was_off_for_a_year_does_not_revive_a_lifted_halt() {
+    let mut bench = Bench::new();
+    give(&mut bench, alice(), true, Some(FOREVER));
+    let before_the_lift = bench.gateway.stored_orders();
+    give(&mut bench, alice(), false, None);
+    let mut stayed = restarted(bench.gateway.stored_orders(), 365 * DAY);
+    let mut was_off = restarted(before_the_lift, 365 * DAY);
+    let only = |bench: &Bench| bench.gateway.stored_orders().remove(0).order;
+    let (lift, renewed_halt) = (only(&stayed), only(&was_off));
+    hear_sibling(&mut stayed, renewed_halt, 1);
+    hear_sibling(&mut was_off, lift, 1);
+    assert_eq!((holds(&stayed.gateway), holds(&was_off.gateway)), (0, 0));
+}
+
+/// A gateway of 0.1.0 keeps an order for 30 days, and takes it again only with a later time.
+#[test]
+fn a_halt_without_an_end_is_renewed_for_older_gateways() {
+    let mut bench = Bench::new();
+    let mut last = advertised(&give(&mut bench, alice(), true, Some(FOREVER))).remove(0);
+    for _ in 0..4 {
+        let renewed = advertised(&bench.wait(16 * DAY)).remove(0);
+        assert!(renewed.made > last.made && renewed.is_forever(), "{renewed:?}");
+        last = renewed;
+    }
+}
+
+#[test]
+fn the_shortened_copy_of_an_older_sibling_does_not_end_a_halt() {
+    let mut bench = Bench::new();
+    let halt = advertised(&give(&mut bench, alice(), true, Some(FOREVER))).remove(0);
+    let short = Order { until: at(30 * DAY).unix, ..halt.clone() };
+    for copies in [[short.clone(), halt.clone()], [halt, short]] {
+        let mut bench = Bench::new();
+        (1..).zip(copies).for_each(|(version, copy)| hear_sibling(&mut bench, copy, version));
+        bench.wait(40 * DAY);
+        assert_eq!(holds(&bench.gateway), 1);
+    }
+}
+
+#[test]
+fn older_gateways_get_the_halts_before_the_lifts() {
+    let mut bench = Bench::new();
+    let caller = |number| Stop::Caller { caller: format!("choria=c{number:03}").parse().unwrap() };
+    for number in 0..ORDERS_MAX {
+        give(&mut bench, caller(number), true, None);
+        if number < ORDERS_MAX - 3 {
+            give(&mut bench, caller(number), false, None);
+        }
+    }
+    let orders = advertised(&bench.wait(1));
+    assert_eq!(orders.len(), ORDERS_MAX);
+    assert!(orders[..3].iter().all(|order| order.is_stop));
+}

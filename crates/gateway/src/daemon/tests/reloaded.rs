@@ -1,0 +1,126 @@
+//! Reloads of the configuration file.
+
+use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
+
+use antiphon_admin::{Fault, ReloadOutcome, ReloadQuery};
+
+use super::*;
+use crate::config;
+
+const FILE: &str = r#"
+fabric = "acme"
+region = "eu"
+broker = { servers = ["nats://localhost:4222"] }
+export = { collectives = ["mcollective"] }
+policy = { file = "policy.toml" }
+[link]
+listen = "0.0.0.0:7440"
+advertise = "eu-1.example.net:7440"
+tls = { certificate = "gw.pem", key = "gw-key.pem", ca = "ca.pem" }
+[admin]
+listen = "unix:admin.sock"
+"#;
+
+impl Fabric {
+    /// Starts `eu-1` from [`FILE`].
+    async fn from_file() -> Self {
+        let mut fabric = Self::of(&[]).await;
+        fabric.authority.issue("gw", &["antiphon://acme/eu/eu-1"], &[]);
+        fabric.write("policy.toml", "[default]");
+        let file = fabric.write("gateway.toml", FILE);
+        Box::pin(fabric.start_with(config::check(&file).unwrap())).await;
+        fabric
+    }
+
+    fn write(&self, name: &str, text: &str) -> PathBuf {
+        let path = self.authority.folder().join(name);
+        fs::write(&path, text).unwrap();
+        path
+    }
+
+    async fn reload(&self, dry_run: bool) -> ReloadOutcome {
+        let query = ReloadQuery { dry_run, by: "ops".to_owned() };
+        self.gateways["eu-1"].reloads().reload(query).await.unwrap()
+    }
+
+    async fn exports(&self) -> usize {
+        self.report("eu-1").await.daemon.settings.collectives.len()
+    }
+}
+
+fn with_web() -> String {
+    FILE.replace(r#"["mcollective"]"#, r#"["mcollective", "web"]"#)
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_files_are_reported_until_a_reload_applies_them() {
+    let fabric = Fabric::from_file().await;
+    fabric.write("gateway.toml", &with_web());
+    fabric.write("policy.toml", QUIET);
+    let is_unapplied = |fault: &&Fault<'_>| {
+        matches!(fault, Fault::ConfigNotApplied { .. } | Fault::PolicyNotApplied(_))
+    };
+    let unapplied = |report: &Report| report.faults().iter().filter(is_unapplied).count();
+    fabric.until("reports both files", |report| unapplied(report) == 2).await;
+    let tried = fabric.reload(true).await;
+    assert!(tried.accepted && tried.policy_changed, "{tried:?}");
+    assert_eq!(fabric.exports().await, 1, "a dry run changes nothing");
+
+    let outcome = fabric.reload(false).await;
+    assert_eq!(outcome, tried);
+    assert_eq!(outcome.changes[0].key, "export.collectives");
+    let report = fabric.report("eu-1").await;
+    assert_eq!((fabric.exports().await, accept_rules(&report), unapplied(&report)), (2, 1, 0));
+    assert_eq!(fabric.reload(false).await.changes, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_configuration_changes_nothing_but_the_policy() {
+    let needs_restart = with_web().replace("0.0.0.0:7440", "0.0.0.0:7441");
+    let invalid = with_web() + "[limits]\nhops = 0\n";
+    for (text, is_invalid) in [(needs_restart, false), (invalid, true)] {
+        let fabric = Fabric::from_file().await;
+        fabric.write("gateway.toml", &text);
+        fabric.write("policy.toml", QUIET);
+        let outcome = fabric.reload(false).await;
+        assert!(!outcome.accepted && outcome.policy_changed, "{outcome:?}");
+        assert_eq!(
+            outcome.problems.iter().any(|text| text.contains(":14: limits.hops")),
+            is_invalid
+        );
+        assert_eq!(outcome.restart_keys().eq(["link.listen"]), !is_invalid);
+        let report = fabric.report("eu-1").await;
+        assert_eq!((fabric.exports().await, accept_rules(&report)), (1, 1));
+        assert_eq!(report.daemon.files.config.unwrap().invalid, is_invalid);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_policy_file_that_is_being_written_does_not_allow_everything() {
+    let fabric = Fabric::from_file().await;
+    fabric.write("policy.toml", QUIET);
+    assert!(fabric.reload(false).await.policy_changed);
+    fabric.write("policy.toml", "");
+    let outcome = fabric.reload(false).await;
+    assert!(!outcome.accepted && outcome.problems[0].contains("is empty"), "{outcome:?}");
+    assert_eq!(accept_rules(&*fabric.report("eu-1").await), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_certificate_with_another_name_needs_a_restart() {
+    let fabric = Fabric::from_file().await;
+    fabric.authority.issue("gw", &["antiphon://acme/eu/eu-9"], &[]);
+    let outcome = fabric.reload(false).await;
+    assert!(!outcome.accepted && outcome.restart_keys().eq(["gateway"]), "{outcome:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_socket_is_open_to_other_users_only_while_they_have_rights() {
+    let fabric = Fabric::from_file().await;
+    for (rights, mode) in [("rights = { 1004 = ['read'] }", 0o666), ("", 0o600)] {
+        fabric.write("gateway.toml", &format!("{FILE}{rights}"));
+        assert!(fabric.reload(false).await.accepted);
+        let socket = fabric.authority.folder().join("admin.sock").metadata().unwrap();
+        assert_eq!(socket.permissions().mode() & 0o777, mode);
+    }
+}

@@ -1,0 +1,105 @@
+//! Puts a new configuration in force. All that can fail was done before, so the change is whole, and
+//! no message is handled in between.
+
+use std::sync::Arc;
+
+use antiphon_admin::{ReloadOutcome, ReloadQuery, UnappliedConfig, Use};
+use antiphon_core::{Event, policy::Policy};
+use antiphon_identity::Names;
+use tokio::sync::{mpsc, oneshot};
+
+use super::{PolicyOrder, Shell, ShellGone, TaskSlot, trust::TrustChange};
+use crate::{
+    config::Config,
+    credentials::{tls_files::LoadedCredentials, vouch::Voucher},
+};
+
+/// Limit for reloads that wait. Callers wait while the queue is full.
+const RELOADS_LEN_MAX: usize = 4;
+
+/// A request for a reload, and the channel for its result.
+pub(crate) type ReloadOrder = (ReloadQuery, oneshot::Sender<ReloadOutcome>);
+
+/// A handle that makes the gateway read its files again. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Reloads(mpsc::Sender<ReloadOrder>);
+
+/// The tasks that a reload starts or replaces.
+pub(crate) struct Reloadable {
+    pub(crate) orders: Reloads,
+    /// The task that watches the files of `[vouch]`.
+    pub(crate) vouch: TaskSlot,
+}
+
+/// A configuration that has been checked, with all that was read for it.
+pub(crate) struct NewConfig {
+    pub(crate) config: Arc<Config>,
+    pub(crate) loaded: LoadedCredentials,
+    pub(crate) names: Arc<Names>,
+    /// The policy; `None`: the one in force stays.
+    pub(crate) policy: Option<PolicyOrder>,
+}
+
+impl Reloads {
+    pub(crate) fn new() -> (Self, mpsc::Receiver<ReloadOrder>) {
+        let (orders, receiver) = mpsc::channel(RELOADS_LEN_MAX);
+        (Self(orders), receiver)
+    }
+
+    /// Reads the configuration and the policy again, and applies them unless this is a dry run.
+    ///
+    /// # Errors
+    /// Returns an error if the shell has ended.
+    pub async fn reload(&self, query: ReloadQuery) -> Result<ReloadOutcome, ShellGone> {
+        let (sender, outcome) = oneshot::channel();
+        self.0.send((query, sender)).await.map_err(|_| ShellGone)?;
+        outcome.await.map_err(|_| ShellGone)
+    }
+}
+
+impl Shell {
+    pub(crate) fn reconfigure(&mut self, new: NewConfig) {
+        let NewConfig { config, loaded, names, policy } = new;
+        self.config = Arc::clone(&config);
+        self.answers.configure(&config);
+        self.start_verifying();
+        self.state.policy.file = self.policy_file();
+        if let Some(policy) = policy {
+            self.on_policy_order(policy);
+        }
+        self.member.reach = config.reach;
+        self.replace_trust(loaded.credentials.clone(), names, TrustChange::Reload);
+        self.watch_link_files(&loaded);
+        self.state.troubles.retain_seeds(&config.seeds);
+        self.drive(Event::Reconfigured { config: Box::new(config.core(self.member.incarnation)) });
+    }
+
+    /// Verifies callers, and signs for them, as the configuration in force states.
+    pub(crate) fn start_verifying(&mut self) {
+        self.verifiers.renew(self.config.policy.callers.clone());
+        let Some(vouching) = self.config.vouch.clone() else {
+            self.certificates.remove(Use::Vouch);
+            self.reloadable.vouch.replace(async {});
+            return self.verifiers.vouch_with(None);
+        };
+        let (voucher, following) = Voucher::start(vouching, self.certificates.clone());
+        self.reloadable.vouch.replace(following);
+        self.verifiers.vouch_with(Some(voucher));
+    }
+
+    /// Returns a copy of the policy in force.
+    pub(crate) fn policy_in_force(&mut self) -> Policy {
+        self.core.policy().clone()
+    }
+
+    /// Notes how the configuration file differs from the one in force, for reports.
+    pub(crate) fn on_config_file(&mut self, unapplied: Option<UnappliedConfig>) {
+        self.state.files.config = unapplied;
+    }
+
+    /// Notes the content of the policy file, for reports; `None`: it is invalid.
+    pub(crate) fn on_policy_file(&mut self, policy: Option<Policy>) {
+        self.state.files.policy_changed = policy.as_ref() != Some(self.core.policy());
+        self.state.policy_on_disk = policy;
+    }
+}

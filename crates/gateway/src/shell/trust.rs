@@ -1,0 +1,179 @@
+//! The trust in other gateways: the CAs, their revocation lists, and the rules by which certificates
+//! name regions. [`Shell::replace_trust`] is the only place where it changes.
+
+use std::sync::Arc;
+
+use antiphon_admin::Use;
+use antiphon_core::{Event, GatewayId, Hello, LinkOrder};
+use antiphon_identity::{
+    CertificateDer, Credentials, Date, IdentityError, Names, Purpose, UnixTime, vault::KeeperTarget,
+};
+use tokio::sync::{mpsc, watch};
+
+use super::{Shell, TaskSlot};
+use crate::{
+    credentials::{
+        notary::Notary,
+        renewal::{Files, Renewal},
+        tls_files::LoadedCredentials,
+    },
+    environment::enrolment_check,
+    link::{LinkCommand, LinkTls},
+};
+
+/// Limit for renewed credentials that wait for the shell.
+const RENEWALS_LEN_MAX: usize = 1;
+
+/// The parts besides the notary that depend on trust.
+pub(crate) struct TrustUsers {
+    /// The settings for handshakes; `None` in a simulated network, where no files are watched.
+    pub(crate) handshakes: Option<watch::Sender<LinkTls>>,
+    /// The task that watches the files of `[link] tls`.
+    pub(crate) renewal: TaskSlot,
+    /// The files that Vault renews.
+    pub(crate) enrolment: Option<KeeperTarget>,
+}
+
+/// The cause of a change of trust.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TrustChange {
+    /// The watched files have changed, which may be one step of a renewal at all gateways.
+    Files,
+    /// An operator has applied a configuration.
+    Reload,
+}
+
+impl Shell {
+    /// Watches the files of the configuration in force, whose content `loaded` is in use. Renewals
+    /// of earlier files that still wait are discarded.
+    pub(crate) fn watch_link_files(&mut self, loaded: &LoadedCredentials) {
+        let (config, names) = (&self.config, self.notary.names());
+        let files = config.link.tls.files.clone();
+        if let Some(enrolment) = &self.trust_users.enrolment {
+            enrolment.replace(files.clone(), enrolment_check(config, Arc::clone(&names)));
+        }
+        if self.trust_users.handshakes.is_none() {
+            return self.certificates.configured(Use::Link, &files, &loaded.credentials);
+        }
+        let (region, gateway) = (config.region.to_string(), config.gateway.to_string());
+        let check = Renewal::same_identity(&names, region, gateway);
+        let files = Files::new((Use::Link, files), loaded, self.certificates.clone(), check);
+        let (shell, renewals) = mpsc::channel(RENEWALS_LEN_MAX);
+        self.inputs.renewals = renewals;
+        self.trust_users.renewal.replace(Renewal { files, shell }.run());
+    }
+
+    /// Starts to use renewed credentials. Earlier statements stay valid until the old certificate
+    /// expires, and are signed again at their next refresh.
+    pub(super) fn on_renewed(&mut self, credentials: Credentials) {
+        tracing::info!(not_after = %Date(credentials.not_after()), "certificate renewed");
+        self.replace_trust(credentials, self.notary.names(), TrustChange::Files);
+    }
+
+    /// Puts credentials and names in force for handshakes, statements, open links and known adverts.
+    pub(super) fn replace_trust(
+        &mut self,
+        credentials: Credentials,
+        names: Arc<Names>,
+        cause: TrustChange,
+    ) {
+        if let Some(handshakes) = &self.trust_users.handshakes {
+            handshakes.send_replace(LinkTls::new(&credentials, &names));
+        }
+        self.update_trust(&credentials);
+        let same = credentials.fingerprint() == self.notary.credentials().fingerprint();
+        self.notary.replace(credentials, names);
+        self.close_untrusted_links();
+        self.forget_untrusted_gateways(cause);
+        if !same {
+            self.state.open_links.renew_all(self.clock.now().unix);
+        }
+        self.publish_member();
+    }
+
+    /// Returns true if trust has changed, and a link that has just come up does not satisfy it. Its
+    /// handshake began before the change.
+    pub(super) fn is_outdated(
+        &self,
+        peer: &Hello,
+        chains: &[Vec<CertificateDer<'static>>],
+    ) -> bool {
+        let now = UnixTime::since_unix_epoch(self.clock.now().unix);
+        self.notary.renewals() > 0
+            && chains.iter().any(|chain| verify(&self.notary, peer, chain, now).is_err())
+    }
+
+    /// Closes the links to peers that are no longer trusted: at once if the certificate is revoked,
+    /// and otherwise unless the peer soon presents another one.
+    pub(super) fn close_untrusted_links(&mut self) {
+        let unix = self.clock.now().unix;
+        let (notary, now) = (&self.notary, UnixTime::since_unix_epoch(unix));
+        let check =
+            |peer: &Hello, chain: &[CertificateDer<'static>]| verify(notary, peer, chain, now);
+        let at_once = |error: &IdentityError| *error == IdentityError::Revoked;
+        for (link, gateway, error) in self.state.open_links.untrusted(unix, check, at_once) {
+            self.refused("link", error.kind(), &format!("{gateway}: {error}"));
+            let reason = format!("the peer's certificate is no longer trusted: {error}");
+            self.links.submit(LinkCommand::Order(LinkOrder::CloseLink { link, reason }));
+        }
+    }
+
+    /// Makes the core forget the gateways whose adverts no longer verify. While files are renewed,
+    /// only a revocation counts: a gateway may have a new certificate, and sign with it soon.
+    fn forget_untrusted_gateways(&mut self, cause: TrustChange) {
+        let revoked = IdentityError::Revoked.kind();
+        let counts = |kind| cause == TrustChange::Reload || kind == revoked;
+        let refused = self.core.signed_topologies().filter(|(_, sealed)| {
+            self.notary.open_advert((*sealed).clone()).is_err_and(|error| counts(error.kind()))
+        });
+        let gateways: Vec<GatewayId> = refused.map(|(gateway, _)| gateway.clone()).collect();
+        for gateway in &gateways {
+            tracing::warn!(%gateway, "this gateway is no longer trusted");
+            self.state.troubles.gone(gateway);
+        }
+        if !gateways.is_empty() {
+            self.drive(Event::Distrusted { gateways });
+        }
+    }
+}
+
+/// Checks a peer's certificate as a new link would: its CA must be trusted for its region, and it
+/// must still name the region and the gateway of the hello.
+fn verify(
+    notary: &Notary,
+    peer: &Hello,
+    chain: &[CertificateDer<'static>],
+    now: UnixTime,
+) -> Result<(), IdentityError> {
+    let chain = chain.split_first().ok_or(IdentityError::NoCertificate)?;
+    let (credentials, names) = (notary.credentials(), notary.names());
+    let (identity, _) =
+        credentials.trust().verify_member(&names, chain, now, Purpose::Statement)?;
+    identity.require_region(peer.region.as_str())?;
+    identity.require_gateway(peer.gateway.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_identity::CommonName;
+
+    use super::*;
+    use crate::testing::{Authority, hello};
+
+    #[test]
+    fn a_link_is_not_trusted_once_its_name_or_its_ca_belongs_to_another_region() {
+        let (ours, theirs) = (Authority::new(), Authority::named("theirs"));
+        let chain = theirs.issue("us-1", &[], &["gw.example.net"]).load().unwrap().chain().to_vec();
+        let verdict = |name_of: &str, ca_of: &str| {
+            let mut files = ours.issue("eu-1", &["antiphon://acme/eu/eu-1"], &[]);
+            files.region_cas = [(ca_of.to_owned(), theirs.folder().join("ca.pem"))].into();
+            let names = [(name_of.to_owned(), vec!["gw.example.net".to_owned()])].into();
+            let names = Arc::new(Names::new("acme", &names, CommonName::Ignored).unwrap());
+            let notary = Notary::new("acme".parse().unwrap(), names, files.load().unwrap());
+            verify(&notary, &hello("us-1"), &chain, UnixTime::now())
+        };
+        assert_eq!(verdict("us", "us"), Ok(()));
+        assert!(matches!(verdict("us", "ap"), Err(IdentityError::ForeignCa { .. })));
+        assert!(matches!(verdict("ap", "ap"), Err(IdentityError::RegionMismatch { .. })));
+    }
+}
