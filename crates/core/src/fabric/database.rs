@@ -108,6 +108,7 @@ impl Database {
     /// Changes the limit on gateways. Adverts beyond a lower limit stay until room is needed.
     pub(crate) fn set_limit(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
+        self.lost.set_limit(gateways_max);
     }
 
     /// Returns the signed bytes of every gateway's topology.

@@ -43,6 +43,10 @@ impl LostRegions {
         Self { regions: ExpiringMap::default(), regions_max }
     }
 
+    pub(crate) fn set_limit(&mut self, regions_max: usize) {
+        self.regions_max = regions_max;
+    }
+
     /// Keeps the last adverts of a gateway that has fallen silent.
     pub(crate) fn add(&mut self, region: RegionId, last: LostRegion, heard: Duration) {
         let mut lost = self.regions.remove(&region).unwrap_or_default();

@@ -44,6 +44,10 @@ impl Settling {
         Self { poll, pause: poll, unsettled_until: None, has_connected: false, hastens_at }
     }
 
+    pub(crate) fn set_poll(&mut self, poll: Duration) {
+        self.poll = poll;
+    }
+
     /// Handles a new connection to the broker. If one was lost before, the nodes have probably lost
     /// theirs too. The first connection only repeats readings sooner, because a gateway usually
     /// restarts alone.

@@ -178,7 +178,7 @@ impl Gateway {
             return;
         }
         self.hints.local.reconfigure(export, &hints.identities, hints.poll);
-        self.hints.settling = Settling::new(hints.poll);
+        self.hints.settling.set_poll(hints.poll);
         self.hints.outdated = self.hints.reading.is_some();
         self.hints.next_read = self.hints.next_read.map(|_| self.now.mono);
         self.hints.dirty = (0..self.hints.layout.len()).collect();
