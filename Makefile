@@ -16,6 +16,8 @@ WAN_FLAGS ?=
 ANTIPHON ?=
 # More arguments for the benchmark harness, for example --quick or a part of a name.
 BENCH_FLAGS ?=
+# The time for each fuzz target.
+FUZZ_SECONDS ?= 600
 # The cargo profile of packages and images: release or dev.
 PROFILE ?= release
 # The name and tag in the container image's file.
@@ -177,6 +179,11 @@ test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of 
 test-choria: build ## test: Test events with Choria's own server and tools, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
 	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored choria_shows --nocapture
+
+.PHONY: fuzz
+# Not part of .ci/run: it compiles with instrumentation, and each target takes FUZZ_SECONDS.
+fuzz: ## test: Fuzz the readers of untrusted bytes and stored files (FUZZ_TARGETS selects some)
+	CARGO="$(CARGO)" tests/fuzz/run $(FUZZ_SECONDS) $(FUZZ_TARGETS)
 
 .PHONY: test-causes
 test-causes: ## test: Make 20 faults in running fabrics: `antiphon check` must name the cause of each first
