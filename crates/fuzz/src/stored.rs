@@ -43,7 +43,10 @@ pub(crate) fn recording(bytes: &[u8], meter: Meter) -> bool {
 }
 
 pub(crate) fn recording_seeds() -> Vec<Vec<u8>> {
-    vec![include_bytes!("../seeds/recording.jsonl").to_vec()]
+    let recording = include_str!("../seeds/recording.jsonl");
+    // A time to which nothing can be added.
+    let late = recording.replace(r#""mono":{"secs":1,"#, r#""mono":{"secs":18446744073709551615,"#);
+    vec![recording.into(), late.into()]
 }
 
 /// Restores the run of a playbook, as `antiphon playbook resume` does.

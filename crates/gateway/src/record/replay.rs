@@ -1,10 +1,17 @@
 //! Replays a recording with a new state machine.
 
-use std::io::{self, BufRead, Split};
+use std::{
+    io::{self, BufRead, Split},
+    time::Duration,
+};
 
 use antiphon_core::{Action, Event, Gateway, Now};
 
 use super::{Begin, End, FORMAT, Line, digest, kinds};
+
+/// The latest time in a recording: the year 10000. The state machine adds periods to the time, which
+/// must not overflow.
+const TIME_MAX: Duration = Duration::from_secs(253_402_300_800);
 
 /// A recording that is being replayed, event by event.
 #[derive(Debug)]
@@ -75,7 +82,7 @@ impl<R: BufRead> Replay<R> {
     pub fn new(input: R) -> Result<Self, ReplayError> {
         let mut lines = input.split(b'\n');
         let first = lines.next().ok_or(ReplayError::NoBeginning)??;
-        let begin = match serde_json::from_slice(&first) {
+        let begin = match parse(&first) {
             Ok(Line::Begin(begin)) => *begin,
             Ok(Line::Turn { .. } | Line::End(_)) => return Err(ReplayError::NoBeginning),
             Err(source) => return Err(foreign(&first, source)),
@@ -113,7 +120,7 @@ impl<R: BufRead> Replay<R> {
     /// Returns an error if a line is invalid, unless it is the last.
     pub fn step(&mut self) -> Result<Option<Step>, ReplayError> {
         let Some(line) = self.lines.next() else { return Ok(None) };
-        match serde_json::from_slice(&line?) {
+        match parse(&line?) {
             Ok(Line::Turn { now, event, kinds, digest, .. }) => {
                 Ok(Some(self.turn(now, *event, kinds, &digest)))
             }
@@ -141,6 +148,19 @@ impl<R: BufRead> Replay<R> {
         let recorded = (!same).then_some(recorded);
         Step { number: self.number, now, event, actions, recorded }
     }
+}
+
+fn parse(bytes: &[u8]) -> Result<Line, serde_json::Error> {
+    let line: Line = serde_json::from_slice(bytes)?;
+    let now = match &line {
+        Line::Begin(begin) => Some(begin.now),
+        Line::Turn { now, .. } => Some(*now),
+        Line::End(_) => None,
+    };
+    if now.is_some_and(|now| now.mono.max(now.unix) > TIME_MAX) {
+        return Err(serde::de::Error::custom("its time is after the year 9999"));
+    }
+    Ok(line)
 }
 
 /// Returns the error for a first line that is invalid or has another format.
