@@ -287,6 +287,38 @@ mod tests {
     }
 
     #[test]
+    fn changed_hardware_counts_but_its_usage_does_not() {
+        let json = |total: u32, used: u32, mount: &str| {
+            format!(
+                r#"{{"memory":{{"system":{{"total_bytes":{total},"used_bytes":{used}}}}},"mountpoints":{{"{mount}":{{"capacity":"{used}%","size":"9 GiB"}}}}}}"#
+            )
+        };
+        let yaml = |total: u32, used: u32, mount: &str| {
+            format!(
+                "memory:\n  system:\n    total_bytes: {total}\n    used_bytes: {used}\n\
+                 mountpoints:\n  \"{mount}\":\n    capacity: {used}%\n    options:\n    - rw\n"
+            )
+        };
+        let file = |facts: String| {
+            let content = gzip(&facts);
+            format!(r#"{{"protocol":"choria:registration:filecontent:1","zcontent":"{content}"}}"#)
+        };
+        type Form<'a> = &'a dyn Fn(u32, u32, &str) -> String;
+        let forms: [Form<'_>; 3] = [
+            &|total, used, mount| plain(&format!(r#"{{"facts":{}}}"#, json(total, used, mount))),
+            &|total, used, mount| file(json(total, used, mount)),
+            &|total, used, mount| file(yaml(total, used, mount)),
+        ];
+        for form in forms {
+            let first = digest(&form(8, 1, "/srv"));
+            assert_eq!(digest(&form(8, 2, "/srv")), first, "other usage");
+            assert_ne!(digest(&form(16, 1, "/srv")), first, "more memory");
+            assert_ne!(digest(&form(8, 1, "/data")), first, "another file system");
+            assert_eq!(digest(&form(8, 1, "/run/user/0")), digest(&form(8, 1, "/run/user/7")));
+        }
+    }
+
+    #[test]
     fn all_of_other_data_counts() {
         assert_ne!(digest("{\"a\":1}"), digest("{\"a\":2}"));
         assert_ne!(digest("plain text"), digest("other text"));
