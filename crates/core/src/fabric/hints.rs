@@ -8,7 +8,7 @@ mod settling;
 mod store;
 
 pub(crate) use self::{
-    duplicates::{DuplicateFinder, DuplicateIdentity, Suspect},
+    duplicates::{DuplicateFinder, DuplicateIdentity, Proof, Suspect},
     layout::Layout,
     local::Local,
     settling::{NodeCounts, Settling},

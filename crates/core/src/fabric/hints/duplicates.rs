@@ -5,6 +5,10 @@
 //! regions certainly have it. If neither gateway knows its name, only its hash, the brokers are
 //! read again to find the name.
 //!
+//! A node that has moved is in both regions' hints until the old region reads its brokers again. So
+//! a region that learns of a duplicate reads them, and does not answer for that identity until then.
+//! The alarm needs the own reading, and an answer after it.
+//!
 //! Cost: a question for about every hundredth identity. Identities are compared by hashes of 64
 //! bits, which may collide.
 
@@ -30,6 +34,8 @@ const FIRST: Duration = Duration::from_secs(1);
 const PACE: Duration = Duration::from_millis(10);
 /// Interval between questions about a duplicate.
 const AGAIN: Duration = Duration::from_secs(60);
+/// The same for one that is not yet certain.
+const SOON_AGAIN: Duration = Duration::from_secs(2);
 /// Time after its last confirmation for which a duplicate is kept.
 const EXPIRY: Duration = Duration::from_secs(200);
 /// Time to look for a name before the alarm is raised without it.
@@ -70,6 +76,17 @@ pub(crate) struct Step {
     due: Duration,
 }
 
+/// The evidence that two regions have an identity at the same time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Proof {
+    /// Our hints have it, but they may be out of date.
+    None,
+    /// Our brokers were read after the other region had it.
+    Ours,
+    /// After that, the other region answered that it still has it.
+    Both,
+}
+
 /// An identity that two regions have.
 #[derive(Clone, Debug)]
 pub(crate) struct DuplicateIdentity {
@@ -78,6 +95,7 @@ pub(crate) struct DuplicateIdentity {
     pub(crate) gateway: GatewayId,
     /// The name; empty while it is not known.
     pub(crate) name: String,
+    pub(crate) proof: Proof,
     since: Duration,
     confirmed: Duration,
     ask_at: Duration,
@@ -102,8 +120,15 @@ impl DuplicateFinder {
         self.wake_by(due);
     }
 
-    /// Schedules comparisons, because the identities of our region have changed.
-    pub(crate) fn on_own_nodes(&mut self, now: Duration) {
+    /// Schedules comparisons, because a reading that began at `began` has ended. The next review
+    /// removes the duplicates that it did not show.
+    pub(crate) fn on_own_nodes(&mut self, began: Duration, now: Duration) {
+        for duplicate in self.found.values_mut() {
+            if duplicate.proof == Proof::None && duplicate.since <= began {
+                (duplicate.proof, duplicate.ask_at) = (Proof::Ours, now);
+                self.wake = Some(now);
+            }
+        }
         for due in self.compare.values_mut() {
             *due = (*due).min(now + FIRST);
         }
@@ -177,7 +202,8 @@ impl DuplicateFinder {
         let mut asked = std::mem::take(&mut self.matches);
         for ((_, identity), duplicate) in &mut self.found {
             if duplicate.ask_at <= now {
-                duplicate.ask_at = now + AGAIN;
+                let is_certain = duplicate.proof == Proof::Both;
+                duplicate.ask_at = now + if is_certain { AGAIN } else { SOON_AGAIN };
                 let of_one = asked.entry((duplicate.gateway.clone(), duplicate.collective.clone()));
                 of_one.or_default().insert(*identity, duplicate.name.clone());
             }
@@ -185,8 +211,14 @@ impl DuplicateFinder {
         asked
     }
 
-    /// Records an identity that this region certainly has, as ours does.
-    pub(crate) fn on_confirmed(&mut self, region: &RegionId, suspect: Suspect<'_>, now: Duration) {
+    /// Records an identity that this region has, as ours does. A new one begins with `proof`.
+    pub(crate) fn on_confirmed(
+        &mut self,
+        region: &RegionId,
+        suspect: Suspect<'_>,
+        proof: Proof,
+        now: Duration,
+    ) {
         let Suspect { gateway, collective, identity, name } = suspect;
         let key = (region.clone(), identity);
         if self.found.len() >= DUPLICATES_MAX && !self.found.contains_key(&key) {
@@ -196,17 +228,36 @@ impl DuplicateFinder {
             collective: collective.clone(),
             gateway: gateway.clone(),
             name: String::new(),
+            proof,
             since: now,
             confirmed: now,
-            ask_at: now + AGAIN,
+            ask_at: now + SOON_AGAIN,
             raised: None,
         });
-        (duplicate.confirmed, duplicate.ask_at) = (now, now + AGAIN);
+        duplicate.confirmed = now;
+        if duplicate.proof == Proof::Both {
+            duplicate.ask_at = now + AGAIN;
+        }
         duplicate.gateway.clone_from(gateway);
         if duplicate.name.is_empty() {
             name.clone_into(&mut duplicate.name);
         }
         self.wake_by(now);
+    }
+
+    /// Records that a region has answered that it has an identity.
+    pub(crate) fn on_answered(&mut self, region: &RegionId, identity: IdentityHash) {
+        if let Some(duplicate) = self.found.get_mut(&(region.clone(), identity))
+            && duplicate.proof == Proof::Ours
+        {
+            duplicate.proof = Proof::Both;
+        }
+    }
+
+    /// Returns the identities for which our brokers have to be read again.
+    pub(crate) fn unread(&self) -> BTreeSet<IdentityHash> {
+        let unread = self.found.iter().filter(|(_, duplicate)| duplicate.proof == Proof::None);
+        unread.map(|((_, identity), _)| *identity).collect()
     }
 
     /// Removes the duplicates for which `stays` returns false, and returns them with their regions.
@@ -288,8 +339,12 @@ impl DuplicateIdentity {
         self.confirmed + EXPIRY <= now
     }
 
-    /// Returns the name for the alarm, or `None` while the name is still looked for.
+    /// Returns the name for the alarm, or `None` while the duplicate is not certain, or the name
+    /// is still looked for.
     pub(crate) fn title(&self, identity: IdentityHash, now: Duration) -> Option<String> {
+        if self.proof != Proof::Both {
+            return None;
+        }
         if !self.name.is_empty() {
             return Some(self.name.clone());
         }

@@ -5,7 +5,8 @@ use antiphon_wire::{Collective, Identity};
 
 use crate::{
     Alarm, Control, Gateway, GatewayId, IdentityHash, NodeQuery, QUERIED_NODES_MAX, QueriedNode,
-    RegionId, fabric::hints::Suspect,
+    RegionId,
+    fabric::hints::{Proof, Suspect},
 };
 
 /// Number of identities that are compared in one step. A step takes about a tenth of a millisecond.
@@ -19,7 +20,13 @@ impl Gateway {
             return;
         }
         self.compare_some();
-        for ((gateway, collective), nodes) in self.hints.duplicates.take_questions(self.now.mono) {
+        self.review_duplicates();
+        let mut questions = self.hints.duplicates.take_questions(self.now.mono);
+        if self.is_unsure_of_nodes() {
+            // A question claims that we have the node, and the other region would ask us about it.
+            questions.clear();
+        }
+        for ((gateway, collective), nodes) in questions {
             let nodes = nodes.into_iter();
             let nodes = nodes.map(|(identity, name)| QueriedNode { identity, name, held: true });
             let nodes: Vec<QueriedNode> = nodes.collect();
@@ -28,7 +35,6 @@ impl Gateway {
                 self.send_towards(&gateway, Control::NodeQuery(call));
             }
         }
-        self.review_duplicates();
         self.hints.duplicates.plan(self.now.mono);
     }
 
@@ -112,7 +118,9 @@ impl Gateway {
             name: self.hints.duplicates.name_of(called.identity).to_owned(),
             held,
         };
-        let nodes = call.nodes.iter().zip(held).map(answer).collect();
+        let unread = self.hints.duplicates.unread();
+        let nodes = call.nodes.iter().zip(held).map(answer);
+        let nodes = nodes.filter(|node| !node.held || !unread.contains(&node.identity)).collect();
         let answer = self.node_query(&call.from, &call.collective, nodes);
         self.send_towards(&call.from, Control::NodeQueryAnswer(answer));
     }
@@ -132,6 +140,10 @@ impl Gateway {
         });
         self.clear_duplicate_alarms(over);
         self.record_duplicates(&answer);
+        let Some((region, _)) = self.fabric.database.topology(&answer.from) else { return };
+        for node in answer.nodes.iter().filter(|node| node.held) {
+            self.hints.duplicates.on_answered(region, node.identity);
+        }
     }
 
     fn pass_on(&mut self, call: NodeQuery, as_what: fn(NodeQuery) -> Control) {
@@ -139,9 +151,16 @@ impl Gateway {
         self.relay(&to, limit, |limit| as_what(NodeQuery { limit, ..call }));
     }
 
+    /// Returns true if a sibling reads the brokers. This gateway then knows which nodes it has seen,
+    /// but not which of them have left since, so it leaves duplicates to that sibling.
+    fn is_unsure_of_nodes(&self) -> bool {
+        self.config.hints.monitors && !self.hints.reads()
+    }
+
     fn holds(&self, call: &NodeQuery, node: &QueriedNode) -> bool {
         let known = self.hints.local.get(&call.collective);
-        known.is_some_and(|known| known.holds(node.identity))
+        (!self.is_unsure_of_nodes() || self.is_sibling(&call.from))
+            && known.is_some_and(|known| known.holds(node.identity))
     }
 
     /// Records the nodes that another region certainly has and that our region has too.
@@ -151,6 +170,8 @@ impl Gateway {
         if *region == self.me.region || self.is_native(region) {
             return;
         }
+        // Without monitors, the brokers cannot be read again.
+        let proof = if self.config.hints.monitors { Proof::None } else { Proof::Ours };
         let region = region.clone();
         for called in &call.nodes {
             if called.held && self.holds(call, called) {
@@ -159,15 +180,15 @@ impl Gateway {
                 let name = if is_its_name { called.name.as_str() } else { "" };
                 let (gateway, collective) = (&call.from, &call.collective);
                 let suspect = Suspect { gateway, collective, identity: called.identity, name };
-                self.hints.duplicates.on_confirmed(&region, suspect, self.now.mono);
+                self.hints.duplicates.on_confirmed(&region, suspect, proof, self.now.mono);
             }
         }
     }
 
     fn review_duplicates(&mut self) {
-        let local = &self.hints.local;
+        let (local, is_sure) = (&self.hints.local, !self.is_unsure_of_nodes());
         let ours = |collective: &Collective, identity| {
-            local.get(collective).is_some_and(|known| known.holds(identity))
+            is_sure && local.get(collective).is_some_and(|known| known.holds(identity))
         };
         let over = self.hints.duplicates.retain(|_, identity, duplicate| {
             !duplicate.is_over(self.now.mono) && ours(&duplicate.collective, identity)
@@ -190,7 +211,8 @@ impl Gateway {
                 self.raise_alarm(Alarm::IdentityInTwoRegions { identity, region });
             }
         }
-        if !self.hints.duplicates.nameless().is_empty() {
+        let duplicates = &self.hints.duplicates;
+        if !duplicates.nameless().is_empty() || !duplicates.unread().is_empty() {
             self.hasten_reading();
         }
     }

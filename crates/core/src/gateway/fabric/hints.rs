@@ -237,7 +237,7 @@ impl Gateway {
         for name in &reading.names {
             self.hints.duplicates.on_name(IdentityHash::of(name), name, self.now.mono);
         }
-        self.hints.duplicates.on_own_nodes(self.now.mono);
+        self.hints.duplicates.on_own_nodes(began.mono, self.now.mono);
         self.hints.local.on_read(reading, began);
         let Hinting { local, settling, .. } = &mut self.hints;
         if let Some(((before, seen), (after, _))) = counts.zip(local.counts()) {

@@ -73,6 +73,23 @@ fn asked(bench: &mut Bench) -> NodeQuery {
     calls.remove(0)
 }
 
+/// Waits until eu-1 reads its brokers again, and lets it find these nodes.
+fn read_again(bench: &mut Bench, nodes: &[&str]) -> Vec<Action> {
+    let is_read = |action: &Action| matches!(action, Action::ReadInterest { .. });
+    assert!((0..6).any(|_| bench.wait(1).iter().any(is_read)), "the reading is brought forward");
+    bench.handle(reading(true, nodes))
+}
+
+/// Returns a bench in which both regions have shown that they have `n1` at the same time.
+fn certain() -> Bench {
+    let mut bench = suspicious();
+    asked(&mut bench);
+    answered(&mut bench, &[("n1", true)], true);
+    read_again(&mut bench, &["n1", "n2.eu"]);
+    answered(&mut bench, &[("n1", true)], true);
+    bench
+}
+
 #[test]
 fn a_match_in_another_regions_filter_causes_a_query() {
     let mut bench = suspicious();
@@ -100,7 +117,8 @@ fn the_name_of_a_confirmed_duplicate_is_read_and_shown_in_the_alarm() {
     assert_eq!(wanted, Some([IdentityHash::of("n1")].into()));
     let Event::InterestRead(mut read) = reading(true, &["n1", "n2.eu"]) else { panic!() };
     read.names = vec!["n1".to_owned()];
-    let raised = alarms(&bench.handle(Event::InterestRead(read)));
+    bench.handle(Event::InterestRead(read));
+    let raised = alarms(&answered(&mut bench, &[("n1", true)], false));
     assert_eq!(raised, [("n1".to_owned(), "us".to_owned(), true)]);
 }
 
@@ -108,6 +126,8 @@ fn the_name_of_a_confirmed_duplicate_is_read_and_shown_in_the_alarm() {
 fn a_duplicate_without_a_known_name_is_reported_by_its_hash() {
     let mut bench = suspicious();
     asked(&mut bench);
+    answered(&mut bench, &[("n1", true)], false);
+    read_again(&mut bench, &["n1", "n2.eu"]);
     answered(&mut bench, &[("n1", true)], false);
     let raised: Vec<_> = (0..31).flat_map(|_| alarms(&bench.wait(1))).collect();
     let hash = format!("#{:016x}", IdentityHash::of("n1").0);
@@ -118,13 +138,15 @@ fn a_duplicate_without_a_known_name_is_reported_by_its_hash() {
 }
 
 #[test]
-fn a_node_that_starts_with_a_used_name_is_found_at_once() {
+fn a_node_that_starts_with_a_used_name_is_found_within_seconds() {
     let mut bench = bench();
     bench.handle(reading(true, &[]));
     hear(&mut bench, hints_of(("us-1", "us"), 2, true, &["n5.example.net"], &[]));
     let (subject, startup) = golden("lifecycle-and-registration.json", 0);
     let asked = calls(&bench.publish(&subject, startup));
     assert_eq!(asked[0].nodes[0].name, "n5.example.net");
+    answered(&mut bench, &[("n5.example.net", true)], true);
+    assert_eq!(calls(&read_again(&mut bench, &["n5.example.net"])).len(), 1);
     let raised = alarms(&answered(&mut bench, &[("n5.example.net", true)], true));
     assert_eq!(raised, [("n5.example.net".to_owned(), "us".to_owned(), true)]);
 }
@@ -134,19 +156,43 @@ fn a_query_is_answered_exactly_and_informs_both_regions() {
     let mut bench = bench();
     bench.handle(reading(true, &["n1", "n2.eu"]));
     let question = Control::NodeQuery(call(&[("n1", true), ("n9", true)], true));
-    let actions = told(&mut bench, question);
-    let answer = calls(&actions);
+    let first = calls(&told(&mut bench, question.clone()));
+    assert_eq!(first[0].nodes, call(&[("n9", false)], false).nodes, "n1 may have left");
+    let asked = calls(&read_again(&mut bench, &["n1", "n2.eu"]));
+    assert_eq!(asked[0].nodes, call(&[("n1", true)], true).nodes);
+    let answer = calls(&told(&mut bench, question));
     let held: Vec<bool> = answer[0].nodes.iter().map(|node| node.held).collect();
     assert_eq!((answer[0].to.as_str(), held), ("us-1", vec![true, false]));
+    let actions = answered(&mut bench, &[("n1", true)], true);
     assert_eq!(alarms(&actions), [("n1".to_owned(), "us".to_owned(), true)]);
+}
+
+#[test]
+fn a_node_that_has_moved_away_raises_no_alarm() {
+    let mut bench = bench();
+    bench.handle(reading(true, &["n1", "n2.eu"]));
+    let question = Control::NodeQuery(call(&[("n1", true)], true));
+    let mut actions = told(&mut bench, question.clone());
+    actions.extend(read_again(&mut bench, &["n2.eu"]));
+    assert_eq!(calls(&actions).iter().flat_map(|call| &call.nodes).count(), 0);
+    assert!(!calls(&told(&mut bench, question))[0].nodes[0].held);
+    assert_eq!((alarms(&actions), standing(&bench)), (vec![], vec![]));
+}
+
+#[test]
+fn a_node_that_has_moved_here_raises_no_alarm() {
+    let mut bench = suspicious();
+    asked(&mut bench);
+    let mut actions = answered(&mut bench, &[("n1", true)], true);
+    actions.extend(read_again(&mut bench, &["n1", "n2.eu"]));
+    actions.extend(answered(&mut bench, &[("n1", false)], true));
+    assert_eq!(alarms(&actions), []);
 }
 
 #[test]
 fn the_alarm_clears_when_either_region_no_longer_has_the_node() {
     for theirs in [true, false] {
-        let mut bench = suspicious();
-        asked(&mut bench);
-        answered(&mut bench, &[("n1", true)], true);
+        let mut bench = certain();
         assert_eq!(standing(&bench), ["n1"]);
         let again: Vec<_> = (0..61).flat_map(|_| calls(&bench.wait(1))).collect();
         assert!(again.iter().any(|call| call.nodes[0].name == "n1"), "{again:?}");
@@ -164,9 +210,7 @@ fn the_alarm_clears_when_either_region_no_longer_has_the_node() {
 
 #[test]
 fn the_alarm_clears_without_further_answers() {
-    let mut bench = suspicious();
-    asked(&mut bench);
-    answered(&mut bench, &[("n1", true)], true);
+    let mut bench = certain();
     let after: Vec<_> = (0..201).flat_map(|_| alarms(&bench.wait(1))).collect();
     assert_eq!(after, [("n1".to_owned(), "us".to_owned(), false)]);
 }
@@ -181,6 +225,8 @@ fn answers_of_unknown_gateways_and_siblings_raise_no_alarm() {
     }
     let lied = QueriedNode { name: "n7".to_owned(), ..call(&[("n1", true)], true).nodes.remove(0) };
     let call = NodeQuery { nodes: vec![lied], ..call(&[], true) };
+    told(&mut bench, Control::NodeQueryAnswer(call.clone()));
+    read_again(&mut bench, &["n1"]);
     told(&mut bench, Control::NodeQueryAnswer(call));
     assert_eq!(standing(&bench), [""; 0], "a name that does not match the hash is ignored");
 }
