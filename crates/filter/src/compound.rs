@@ -21,28 +21,49 @@ const EXPRESSION_BYTES_MAX: usize = 4096;
 #[derive(Debug)]
 pub(super) struct Expression<'t> {
     text: &'t str,
-    /// `None` if the expression is invalid or too expensive. It is then true for no node.
-    program: Option<Program>,
+    /// The error names the part that is invalid or too expensive. The expression is then true for no
+    /// node.
+    program: Result<Program, String>,
 }
 
 impl<'t> Expression<'t> {
     pub(super) fn parse(text: &'t str) -> Self {
-        let is_bounded = text.len() <= EXPRESSION_BYTES_MAX && guard::is_bounded(text);
-        // The library panics on some valid expressions, such as `{a: -1}`.
-        let parsed = is_bounded.then(|| catch_unwind(|| expr::compile(text).ok()));
-        Self { text, program: parsed.and_then(Result::ok).flatten() }
+        Self { text, program: compile(text) }
+    }
+
+    /// Returns the part of the expression that cannot be evaluated, if it has one.
+    pub(super) fn unsupported(&self) -> Option<&str> {
+        self.program.as_ref().err().map(String::as_str)
     }
 
     /// Returns true if the expression is true for this node. An expression that fails, or has
     /// another type of result, does not match. Neither does one that uses a value that could not be
     /// read, because otherwise its opposite would match.
     pub(super) fn is_true(&self, profile: &Profile<'_>) -> bool {
-        let program = self.program.as_ref().filter(|_| !profile.unknown.uses_unreadable(self.text));
-        program.is_some_and(|program| is_true(program, profile))
+        self.evaluate(profile) == Ok(true)
+    }
+
+    /// Returns the result for this node, or the reason why the expression fails.
+    pub(super) fn evaluate(&self, profile: &Profile<'_>) -> Result<bool, String> {
+        let program = self.program.as_ref().map_err(|part| format!("{part} is not supported"))?;
+        if profile.unknown.uses_unreadable(self.text) {
+            return Err("it uses a value that could not be read".to_owned());
+        }
+        evaluate(program, profile)
     }
 }
 
-fn is_true(program: &Program, profile: &Profile<'_>) -> bool {
+fn compile(text: &str) -> Result<Program, String> {
+    if text.len() > EXPRESSION_BYTES_MAX {
+        return Err(format!("more than {EXPRESSION_BYTES_MAX} bytes"));
+    }
+    guard::check(text)?;
+    // The library panics on some valid expressions, such as `{a: -1}`.
+    let parsed = catch_unwind(|| expr::compile(text).ok());
+    parsed.ok().flatten().ok_or_else(|| format!("the syntax of {text:?}"))
+}
+
+fn evaluate(program: &Program, profile: &Profile<'_>) -> Result<bool, String> {
     let mut environment = Environment::new();
     environment.add_function("with", |call| with(&call.args, profile));
     environment.add_function("fact", |call| fact(&call.args, profile));
@@ -56,7 +77,12 @@ fn is_true(program: &Program, profile: &Profile<'_>) -> bool {
     }
     // The library may panic here too. Everything that it used is dropped afterwards.
     let result = catch_unwind(AssertUnwindSafe(|| environment.run(program, &variables)));
-    matches!(result, Ok(Ok(Value::Bool(true))))
+    match result {
+        Ok(Ok(Value::Bool(holds))) => Ok(holds),
+        Ok(Ok(_)) => Err("its result is neither true nor false".to_owned()),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err("its evaluation failed".to_owned()),
+    }
 }
 
 /// Implements `with`. `with("country=mt")` is true if the fact matches. `with("apache")` and

@@ -18,10 +18,10 @@ pub fn compare(fact: &Value, operator: &str, value: &str) -> bool {
     match operator {
         "==" => equals(fact, value) == Some(true),
         "!=" => equals(fact, value) == Some(false),
-        "=~" => pattern::regex_matches_any_case(value.trim_matches('/'), &text(fact)),
+        "=~" => is_match(fact, value),
         // In Choria, `fact!=/…/` is the opposite of `fact=/…/`. No client sends this operator
         // itself.
-        "!~" => !pattern::regex_matches_any_case(value.trim_matches('/'), &text(fact)),
+        "!~" => !is_match(fact, value),
         "<" => order(fact, value) == Some(Ordering::Less),
         ">" => order(fact, value) == Some(Ordering::Greater),
         "<=" => order(fact, value).is_some_and(Ordering::is_le),
@@ -34,7 +34,10 @@ pub fn compare(fact: &Value, operator: &str, value: &str) -> bool {
 fn equals(fact: &Value, value: &str) -> Option<bool> {
     match fact {
         Value::String(text) => Some(text.to_lowercase() == value.to_lowercase()),
-        Value::Number(number) => order_numbers(number, value).map(Ordering::is_eq),
+        Value::Number(number) if value.contains('.') => {
+            order_numbers(number, value).map(Ordering::is_eq)
+        }
+        Value::Number(number) => Some(whole(number) == value),
         Value::Bool(fact) => truth(value).map(|value| *fact == value),
         Value::Null | Value::Array(_) | Value::Object(_) => None,
     }
@@ -69,11 +72,27 @@ fn truth(text: &str) -> Option<bool> {
     }
 }
 
-fn text(fact: &Value) -> String {
-    match fact {
+/// Returns true if a regular expression is found in a fact. As in Choria, it is never found in a
+/// list or a table, and sees the decimals of a number only if it contains a point.
+fn is_match(fact: &Value, regex: &str) -> bool {
+    let text = match fact {
         Value::String(text) => text.clone(),
-        Value::Null => String::new(),
-        Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => fact.to_string(),
+        Value::Bool(truth) => truth.to_string(),
+        Value::Number(number) if regex.contains('.') => {
+            format!("{:.4}", number.as_f64().unwrap_or_default())
+        }
+        Value::Number(number) => whole(number),
+        Value::Null | Value::Array(_) | Value::Object(_) => return false,
+    };
+    pattern::regex_matches_any_case(regex.trim_matches('/'), &text)
+}
+
+/// Returns a number without its decimals.
+fn whole(number: &Number) -> String {
+    match number.as_f64().filter(|_| number.is_f64()) {
+        // Adding zero turns -0 into 0.
+        Some(float) => (float.trunc() + 0.0).to_string(),
+        None => number.to_string(),
     }
 }
 
@@ -105,7 +124,22 @@ mod tests {
         assert!(holds(">", json!(512), "511.5"));
         assert!(holds("==", json!(1.9), "1"));
         assert!(!holds("==", json!(1), "one"));
-        assert!(!holds("!=", json!(1), "one"), "what cannot be compared is no match");
+        assert!(holds("!=", json!(1), "one"));
+        assert!(!holds("!=", json!(1), "1.2.3"), "what cannot be compared is no match");
+    }
+
+    #[test]
+    fn regular_expressions_match_no_lists_and_tables() {
+        for fact in [json!({"family": "Debian"}), json!(["Debian"]), json!(null)] {
+            assert!(!holds("=~", fact.clone(), "/Debian|^/"), "{fact}");
+        }
+    }
+
+    #[test]
+    fn regular_expressions_see_numbers_as_choria_prints_them() {
+        assert!(holds("=~", json!(16), "/^16$/"));
+        assert!(!holds("=~", json!(0.5), "/5/"));
+        assert!(holds("=~", json!(0.5), r"/^0\.5000$/"));
     }
 
     #[test]

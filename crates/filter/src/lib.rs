@@ -51,10 +51,21 @@ impl<'f> Matcher<'f> {
         Self { filter, expressions: expressions.map(|text| Expression::parse(text)).collect() }
     }
 
+    /// Returns a part of the expressions that cannot be evaluated, such as "the function map". A
+    /// filter that has one matches no node.
+    pub fn unsupported(&self) -> Option<&str> {
+        self.expressions.iter().find_map(Expression::unsupported)
+    }
+
     /// Returns true if the filter matches a node.
-    pub fn matches(&self, node: &Profile<'_>) -> bool {
-        node.matches_lists(self.filter)
-            && self.expressions.iter().all(|expression| expression.is_true(node))
+    ///
+    /// # Errors
+    /// Returns the reason if an expression has no result for this node, which then does not match.
+    pub fn evaluate(&self, node: &Profile<'_>) -> Result<bool, String> {
+        let mut expressions = self.expressions.iter();
+        expressions.try_fold(node.matches_lists(self.filter), |holds, expression| {
+            Ok(holds && expression.evaluate(node)?)
+        })
     }
 }
 

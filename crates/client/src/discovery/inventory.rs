@@ -58,6 +58,14 @@ pub enum InventoryError {
         /// The cause.
         source: FilterError,
     },
+    /// The filter has an expression that only Choria's own nodes can evaluate.
+    #[error("{place}: cannot evaluate an expression with {part}; write it in another way")]
+    Unsupported {
+        /// The file, and the group if the filter is a group's.
+        place: String,
+        /// The part of the expression.
+        part: String,
+    },
     /// Groups were combined with other conditions.
     #[error("-I group:NAME cannot be combined with other filters")]
     Combined,
@@ -128,25 +136,56 @@ pub(crate) fn find(
     filter: &Filter,
 ) -> Result<Discovered, InventoryError> {
     let file = File::read(path, validation)?;
-    let mut names = Vec::new();
+    let mut discovered = Discovered::default();
     let groups: Vec<_> =
         filter.identity.iter().filter_map(|name| name.strip_prefix(GROUP)).collect();
     if groups.is_empty() {
-        let matcher = Matcher::new(filter);
         let members = file.nodes.iter().filter(|node| node.is_in(collective));
-        names.extend(members.filter(|node| node.matches(&matcher)).map(|node| node.name.clone()));
+        select(members, filter, &format!("inventory {}", path.display()), &mut discovered)?;
     } else if groups.len() < filter.identity.len() || has_more_than_identities(filter) {
         return Err(InventoryError::Combined);
     }
     for name in groups {
-        let filter = file.group(name, path)?;
-        let matcher = Matcher::new(&filter);
-        let members = file.nodes.iter().filter(|node| node.matches(&matcher));
-        names.extend(members.map(|node| node.name.clone()));
+        let source = format!("inventory {}, group {name:?}", path.display());
+        select(file.nodes.iter(), &file.group(name, path)?, &source, &mut discovered)?;
     }
-    let mut discovered = Discovered::default();
-    discovered.add_names(names, &format!("inventory {}", path.display()));
     Ok(discovered)
+}
+
+/// Adds the nodes that match a filter. `source` names them in messages.
+fn select<'a>(
+    nodes: impl Iterator<Item = &'a Node>,
+    filter: &Filter,
+    source: &str,
+    discovered: &mut Discovered,
+) -> Result<(), InventoryError> {
+    let matcher = Matcher::new(filter);
+    if let Some(part) = matcher.unsupported() {
+        return Err(InventoryError::Unsupported {
+            place: source.to_owned(),
+            part: part.to_owned(),
+        });
+    }
+    let (mut names, mut failures, mut first) = (Vec::new(), 0, None);
+    for node in nodes {
+        match node.evaluate(&matcher) {
+            Ok(holds) => names.extend(holds.then(|| node.name.clone())),
+            Err(reason) => {
+                failures += 1;
+                first.get_or_insert((&node.name, reason));
+            }
+        }
+    }
+    // Nodes that lack a fact often have no result, and do not answer a broadcast either. But if no
+    // node matches, the mistake is probably in the expression.
+    if let Some((node, reason)) = first.filter(|_| names.is_empty()) {
+        discovered.troubles.push(format!(
+            "{source}: left out {failures} nodes for which the expression has no result, such as \
+             {node}: {reason}"
+        ));
+    }
+    discovered.add_names(names, source);
+    Ok(())
 }
 
 /// Returns true if a filter has conditions besides identities and the agent that every request needs.
@@ -250,7 +289,7 @@ impl Node {
         collectives.iter().any(|name| name == collective.as_str())
     }
 
-    fn matches(&self, matcher: &Matcher<'_>) -> bool {
+    fn evaluate(&self, matcher: &Matcher<'_>) -> Result<bool, String> {
         let profile = Profile {
             identity: &self.name,
             agents: self.agents.as_deref().unwrap_or_default(),
@@ -258,6 +297,6 @@ impl Node {
             facts: self.facts.as_ref().unwrap_or(&Value::Null),
             unknown: &UnknownValues::default(),
         };
-        matcher.matches(&profile)
+        matcher.evaluate(&profile)
     }
 }

@@ -2,8 +2,8 @@
 //! are merged.
 
 mod pql;
+mod selection;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,9 +11,10 @@ use antiphon_https::{Bytes, Client, Request, Response, StatusCode, TimeLimit, Ur
 use antiphon_identity::CredentialsError;
 use antiphon_wire::{Collective, Filter};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use tokio::task::JoinSet;
 
+use self::selection::Selection;
 use super::Discovered;
 use crate::config::sources::{Database, PORT};
 use crate::connect::client_tls;
@@ -90,6 +91,9 @@ pub enum PuppetDbError {
     },
 }
 
+/// The name of a node, and the other columns of its row.
+type NamedRow = (String, Map<String, Value>);
+
 /// A database with its connection settings.
 #[derive(Clone)]
 struct Server {
@@ -108,7 +112,13 @@ pub(crate) async fn matching(
     collective: &Collective,
     filter: &Filter,
 ) -> Result<Discovered, PuppetDbError> {
-    ask_all(databases, &pql::query(collective, filter)?).await
+    // PuppetDB ignores the case of tags, and nodes do not.
+    if let Some(agent) = filter.agent.iter().find(|agent| agent.contains(char::is_uppercase)) {
+        let reason = "write agents in lower case";
+        return Err(FilterProblem { condition: agent.clone(), reason }.into());
+    }
+    let selection = Selection::new(filter)?;
+    select(databases, &pql::query(collective, filter, selection.columns()), &selection).await
 }
 
 /// Returns the nodes that a query finds. Each of its rows must contain `certname`. Databases that do
@@ -119,6 +129,15 @@ pub(crate) async fn matching(
 pub(crate) async fn ask_all(
     databases: &[Database],
     query: &str,
+) -> Result<Discovered, PuppetDbError> {
+    select(databases, query, &Selection::new(&Filter::default())?).await
+}
+
+/// Returns the nodes among the rows of a query that a selection accepts.
+async fn select(
+    databases: &[Database],
+    query: &str,
+    selection: &Selection,
 ) -> Result<Discovered, PuppetDbError> {
     let servers = databases.iter().map(Server::new).collect::<Result<Vec<_>, _>>()?;
     if servers.is_empty() {
@@ -134,7 +153,10 @@ pub(crate) async fn ask_all(
     let mut discovered = Discovered::default();
     for ((_, answer), database) in answers.into_iter().zip(databases) {
         match answer {
-            Ok(names) => discovered.add_names(names, &format!("PuppetDB {}", database.name)),
+            Ok(rows) => {
+                discovered
+                    .add_names(selection.select(rows), &format!("PuppetDB {}", database.name));
+            }
             Err(reason) => discovered.missing.push(reason),
         }
     }
@@ -166,9 +188,9 @@ impl Server {
         Ok(Self { url: format!("{scheme}://{host}:{port}"), name, client })
     }
 
-    /// Returns the names in the answer to a query, or a message that names this database.
-    async fn ask(&self, query: &str) -> Result<BTreeSet<String>, String> {
-        let answer = self.rows(query).await.and_then(certnames);
+    /// Returns the rows in the answer to a query, or a message that names this database.
+    async fn ask(&self, query: &str) -> Result<Vec<NamedRow>, String> {
+        let answer = self.rows(query).await.and_then(active_rows);
         answer.map_err(|reason| format!("PuppetDB {} ({}) {reason}", self.name, self.url))
     }
 
@@ -206,8 +228,8 @@ async fn refusal(answer: Response<antiphon_https::Body>) -> String {
     format!("rejected the query: {status}: {reason}")
 }
 
-/// Returns the names of the active nodes in an answer. A node may be in several rows.
-fn certnames(answer: Vec<u8>) -> Result<BTreeSet<String>, String> {
+/// Returns the rows of the active nodes in an answer. A node may be in several rows.
+fn active_rows(answer: Vec<u8>) -> Result<Vec<NamedRow>, String> {
     #[derive(Deserialize)]
     struct Row {
         certname: Option<String>,
@@ -215,17 +237,19 @@ fn certnames(answer: Vec<u8>) -> Result<BTreeSet<String>, String> {
         deactivated: Value,
         #[serde(default)]
         expired: Value,
+        #[serde(flatten)]
+        columns: Map<String, Value>,
     }
     let rows: Vec<Row> = serde_json::from_slice(&answer)
         .map_err(|error| format!("sent an answer that is not a list of rows: {error}"))?;
-    let mut names = BTreeSet::new();
+    let mut active = Vec::new();
     for row in rows {
         let name = row.certname.ok_or(
             "found rows without certname: begin the query with nodes[certname] or inventory[certname]",
         )?;
         if row.deactivated.is_null() && row.expired.is_null() {
-            names.insert(name);
+            active.push((name, row.columns));
         }
     }
-    Ok(names)
+    Ok(active)
 }

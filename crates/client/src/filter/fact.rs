@@ -171,7 +171,13 @@ fn matches(name: &str, regex: &str) -> String {
     let body = regex.trim_matches('/');
     match body.contains(['=', '<', '>']) {
         false => with(&format!("{name}=/{body}/")),
-        true => format!("string(fact({})) matches {}", quote(name), quote(&format!("(?i){body}"))),
+        // `/^/` matches everything but lists and tables, which `string` would turn into texts.
+        true => format!(
+            "{} && string(fact({})) matches {}",
+            with(&format!("{name}=/^/")),
+            quote(name),
+            quote(&format!("(?i){body}"))
+        ),
     }
 }
 
@@ -262,7 +268,7 @@ mod tests {
             ),
             (
                 "os!=/a=b/",
-                r#"(fact("os") != nil && !(fact("os") != true && fact("os") != false && string(fact("os")) matches "(?i)a=b"))"#,
+                r#"(fact("os") != nil && !(fact("os") != true && fact("os") != false && with("os=/^/") && string(fact("os")) matches "(?i)a=b"))"#,
             ),
         ] {
             assert_eq!(expression_for(text).as_deref(), Some(expression));

@@ -123,19 +123,26 @@ fn client(files: &Files, more: &str) -> std::path::PathBuf {
 #[tokio::test]
 async fn the_nodes_of_all_puppetdbs_are_merged() {
     let files = Files::new();
-    let eu = PuppetDb::start("200 OK", EU).await;
-    let us = r#"[{"certname": "n1.us.example.net"}, {"certname": "n2.eu.example.net"}]"#;
+    let eu = r#"[{"certname":"n1.eu.example.net","facts.os.release.major":"9"},
+        {"certname":"n2.eu.example.net","facts.os.release.major":"12"},
+        {"certname":"n3.eu.example.net","facts.os.release.major":"7"}]"#;
+    let eu = PuppetDb::start("200 OK", eu).await;
+    let us = r#"[{"certname":"n1.us.example.net","facts.os.release.major":10},
+        {"certname":"n2.eu.example.net","facts.os.release.major":"12"},
+        {"certname":"n2.us.example.net","facts.os.release.major":null}]"#;
     let us = PuppetDb::start("200 OK", us).await;
     let tables = format!("[puppetdb]\n{}{}", eu.entry("eu", &files), us.entry("us", &files));
     let config = client(&files, &tables);
 
-    let (code, out, err) = find(&config, &["--dm", "puppetdb", "-F", "os.family=Debian"]).await;
+    let (code, out, err) = find(&config, &["--dm", "puppetdb", "-F", "os.release.major>=9"]).await;
 
     assert_eq!((&*out, &*err), ("n1.eu.example.net\nn2.eu.example.net\nn1.us.example.net\n", ""));
     assert!(is(code, 0));
     let query = eu.queries.lock().unwrap().clone();
     assert_eq!(query, *us.queries.lock().unwrap());
-    assert!(query[0].ends_with(r#"(inventory {facts.os.family = "Debian"}) }"#), "{query:?}");
+    assert!(query[0].starts_with("inventory[certname, facts.os.release.major] {"), "{query:?}");
+    let (code, _, err) = find(&config, &["--dm", "puppetdb", "-A", "/PUPPET/"]).await;
+    assert!(is(code, 64) && err.contains("write agents in lower case"), "{err}");
 }
 
 #[tokio::test]
@@ -265,12 +272,30 @@ async fn an_inventory_file_is_searched_by_filters_and_groups() {
         (&["-I", "group:db"][..], "has no group \"db\"; its groups are web, big"),
         (&["-I", "group:web", "-C", "x"], "-I group:NAME cannot be combined with other filters"),
         (&["-I", "group:web", "--dm", "mc"], "-I group:NAME needs --dm inventory"),
+        (&["-S", r#"fact("cpus") in 1..9"#], "cannot evaluate an expression with a range (..)"),
+        (
+            &["-S", "len(map(classes, #)) > 0"],
+            "cannot evaluate an expression with the function map",
+        ),
         (&["--do", "file=/nonexistent"], "cannot read inventory /nonexistent: No such file"),
     ] {
         let (code, out, err) = find(&config, line).await;
         assert!(err.contains(problem) && out.is_empty(), "{err}");
         assert!(is(code, 64));
     }
+}
+
+#[tokio::test]
+async fn nodes_of_an_inventory_for_which_an_expression_fails_are_named() {
+    let files = Files::new();
+    files.write("fleet.yaml", &INVENTORY.replace("cpus: 2, ", ""));
+    let config =
+        client(&files, "[discovery]\nmethod = \"inventory\"\ninventory = \"fleet.yaml\"\n");
+
+    let (_, out, err) = find(&config, &["-S", r#"fact("cpus") > 8"#]).await;
+
+    assert_eq!(out, "");
+    assert!(err.contains("left out 1 nodes for which the expression has no result, such as web1"));
 }
 
 /// `require_client_filter` forbids requests to all nodes, even if a source names them.

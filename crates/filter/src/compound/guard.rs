@@ -60,15 +60,25 @@ const PREDICATES: [&str; 7] = ["all", "any", "none", "one", "filter", "count", "
 const WORDS: [&str; 8] =
     ["and", "or", "in", "matches", "contains", "startsWith", "endsWith", "not"];
 
-/// Returns true if the expression is cheap to evaluate.
-pub(super) fn is_bounded(expression: &str) -> bool {
-    let Some(tokens) = tokens(expression) else { return false };
-    tokens.len() <= TOKENS_MAX
-        && !tokens.windows(2).any(|pair| matches!(pair, [Token::Sign('.'), Token::Sign('.')]))
-        && tokens.iter().all(|token| *token != Token::Word("let"))
-        && depth(&tokens, &['(', '[', '{'], &[')', ']', '}']) <= DEPTH_MAX
-        && depth(&tokens, &['['], &[']']) <= SQUARE_DEPTH_MAX
-        && calls_are_known(&tokens)
+/// Checks that the expression is cheap to evaluate. The error names the part that is not.
+pub(super) fn check(expression: &str) -> Result<(), String> {
+    let tokens = tokens(expression).ok_or("a string that does not end")?;
+    if tokens.len() > TOKENS_MAX {
+        return Err(format!("more than {TOKENS_MAX} names, numbers and signs"));
+    }
+    if tokens.windows(2).any(|pair| matches!(pair, [Token::Sign('.'), Token::Sign('.')])) {
+        return Err("a range (..)".to_owned());
+    }
+    if tokens.contains(&Token::Word("let")) {
+        return Err("a variable (let)".to_owned());
+    }
+    if depth(&tokens, &['(', '[', '{'], &[')', ']', '}']) > DEPTH_MAX {
+        return Err(format!("more than {DEPTH_MAX} nested brackets"));
+    }
+    if depth(&tokens, &['['], &[']']) > SQUARE_DEPTH_MAX {
+        return Err(format!("more than {SQUARE_DEPTH_MAX} nested square brackets"));
+    }
+    check_calls(&tokens)
 }
 
 /// A part of an expression. String literals are left out.
@@ -133,17 +143,25 @@ fn depth(tokens: &[Token<'_>], opening: &[char], closing: &[char]) -> usize {
     deepest
 }
 
-/// Returns true if all called functions are known, and at most [`PREDICATES_MAX`] of them take a
+/// Checks that all called functions are known, and that at most [`PREDICATES_MAX`] of them take a
 /// predicate.
-fn calls_are_known(tokens: &[Token<'_>]) -> bool {
+fn check_calls(tokens: &[Token<'_>]) -> Result<(), String> {
     let calls = tokens.windows(2).filter_map(|pair| match pair {
         [Token::Word(name), Token::Sign('(')] => Some(*name),
         _ => None,
     });
     let (predicates, others): (Vec<&str>, Vec<&str>) =
         calls.partition(|name| PREDICATES.contains(name));
-    predicates.len() <= PREDICATES_MAX
-        && others.iter().all(|name| FUNCTIONS.contains(name) || WORDS.contains(name))
+    if let Some(name) =
+        others.iter().find(|name| !FUNCTIONS.contains(name) && !WORDS.contains(name))
+    {
+        return Err(format!("the function {name}"));
+    }
+    if predicates.len() > PREDICATES_MAX {
+        let names = predicates.join(", ");
+        return Err(format!("more than {PREDICATES_MAX} functions with a condition ({names})"));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -159,7 +177,7 @@ mod tests {
             r#"facts["os"]["release"][classes[0]] in [["a"], ["b"]]"#,
             r#"semver(fact("v"), ">= 1.2") || lower(facts.name) matches "^a..z$""#,
         ] {
-            assert!(is_bounded(expression), "{expression}");
+            assert_eq!(check(expression), Ok(()), "{expression}");
         }
     }
 
@@ -177,7 +195,7 @@ mod tests {
             &deep,
             "agents[agents[agents[agents[agents[0]]]]]",
         ] {
-            assert!(!is_bounded(expression), "{expression}");
+            assert!(check(expression).is_err(), "{expression}");
         }
     }
 }
