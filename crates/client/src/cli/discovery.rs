@@ -68,6 +68,9 @@ pub(super) struct Found {
     /// True if the nodes answered. Otherwise they were only named.
     have_answered: bool,
     pub(super) duration: Duration,
+    /// The names that answered a broadcast more than once. `None` if not every machine with one of
+    /// the nodes' names was asked to answer.
+    pub(super) duplicates: Option<Vec<Identity>>,
 }
 
 /// The way in which nodes are found.
@@ -144,7 +147,15 @@ impl Way {
         print_warnings(&discovered, console);
         let Discovered { nodes, missing, .. } = discovered;
         let (reach, duration) = (Reach::default(), start.elapsed());
-        Found { method: self.method, nodes, missing, reach, have_answered: false, duration }
+        Found {
+            method: self.method,
+            nodes,
+            missing,
+            reach,
+            have_answered: false,
+            duration,
+            duplicates: None,
+        }
     }
 }
 
@@ -216,7 +227,13 @@ impl DiscoveryArgs {
                 None => found = Some(answered),
             }
         }
-        let mut found = way.found(found.unwrap_or_default(), start, console);
+        let found = found.unwrap_or_default();
+        let copies = way.source.is_none().then(|| found.copies.clone());
+        let mut found = way.found(found, start, console);
+        if copies.as_ref().is_some_and(|copies| !copies.is_empty()) {
+            console.warn("if two machines have one name, both execute the requests for it");
+        }
+        found.duplicates = copies.filter(|_| selects_by_name_only(wanted));
         found.have_answered = is_broadcast;
         if let Some(inquiry) = inquiry {
             found.reach = inquiry.finish(heard.iter().map(Identity::as_str), client, console).await;
@@ -411,6 +428,15 @@ fn stdin(console: &mut Console) -> Result<Source, CommandError> {
         .read_input()
         .map_err(|source| CommandError::Read { name: name.to_owned(), source })?;
     Ok(Source::List { text, format: ListFormat::Guess, origin: name.into() })
+}
+
+/// Returns true if a broadcast is needed, and machines with one name either all answer it or none.
+fn selects_by_name_only(Wanted { filter, agent, .. }: &Wanted) -> bool {
+    let Filter { fact, class, agent: agents, identity: _, compound } = filter;
+    let is_plain = fact.is_empty() && class.is_empty() && compound.is_empty();
+    is_plain
+        && agents.iter().all(|wanted| wanted == agent)
+        && literal_identities(filter, agent).is_none()
 }
 
 /// Parses an option for the discovery method.

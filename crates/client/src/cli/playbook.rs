@@ -1,6 +1,7 @@
 //! `antiphon playbook`: changes nodes region by region, and stops when too many fail.
 
 mod begin;
+mod duplicates;
 mod error;
 mod facts;
 mod nodes;

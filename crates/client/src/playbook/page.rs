@@ -15,7 +15,7 @@ const NODES_MAX: usize = 500;
 
 /// Returns the report as an HTML page.
 pub fn page(report: &Report) -> String {
-    let state = report.state.word();
+    let state = report.state_word();
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -92,6 +92,10 @@ fn problems(report: &Report) -> Markup {
             table {
                 @for (node, steps) in &report.unknown { tr { td { (node) } td { (steps.join(", ")) } } }
             }
+        }
+        @if !report.skipped.is_empty() {
+            h2 { "Skipped" }
+            table { @for node in &report.skipped { tr { td { (node) } td { "no answer at the start" } } } }
         }
         @if !report.left.is_empty() {
             h2 { "Not undone" }

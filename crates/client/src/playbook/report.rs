@@ -55,6 +55,10 @@ pub struct Report {
     pub unknown: BTreeMap<Name, Vec<String>>,
     /// The steps that were not undone.
     pub left: Vec<Left>,
+    /// The nodes that a list or a source named, and that got no step because they did not answer at
+    /// the start. The state is about the other nodes.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    pub skipped: Vec<Name>,
 }
 
 /// The state of a run.
@@ -176,7 +180,17 @@ impl Report {
             failed: outcome.failed,
             unknown: outcome.unknown,
             left: outcome.left,
+            skipped: begun.skipped.iter().cloned().collect(),
         })
+    }
+
+    /// Returns a short name for the state. A run that skipped nodes is not called good.
+    pub fn state_word(&self) -> &'static str {
+        if self.state == State::Good && !self.skipped.is_empty() {
+            "partial"
+        } else {
+            self.state.word()
+        }
     }
 
     /// Returns true if a request was made to nodes, and not only to programs on this host.

@@ -1,6 +1,6 @@
 //! Stores runs in `$XDG_STATE_HOME/antiphon/playbooks/<run>/`, readable only by their user.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -40,6 +40,9 @@ pub struct Begun {
     /// The collectives of nodes that are not asked in the main collective.
     #[serde(default)]
     pub collectives: BTreeMap<Name, String>,
+    /// The nodes that a list or a source named, and that did not answer.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub skipped: BTreeSet<Name>,
     /// The first 20 hexadecimal digits of the ids of the run's tasks.
     pub task_prefix: String,
 }

@@ -118,6 +118,7 @@ impl Stage {
             }
             .without_secrets(&playbook),
             collectives: BTreeMap::new(),
+            skipped: [].into(),
             task_prefix: "0".repeat(20),
         };
         let folder = store.create(&begun, text).unwrap();

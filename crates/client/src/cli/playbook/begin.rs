@@ -119,6 +119,7 @@ impl Prepared {
             folder: self.folder.clone(),
             setup: setup.without_secrets(&self.playbook),
             collectives: found.collectives,
+            skipped: found.skipped,
             task_prefix: prefix.to_owned(),
         })
     }

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use antiphon_playbook::{NodeSet, NodeSource};
 use antiphon_text::Text;
-use antiphon_wire::Identity;
+use antiphon_wire::{Collective, Identity};
 use serde_json::Map;
 
 use super::PlaybookError;
+use super::duplicates::answering_twice;
 use crate::cli::answering::answering;
 use crate::cli::reach::Reach;
-use crate::cli::{DiscoveryArgs, FilterArgs, ReachArgs};
+use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, ReachArgs};
 use crate::client::Client;
 use crate::console::Console;
 use crate::fabric::Missing;
@@ -39,6 +40,20 @@ pub(super) struct Found {
     pub(super) collectives: BTreeMap<Name, String>,
     /// The regions that were not reached, which the user accepts.
     pub(super) missing: Missing,
+    /// The nodes that a list or a source named, and that did not answer.
+    pub(super) skipped: BTreeSet<Name>,
+}
+
+/// The nodes of one set.
+struct Members {
+    collective: Collective,
+    nodes: Vec<Identity>,
+    /// The nodes that were named, and did not answer.
+    silent: Vec<Identity>,
+    /// The names that several machines answer to, or `None` if the search could not show them.
+    duplicates: Option<Vec<Identity>>,
+    /// The regions that were not reached.
+    reach: Reach,
 }
 
 /// The settings for finding nodes.
@@ -67,7 +82,7 @@ pub(super) async fn find_nodes(
     for (name, set) in playbook.nodes.iter().filter(|(name, _)| used.contains(name)) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
-        let (mut nodes, reach) =
+        let Members { collective, mut nodes, mut silent, duplicates, reach } =
             one_set(&set, context, client, console).await.map_err(|error| match error {
                 SetError::Wrong(detail) => wrong(detail),
                 SetError::Command(error) => error.into(),
@@ -76,15 +91,31 @@ pub(super) async fn find_nodes(
             return Err(PlaybookError::Unreached { set: name.clone(), allow: reach.to_allow() });
         }
         found.missing.add(reach.missing);
+        if !silent.is_empty() {
+            let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
+            console.warn(&format!("ignored nodes that do not answer: {names}"));
+        }
         if nodes.len() < set.at_least {
             let detail = format!("found {} nodes, but at_least is {}", nodes.len(), set.at_least);
             return Err(wrong(detail));
         }
         nodes.sort();
         if let Some(limit) = set.limit {
+            if limit.of_at_least_one(nodes.len() + silent.len()) <= nodes.len() {
+                // Other nodes take the places of the silent ones.
+                silent.clear();
+            }
             let keep = Limit::Count(limit.of_at_least_one(nodes.len()));
             nodes = keep.apply(nodes, Pick::First);
         }
+        found.skipped.extend(silent.iter().map(|node| node.as_str().into()));
+        let duplicates = match duplicates {
+            Some(duplicates) => duplicates,
+            None => answering_twice(&nodes, &collective, client, console)
+                .await
+                .map_err(CommandError::from)?,
+        };
+        check_names(&nodes, &duplicates).map_err(wrong)?;
         needs(&set, &nodes, client, console).await.map_err(wrong)?;
         let facts = regions_by_fact(context, &nodes, client, console).await.map_err(wrong)?;
         for node in &nodes {
@@ -102,7 +133,7 @@ pub(super) async fn find_nodes(
 
 enum SetError {
     Wrong(String),
-    Command(crate::cli::CommandError),
+    Command(CommandError),
 }
 
 async fn one_set(
@@ -110,7 +141,7 @@ async fn one_set(
     context: &SearchContext<'_>,
     client: &mut Client,
     console: &mut Console,
-) -> Result<(Vec<Identity>, Reach), SetError> {
+) -> Result<Members, SetError> {
     let wrong = SetError::Command;
     let words = FilterArgs {
         facts: set.facts.clone(),
@@ -125,13 +156,19 @@ async fn one_set(
     let way = DiscoveryArgs { reach: context.reach.clone(), ..DiscoveryArgs::default() };
     if !set.command.is_empty() {
         let names = printed(&set.command, context.folder).await.map_err(SetError::Wrong)?;
-        let answered =
+        let (nodes, silent) =
             answering(names, &wanted.collective, client, console).await.map_err(wrong)?;
         let mut reach = Reach::default();
-        if !answered.1.is_empty() {
+        if !silent.is_empty() {
             reach = way.inquire(client, &wanted).finish(std::iter::empty(), client, console).await;
         }
-        return Ok((without_silent(answered, console), reach));
+        return Ok(Members {
+            collective: wanted.collective,
+            nodes,
+            silent,
+            duplicates: None,
+            reach,
+        });
     }
     let method = match set.source {
         NodeSource::Nodes => "broadcast",
@@ -150,21 +187,29 @@ async fn one_set(
     let (found, silent) = way.answering_nodes(client, &wanted, console).await.map_err(wrong)?;
     // A run would not notice the nodes that are missing.
     match &*found.missing {
-        [] => Ok((without_silent((found.nodes, silent), console), found.reach)),
+        [] => Ok(Members {
+            collective: wanted.collective,
+            nodes: found.nodes,
+            silent,
+            duplicates: found.duplicates,
+            reach: found.reach,
+        }),
         missing => Err(SetError::Wrong(missing.join("; "))),
     }
 }
 
-/// Returns the nodes that answer, and warns of the others.
-fn without_silent(
-    (here, silent): (Vec<Identity>, Vec<Identity>),
-    console: &mut Console,
-) -> Vec<Identity> {
-    if !silent.is_empty() {
-        let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
-        console.warn(&format!("ignored nodes that do not answer: {names}"));
+/// Checks that no name of these sorted nodes is among the duplicates.
+fn check_names(nodes: &[Identity], duplicates: &[Identity]) -> Result<(), String> {
+    let used = duplicates.iter().filter(|name| nodes.binary_search(name).is_ok());
+    let used: BTreeSet<&str> = used.map(Identity::as_str).collect();
+    if used.is_empty() {
+        return Ok(());
     }
-    here
+    Err(format!(
+        "more than one machine answers as {}, and all would execute each step at once; rename or \
+         stop all but one (antiphon nodes shows where they are)",
+        some_nodes(used.into_iter(), NAMED)
+    ))
 }
 
 /// Runs a program and reads node names from its output.
@@ -188,7 +233,7 @@ async fn printed(command: &[String], folder: &Path) -> Result<Vec<Identity>, Str
 
 /// Runs an action of an agent that every node has. Returns the data of the successful replies.
 async fn ask(
-    collective: &antiphon_wire::Collective,
+    collective: &Collective,
     nodes: &[Identity],
     action: &str,
     data: Map<String, serde_json::Value>,

@@ -67,6 +67,9 @@ struct ListedRun<'a> {
     took_ms: u64,
     /// The state. Interrupted means that the run is not finished, and no process runs it.
     state: State,
+    /// The number of nodes that got no step, because they did not answer at the start.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    skipped: usize,
 }
 
 impl ListRunsArgs {
@@ -101,12 +104,12 @@ impl ListRunsArgs {
 
 fn cells(report: &Report) -> Vec<Cell> {
     let took = clock(Duration::from_millis(report.took_ms));
-    let (run, begun, state) = (report.run.as_str(), report.begun.as_str(), report.state.word());
+    let (run, begun, state) = (report.run.as_str(), report.begun.as_str(), report.state_word());
     vec![run.into(), begun.into(), took.into(), state.into()]
 }
 
-fn row(Report { run, playbook, begun, took_ms, state, .. }: &Report) -> ListedRun<'_> {
-    ListedRun { run, playbook, begun, took_ms: *took_ms, state: *state }
+fn row(Report { run, playbook, begun, took_ms, state, skipped, .. }: &Report) -> ListedRun<'_> {
+    ListedRun { run, playbook, begun, took_ms: *took_ms, state: *state, skipped: skipped.len() }
 }
 
 impl ShowRunArgs {
@@ -147,7 +150,7 @@ fn summary(text: &mut String, report: &Report) {
     let run = &report.run;
     let nodes: usize = report.regions.values().sum();
     let took = clock(Duration::from_millis(report.took_ms));
-    writeln!(text, "{run}: {}, {nodes} nodes, {took}", report.state.word()).ok();
+    writeln!(text, "{run}: {}, {nodes} nodes, {took}", report.state_word()).ok();
     if report.state == State::Good && !report.asked_nodes() {
         writeln!(text, "  no requests were made to nodes").ok();
     }
@@ -171,6 +174,10 @@ fn summary(text: &mut String, report: &Report) {
     }
     if report.unknown.len() > NAMED {
         writeln!(text, "    and {} more", report.unknown.len() - NAMED).ok();
+    }
+    if !report.skipped.is_empty() {
+        let nodes = some_nodes(report.skipped.iter().map(|node| &**node), NAMED);
+        writeln!(text, "  skipped, no answer at the start: {nodes}").ok();
     }
     for left in &report.left {
         let nodes = some_nodes(left.nodes.iter().map(|node| &**node), NAMED);
@@ -218,8 +225,8 @@ pub(super) fn conclude(
         console.print(&crate::text::clean(&text))?;
     }
     Ok(match outcome.verdict {
-        Ended::Good => Verdict::Good,
-        Ended::Failed => Verdict::Partial,
+        Ended::Good if report.skipped.is_empty() => Verdict::Good,
+        Ended::Good | Ended::Failed => Verdict::Partial,
         Ended::Nobody => Verdict::Nobody,
     })
 }

@@ -342,6 +342,7 @@ fn browser_page(trial: &Trial, setup: &Setup, simulated: &Simulated) -> String {
         folder: PathBuf::new(),
         setup: setup.clone(),
         collectives: BTreeMap::new(),
+        skipped: std::collections::BTreeSet::new(),
         task_prefix: String::new(),
     };
     let report = Report::new(trial.playbook().clone(), &begun, &simulated.records, false);
