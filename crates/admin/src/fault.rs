@@ -54,6 +54,8 @@ pub enum Fault<'a> {
     OrdersNotStored(&'a str),
     /// The audit log cannot be written. Its lines wait in memory for a while.
     NotAudited { lasted: Duration, reason: &'a str },
+    /// This number of names is used by several nodes of the gateway's region.
+    DuplicateNodes(u64),
     /// The gateway knows no other region.
     NoOtherRegion,
     /// There is no route to this region, or only one over a suspect link.
@@ -113,6 +115,7 @@ impl Fault<'_> {
             | Self::ConfigNotApplied { .. }
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
+            | Self::DuplicateNodes(_)
             | Self::NoOtherRegion
             | Self::NoRoute(_)
             | Self::GatewaysMissing { .. } => None,
@@ -151,6 +154,7 @@ impl Fault<'_> {
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
             | Self::NotAudited { .. }
+            | Self::DuplicateNodes(_)
             | Self::NoOtherRegion
             | Self::GatewaysMissing { .. }
             | Self::Alarm(

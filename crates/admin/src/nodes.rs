@@ -1,5 +1,7 @@
 //! Questions for the list of nodes, and the answers.
 
+use std::{collections::BTreeSet, time::Duration};
+
 use serde::{Deserialize, Serialize};
 
 /// A question for the nodes of a region. The answer is a page of them, in the order of their names.
@@ -15,8 +17,25 @@ pub struct NodesQuery {
     /// Leaves out nodes that are not connected and were last seen before this time, in seconds since
     /// 1970-01-01 UTC.
     pub absent_since_secs: u64,
+    /// The same as `absent_since_secs`, as a time before now. It takes precedence, because it does
+    /// not depend on the clock of the asking side. Gateways of 0.1.0 ignore it.
+    pub absent_within_secs: Option<u64>,
+    /// Only the nodes with these names, unless it is empty. Gateways of 0.1.0 ignore it.
+    pub names: BTreeSet<String>,
     /// Number of nodes in the answer. The gateway has a limit of its own.
     pub limit: Option<usize>,
+}
+
+impl NodesQuery {
+    /// Returns the question for all nodes that were connected within this time before `now`.
+    #[must_use]
+    pub fn seen_within(time: Duration, now: Duration) -> Self {
+        Self {
+            absent_since_secs: now.saturating_sub(time).as_secs(),
+            absent_within_secs: Some(time.as_secs()),
+            ..Self::default()
+        }
+    }
 }
 
 /// A page of the nodes of a region.
@@ -54,6 +73,9 @@ pub struct NodeView {
     pub seen_secs: u64,
     /// When a gateway noticed this state, in milliseconds since 1970-01-01 UTC.
     pub changed_ms: u64,
+    /// True if several connections in the region have this name in one collective.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub duplicate: bool,
 }
 
 impl NodeView {
@@ -73,7 +95,7 @@ pub enum NodeState {
     /// Its server closed the connection, because the node did not answer or did not read. It has not
     /// come back.
     Silent,
-    /// It was connected, and two readings of all brokers did not show it.
+    /// It was connected, and no broker shows it any more.
     Left,
 }
 
@@ -90,4 +112,6 @@ pub struct NodeCounts {
     pub silent: u64,
     /// Connected nodes that are not in the list, because it is full.
     pub omitted: u64,
+    /// Names that several connections have.
+    pub duplicates: u64,
 }

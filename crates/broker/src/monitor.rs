@@ -10,12 +10,17 @@
 //!   servers of the cluster were read: each server that they name must be among those that were
 //!   read. The other end of a leaf connection counts only if nodes may be connected there. Servers
 //!   before 2.9.15 do not name it. The subscriptions there are read from `/leafz?subs=1`.
+//! - For each page, a server collects and sorts all its connections. So pages are as large as our
+//!   memory allows.
+//! - `/connz` lists the clients of all accounts, and leaf connections with the subscriptions at
+//!   their other end. Neither are clients that the caller's region owns, so both are left out.
 //! - `/subsz?test=` lists the subscriptions that match one subject. Only subscriptions to exactly
 //!   that subject count.
 //!
-//! Limits: one request at a time to each server, with at most `PAGE_LEN` connections and
-//! `BODY_BYTES_MAX` bytes in a page.
+//! Limits: one request at a time to each server, with at most `BODY_BYTES_MAX` bytes in a page.
 
+mod account;
+mod connections;
 mod documents;
 mod http;
 mod leaves;
@@ -24,6 +29,7 @@ mod pages;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     ops::ControlFlow,
     str::FromStr,
     sync::{Mutex, PoisonError},
@@ -34,32 +40,25 @@ use antiphon_https::Uri;
 use futures_util::future::join_all;
 use tokio::{sync::Semaphore, time::timeout};
 
+use self::{
+    account::OwnAccount,
+    connections::{Listing, PageSize, read_closed, read_connections},
+    documents::{Gatewayz, Leaf, Subscription, Subsz},
+    http::Client,
+    leaves::read_leaves,
+};
 pub use self::{
     documents::{Connection as MonitoredConnection, Routez, Varz, VarzCluster},
     pages::{MonitorError, MonitorPages},
 };
-use self::{
-    documents::{Connz, Gatewayz, Leaf, Subscription, Subsz},
-    http::Client,
-    leaves::read_leaves,
-};
-use crate::config::TlsOptions;
+use crate::{config::TlsOptions, port::ServerInfo};
 
-/// Connections in one page: a few megabytes if nodes run dozens of agents.
-const PAGE_LEN: usize = 1000;
-/// Connections that two pages have in common, as long as none end.
-const OVERLAP: usize = 50;
 /// The largest response, in bytes. Larger ones are rejected.
 const BODY_BYTES_MAX: usize = 64 << 20;
 /// The time limit for one page.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most servers that are read at the same time. One page of each is in memory.
 const READ_AT_ONCE_MAX: usize = 4;
-/// The most pages of one server: enough for fifty million connections.
-const PAGES_MAX: usize = 50_000;
-/// The most pages of closed connections that are read from one server. A server remembers 10,000 of
-/// them, unless `max_closed_clients` is set.
-const CLOSED_PAGES_MAX: usize = 10;
 /// The beginnings of the reasons for which a server closes a connection whose client does not answer
 /// its pings, or does not read.
 const UNRESPONSIVE: [&str; 2] = ["Stale Connection", "Slow Consumer"];
@@ -125,10 +124,11 @@ impl fmt::Display for MonitorUrl {
 }
 
 /// The monitoring ports of a cluster.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Monitors {
     servers: Vec<MonitorUrl>,
     tls: Option<TlsOptions>,
+    own: OwnAccount,
 }
 
 /// The result of reading all servers.
@@ -146,10 +146,26 @@ pub struct Coverage {
 pub struct Subscriber<'a> {
     /// The name of the server, or the address of its monitoring port if it has no name.
     pub server: &'a str,
+    /// A number that distinguishes the connections of all servers. `None` for the subscriptions at
+    /// the other end of a leaf connection.
+    pub connection: Option<u64>,
     /// When the client connected, since 1970-01-01 UTC. Zero if the server does not report it.
     pub since: Duration,
     /// The subjects.
     pub subjects: &'a [String],
+}
+
+impl<'a> Subscriber<'a> {
+    fn of(connection: &'a MonitoredConnection, server: &'a str, varz: &Varz) -> Self {
+        // A server has one id, even if several monitors lead to it.
+        let id = (&varz.server_id, connection.cid);
+        Self {
+            server,
+            connection: Some(BuildHasherDefault::<DefaultHasher>::default().hash_one(id)),
+            since: connection.start,
+            subjects: &connection.subscriptions_list,
+        }
+    }
 }
 
 /// A connection that has ended.
@@ -157,6 +173,8 @@ pub struct Subscriber<'a> {
 pub struct ClosedConnection<'a> {
     /// The connection, with the subscriptions that it had.
     pub subscriber: Subscriber<'a>,
+    /// When it ended, since 1970-01-01 UTC. Zero if the server does not report it.
+    pub until: Duration,
     /// True if the server closed it, because the client did not answer or did not read.
     pub unresponsive: bool,
 }
@@ -173,8 +191,9 @@ struct Cluster {
 /// The facts about one server that matter beside its place in the cluster.
 #[derive(Debug)]
 struct Server {
-    /// Its name, or `None` if it has only an id.
-    name: Option<String>,
+    varz: Varz,
+    /// The caller's account there, or `None` if it is unknown.
+    account: Option<String>,
     /// Its leaf connections without a name, with the subscriptions at their other end.
     nameless_leaves: Vec<Leaf>,
 }
@@ -183,12 +202,18 @@ impl Monitors {
     /// Creates a reader for these servers. `tls` is used for URLs with `https`.
     #[must_use]
     pub fn new(servers: Vec<MonitorUrl>, tls: Option<TlsOptions>) -> Self {
-        Self { servers, tls }
+        Self { servers, tls, own: OwnAccount::default() }
+    }
+
+    /// Sets the connection of the caller. From then on, only the subscriptions in its account count.
+    pub fn set_connection(&self, server: &ServerInfo) {
+        self.own.set_connection(server);
     }
 
     /// Reads the subscriptions of every client, and calls `on` with each connection at least once.
     /// Connections that begin or end in the meantime may be missed. Reads several servers at once.
     pub async fn read(&self, on: impl FnMut(&Subscriber<'_>) + Send) -> Coverage {
+        self.own.look_up(&self.servers, self.tls.as_ref()).await;
         let (on, turns) = (Mutex::new(on), Semaphore::new(READ_AT_ONCE_MAX));
         let reading = self.servers.iter().map(|server| async {
             let _turn = turns.acquire().await;
@@ -212,22 +237,32 @@ impl Monitors {
         url: &MonitorUrl,
         on: &Mutex<impl FnMut(&Subscriber<'_>) + Send>,
     ) -> Result<Cluster, String> {
-        let mut client = Client::connect(url, self.tls.as_ref()).await?;
-        let mut cluster = Cluster { servers_read: 1, ..Cluster::default() };
-        let server = cluster.look(&mut client, url).await?;
-        let name = server.name.unwrap_or_else(|| url.to_string());
-        let each = |since, subjects: &[String]| {
-            let mut on = on.lock().unwrap_or_else(PoisonError::into_inner);
-            on(&Subscriber { server: &name, since, subjects });
-        };
-        for leaf in &server.nameless_leaves {
-            each(Duration::ZERO, &leaf.subscriptions_list);
+        let mut size = PageSize::Large;
+        loop {
+            let mut client = Client::connect(url, self.tls.as_ref()).await?;
+            let mut cluster = Cluster { servers_read: 1, ..Cluster::default() };
+            let Server { varz, account, nameless_leaves } =
+                cluster.look(&mut client, url, &self.own).await?;
+            let name = varz.name().unwrap_or_else(|| url.to_string());
+            let each = |subscriber: &Subscriber<'_>| {
+                on.lock().unwrap_or_else(PoisonError::into_inner)(subscriber);
+            };
+            for leaf in &nameless_leaves {
+                let (since, subjects) = (Duration::ZERO, leaf.subscriptions_list.as_slice());
+                each(&Subscriber { server: &name, connection: None, since, subjects });
+            }
+            let mut each = |connection: &MonitoredConnection| {
+                if !connection.is_leaf() {
+                    each(&Subscriber::of(connection, &name, &varz));
+                }
+            };
+            let listing = Listing::of_account(&varz, account.as_deref(), size);
+            match read_connections(&mut client, &listing, &mut each).await {
+                // The page may have been too large for our limit, or for a slow line.
+                Err(_) if listing.is_large(&varz) => size = PageSize::Small,
+                read => return read.map(|()| cluster),
+            }
         }
-        let mut each = |connection: &MonitoredConnection| {
-            each(connection.start, &connection.subscriptions_list);
-        };
-        read_connections(&mut client, &mut each).await?;
-        Ok(cluster)
     }
 
     /// Calls `on` with the closed connections that the servers remember, the latest of each server
@@ -241,9 +276,18 @@ impl Monitors {
         for url in &self.servers {
             let read = async {
                 let mut client = Client::connect(url, self.tls.as_ref()).await?;
-                let name = client.get::<Varz>("/varz").await?.name();
-                let name = name.unwrap_or_else(|| url.to_string());
-                read_closed(&mut client, &name, &mut on).await
+                let varz: Varz = client.get("/varz").await?;
+                let name = varz.name().unwrap_or_else(|| url.to_string());
+                let mut each = |connection: &MonitoredConnection| {
+                    on(&ClosedConnection {
+                        subscriber: Subscriber::of(connection, &name, &varz),
+                        until: connection.stop,
+                        unresponsive: UNRESPONSIVE
+                            .iter()
+                            .any(|reason| connection.reason.starts_with(reason)),
+                    })
+                };
+                read_closed(&mut client, &varz, &mut each).await
             };
             match read.await {
                 Ok(ControlFlow::Break(())) => break,
@@ -288,10 +332,12 @@ impl Monitors {
         let query = format!("/subsz?subs=1&test={}", escaped(subject));
         let subsz: Subsz = client.get(&query).await?;
         let mut cluster = Cluster { servers_read: 1, ..Cluster::default() };
-        let leaves = cluster.look(&mut client, server).await?.nameless_leaves;
-        let behind_leaves = leaves.into_iter().flat_map(Leaf::into_subscriptions);
+        let Server { account, nameless_leaves, .. } =
+            cluster.look(&mut client, server, &self.own).await?;
+        let behind_leaves = nameless_leaves.into_iter().flat_map(Leaf::into_subscriptions);
         let all = subsz.subscriptions_list.into_iter().chain(behind_leaves);
-        let exact = all.filter(|subscription| subscription.subject == subject);
+        let ours = all.filter(|found| account::is_ours(&found.account, account.as_deref()));
+        let exact = ours.filter(|subscription| subscription.subject == subject);
         Ok((exact.map(Listener::from).collect(), cluster))
     }
 }
@@ -313,11 +359,18 @@ impl From<Subscription> for Listener {
 
 impl Cluster {
     /// Records the identity of a server and the servers that it names.
-    async fn look(&mut self, client: &mut Client, url: &MonitorUrl) -> Result<Server, String> {
+    async fn look(
+        &mut self,
+        client: &mut Client,
+        url: &MonitorUrl,
+        own: &OwnAccount,
+    ) -> Result<Server, String> {
         let varz: Varz = client.get("/varz").await?;
         let routez: Routez = client.get("/routez").await?;
         let mut named = routez.servers();
-        let leaves = if varz.leafnodes > 0 { read_leaves(client).await? } else { Vec::new() };
+        let account = own.on(&varz);
+        let mut leaves = if varz.leafnodes > 0 { read_leaves(client).await? } else { Vec::new() };
+        leaves.retain(|leaf| account::is_ours(&leaf.account, account.as_deref()));
         let (nameless_leaves, with_name): (Vec<_>, Vec<_>) =
             leaves.into_iter().partition(|leaf| leaf.name.is_empty());
         named.extend(with_name.into_iter().filter(Leaf::may_have_nodes).map(|leaf| leaf.name));
@@ -327,9 +380,8 @@ impl Cluster {
             named.extend(clusters.map(|name| format!("cluster {name}")));
         }
         self.named.extend(named.into_iter().map(|name| (name, url.to_string())));
-        let name = varz.name();
-        self.read.extend([varz.server_id, varz.server_name]);
-        Ok(Server { name, nameless_leaves })
+        self.read.extend([varz.server_id.clone(), varz.server_name.clone()]);
+        Ok(Server { varz, account, nameless_leaves })
     }
 
     /// Adds what other servers have reported.
@@ -347,61 +399,6 @@ impl Cluster {
         };
         Coverage { servers: self.servers_read, problem: problem.or_else(unread) }
     }
-}
-
-/// Reads the connections of one server, page by page.
-async fn read_connections(
-    client: &mut Client,
-    on: &mut (impl FnMut(&MonitoredConnection) + Send),
-) -> Result<(), String> {
-    let mut offset = 0_usize;
-    let mut last = 0_u64;
-    for _ in 0..PAGES_MAX {
-        let query = format!("/connz?subs=1&sort=cid&limit={PAGE_LEN}&offset={offset}");
-        let page: Connz = client.get(&query).await?;
-        let first = page.connections.first().map_or(u64::MAX, |connection| connection.cid);
-        if offset > 0 && first > last {
-            // So many connections have ended that this page does not overlap with the last one.
-            // Step back, so that none is missed.
-            offset = offset.saturating_sub(PAGE_LEN);
-            continue;
-        }
-        page.connections.iter().filter(|connection| connection.cid > last).for_each(&mut *on);
-        last = page.connections.last().map_or(last, |connection| last.max(connection.cid));
-        let read = offset + page.connections.len();
-        if read >= page.total {
-            return Ok(());
-        }
-        offset = read.saturating_sub(OVERLAP).max(offset + 1);
-    }
-    Err("its connections change too fast".to_owned())
-}
-
-/// Reads the closed connections of one server, the latest first.
-async fn read_closed(
-    client: &mut Client,
-    server: &str,
-    on: &mut (impl FnMut(&ClosedConnection<'_>) -> ControlFlow<()> + Send),
-) -> Result<ControlFlow<()>, String> {
-    for page in 0..CLOSED_PAGES_MAX {
-        let offset = page * PAGE_LEN;
-        let query =
-            format!("/connz?state=closed&subs=1&sort=stop&limit={PAGE_LEN}&offset={offset}");
-        let page: Connz = client.get(&query).await?;
-        for connection in &page.connections {
-            let subjects = connection.subscriptions_list.as_slice();
-            let subscriber = Subscriber { server, since: connection.start, subjects };
-            let unresponsive =
-                UNRESPONSIVE.iter().any(|reason| connection.reason.starts_with(reason));
-            if on(&ClosedConnection { subscriber, unresponsive }).is_break() {
-                return Ok(ControlFlow::Break(()));
-            }
-        }
-        if offset + page.connections.len() >= page.total || page.connections.is_empty() {
-            break;
-        }
-    }
-    Ok(ControlFlow::Continue(()))
 }
 
 /// Escapes a subject for use in a query.

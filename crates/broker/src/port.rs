@@ -152,6 +152,8 @@ pub struct ServerInfo {
     pub name: String,
     /// `server_id` of INFO.
     pub id: String,
+    /// `client_id` of INFO: the number of our connection on this server, or zero.
+    pub connection: u64,
     /// `version` of INFO.
     pub version: String,
     /// `cluster` of INFO, if the server belongs to one.

@@ -8,8 +8,10 @@
 //! This is the only state that grows with the number of nodes. Limits: [`list::NODES_MAX`] nodes, and
 //! [`list::KEPT_FOR`] for those that have left.
 
+mod calendar;
 mod file;
 mod list;
+mod node;
 
 use std::{
     path::{Path, PathBuf},
@@ -20,6 +22,7 @@ use std::{
 use antiphon_admin::nodes::{NodeCounts, NodesQuery, NodesView};
 use antiphon_core::RegionId;
 use antiphon_errors::with_sources;
+use tokio::{sync::watch, time::Instant};
 
 use self::list::NodeList;
 use crate::clock::Clock;
@@ -36,6 +39,8 @@ pub(crate) struct Nodes {
     clock: Clock,
     list: Mutex<NodeList>,
     file: Option<NodesFile>,
+    /// When a node last announced its start or its stop.
+    announced: watch::Sender<Option<Instant>>,
 }
 
 /// The file that keeps the list.
@@ -52,7 +57,7 @@ struct NodesFile {
 struct Written {
     /// The version of the list.
     version: u64,
-    /// The time, since 1970-01-01 UTC.
+    /// The time, on the monotonic clock.
     at: Duration,
     /// True if it failed.
     failed: bool,
@@ -62,14 +67,14 @@ impl Nodes {
     /// Creates the list, with the content of its file in this folder. Without a folder, the list is
     /// only kept in memory.
     pub(crate) fn open(clock: Clock, folder: Option<&Path>, name: &str, region: &RegionId) -> Self {
-        let mut list = NodeList::new(clock.now().unix);
+        let mut list = NodeList::new(clock.now());
         let file = folder.map(|folder| NodesFile {
             path: folder.join(format!("{name}.nodes")),
             region: region.clone(),
             written: Mutex::default(),
         });
         if let Some(NodesFile { path, region, .. }) = &file
-            && let Err(error) = file::read(path, region, |nodes| list.merge(nodes))
+            && let Err(error) = file::read(path, region, |nodes| list.merge(nodes, clock.now()))
         {
             tracing::warn!(
                 file = %path.display(),
@@ -77,12 +82,28 @@ impl Nodes {
                 "cannot read the saved list of nodes: nodes that have left may be missing from it"
             );
         }
-        Self { clock, list: Mutex::new(list), file }
+        Self { clock, list: Mutex::new(list), file, announced: watch::Sender::new(None) }
+    }
+
+    /// Notes the startup event of a node.
+    pub(crate) fn starting(&self) {
+        self.announced.send_replace(Some(Instant::now()));
+    }
+
+    /// Notes the shutdown event of a node.
+    pub(crate) fn stopping(&self, name: &str) {
+        self.list().stopping(name, self.clock.now());
+        self.announced.send_replace(Some(Instant::now()));
+    }
+
+    /// Returns the time of the latest startup or shutdown event, and its changes.
+    pub(crate) fn announcements(&self) -> watch::Receiver<Option<Instant>> {
+        self.announced.subscribe()
     }
 
     /// Begins a reading of the brokers.
     pub(crate) fn begin(&self) {
-        self.list().begin(self.clock.now().unix);
+        self.list().begin(self.clock.now());
     }
 
     /// Adds the nodes that a connection of a broker shows.
@@ -91,9 +112,10 @@ impl Nodes {
         nodes.for_each(|node| list.found(&node));
     }
 
-    /// Ends a reading. `problem` is the reason why it is incomplete.
-    pub(crate) fn end(&self, problem: Option<&str>) {
-        self.list().end(problem, self.clock.now().unix);
+    /// Ends a reading. `problem` is the reason why it is incomplete. `return_time` is the time for
+    /// which a node may be away before it has left.
+    pub(crate) fn end(&self, problem: Option<&str>, return_time: Duration) {
+        self.list().end(problem, return_time, self.clock.now());
     }
 
     /// Returns true if the last reading missed nodes, and it is unknown how their connections ended.
@@ -101,26 +123,27 @@ impl Nodes {
         self.list().has_unexplained()
     }
 
-    /// Notes how a connection of these nodes ended: `silent` is true if its server closed it because
+    /// Notes when and how a connection of these nodes ended: `silent` is true if its server closed it because
     /// they did not answer. Returns true if the end of other nodes' connections is still unknown.
     pub(crate) fn closed<'a>(
         &self,
         nodes: impl Iterator<Item = FoundNode<'a>>,
+        until: Duration,
         silent: bool,
     ) -> bool {
         let mut list = self.list();
-        nodes.for_each(|node| list.closed(&node, silent));
+        nodes.for_each(|node| list.closed(&node, until, silent));
         list.has_unexplained()
     }
 
     /// Takes over the changes that another gateway of the region has reported.
     pub(crate) fn merge(&self, view: NodesView) {
-        self.list().merge(view);
+        self.list().merge(view, self.clock.now());
     }
 
     /// Returns a page of the list.
     pub(crate) fn page(&self, query: &NodesQuery) -> NodesView {
-        self.list().page(query)
+        self.list().page(query, self.clock.now())
     }
 
     /// Returns the number of nodes, or `None` if no gateway of the region has read them yet.
@@ -143,7 +166,7 @@ impl Nodes {
 
     fn write(&self, file: &NodesFile) {
         let mut written = file.written.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = self.clock.now().unix;
+        let now = self.clock.now().mono;
         let current = self.page(&NodesQuery { limit: Some(0), ..NodesQuery::default() });
         if current.read_secs == 0
             || (current.version == written.version && now < written.at + WRITE_INTERVAL)

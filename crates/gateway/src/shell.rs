@@ -12,6 +12,7 @@ mod expiry;
 pub(crate) mod facts;
 mod inputs;
 mod interest;
+mod lifecycle;
 mod links;
 mod one_way;
 mod open_links;
@@ -44,6 +45,7 @@ use self::{
     facts::Troubles,
     inputs::Input,
     interest::WantedSubscriptions,
+    lifecycle::Shutdowns,
     one_way::OneWayPeers,
     open_links::OpenLinks,
     rates::Rates,
@@ -143,6 +145,7 @@ pub(crate) struct State {
     rates: Rates,
     reach: Reach,
     route_cache: RouteCache,
+    shutdowns: Shutdowns,
     stopping: bool,
 }
 
@@ -277,7 +280,8 @@ impl Shell {
             Action::Barrier { barrier } => return self.broker.ask_barrier(barrier),
             Action::ReadInterest { collectives, names } => {
                 if let Some(interest) = &self.interest {
-                    interest.read(WantedSubscriptions { collectives, names });
+                    let poll = self.config.hints.poll;
+                    interest.read(WantedSubscriptions { collectives, names, poll });
                 }
             }
             Action::AskInterest { question, subject } => {

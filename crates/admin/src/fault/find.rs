@@ -44,6 +44,8 @@ impl Report {
             faults.push(Fault::NotAudited { lasted, reason: &problem.reason });
         }
         faults.extend(self.other_certificate_faults());
+        let duplicates = daemon.nodes.map_or(0, |nodes| nodes.duplicates);
+        faults.extend((duplicates > 0).then_some(Fault::DuplicateNodes(duplicates)));
         faults.extend(region_faults(core));
         faults.extend(self.alarms().map(Fault::Alarm));
         faults

@@ -314,6 +314,7 @@ impl Dialled {
             url: self.server.url.to_string(),
             name: server_name.clone(),
             id: server_id.clone(),
+            connection: self.info.client_id,
             version: version.clone(),
             cluster: cluster.clone(),
             max_payload: *max_payload,

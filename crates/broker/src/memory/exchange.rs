@@ -298,6 +298,7 @@ impl Exchange {
             url: format!("nats://{}:4222", self.name),
             name: self.name.clone(),
             id: format!("memory-{}", self.name),
+            connection: 0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: None,
             max_payload: MAX_PAYLOAD,

@@ -35,6 +35,8 @@ pub struct Varz {
     pub slow_consumers: u64,
     /// The number of client connections.
     pub connections: u64,
+    /// The number of subscriptions, including those on other servers of the cluster.
+    pub(super) subscriptions: u64,
     /// The number of leaf node connections, in both directions.
     pub(super) leafnodes: u64,
     /// The expiry of the certificate for clients, since 1970-01-01 UTC.
@@ -140,7 +142,7 @@ pub(super) struct Gatewayz {
 pub(super) struct Connz {
     /// The number of connections on all pages.
     pub(super) total: usize,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "nullable")]
     pub(super) connections: Vec<Connection>,
 }
 
@@ -149,12 +151,21 @@ pub(super) struct Connz {
 pub struct Connection {
     /// The connection's number. Later connections have larger numbers.
     pub cid: u64,
+    /// `Client` or `Leafnode`. Old servers leave it out.
+    #[serde(default)]
+    kind: String,
+    /// The account, if it was requested. Empty for the default account.
+    #[serde(default)]
+    pub account: String,
     /// The connection's name, as sent by the client.
     #[serde(default)]
     pub name: String,
     /// When the client connected, since 1970-01-01 UTC. Zero if the time is missing or unreadable.
     #[serde(default, deserialize_with = "time")]
     pub start: Duration,
+    /// When the connection ended, since 1970-01-01 UTC. Zero while it is open.
+    #[serde(default, deserialize_with = "time")]
+    pub stop: Duration,
     /// The reason why the server closed the connection, or an empty text while it is open.
     #[serde(default)]
     pub reason: String,
@@ -164,6 +175,15 @@ pub struct Connection {
     /// The subjects that the client has subscribed to.
     #[serde(default)]
     pub subscriptions_list: Vec<String>,
+}
+
+impl Connection {
+    /// Returns true for the connection to another server, whose subscriptions are those of that
+    /// server's clients.
+    #[must_use]
+    pub fn is_leaf(&self) -> bool {
+        self.kind == "Leafnode"
+    }
 }
 
 /// `/subsz`.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use antiphon_https::{Bytes, Connection, Error, Request, TimeLimit};
 use serde::de::DeserializeOwned;
+use tokio::task::spawn_blocking;
 
 use super::{BODY_BYTES_MAX, MonitorUrl, PAGE_TIMEOUT};
 use crate::config::TlsOptions;
@@ -34,7 +35,10 @@ impl Client {
     }
 
     /// Reads one document within [`PAGE_TIMEOUT`].
-    pub(super) async fn get<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, String> {
+    pub(super) async fn get<T>(&mut self, path: &str) -> Result<T, String>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
         let failed = |error: Error| format!("{path}: {error}");
         let request = Request::get(format!("{}{path}", self.base)).body(Bytes::new());
         let request = request.map_err(|error| failed(error.into()))?;
@@ -44,6 +48,9 @@ impl Client {
             return Err(format!("{path}: {}", answer.status()));
         }
         let body = answer.into_body().collect(BODY_BYTES_MAX).await.map_err(failed)?;
-        serde_json::from_slice(&body).map_err(|error| format!("{path}: {error}"))
+        // A large page takes tenths of a second, for which it must not block a runtime thread.
+        let parsed = spawn_blocking(move || serde_json::from_slice(&body)).await;
+        let parsed = parsed.map_err(|error| format!("{path}: {error}"))?;
+        parsed.map_err(|error| format!("{path}: {error}"))
     }
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{
     Client, MonitorUrl,
+    connections::{Listing, read_connections},
     documents::{Connection, Gatewayz, Leaf, Routez, Varz},
     leaves::read_leaves,
-    read_connections,
 };
 use crate::config::TlsOptions;
 
@@ -58,7 +58,7 @@ impl MonitorPages {
         Ok(leaves.map(name).collect())
     }
 
-    /// Calls `on` once for each connection. Connections that begin or end in the meantime may be
+    /// Calls `on` once for each connection, with its account. Connections that begin or end in the meantime may be
     /// missed.
     ///
     /// # Errors
@@ -67,6 +67,9 @@ impl MonitorPages {
         &mut self,
         mut on: impl FnMut(&Connection) + Send,
     ) -> Result<(), MonitorError> {
-        read_connections(&mut self.0, &mut on).await.map_err(MonitorError)
+        let varz = self.0.get("/varz").await.map_err(MonitorError)?;
+        read_connections(&mut self.0, &Listing::with_accounts(&varz), &mut on)
+            .await
+            .map_err(MonitorError)
     }
 }

@@ -11,6 +11,9 @@ pub struct Info {
     /// The configured name, or the id.
     #[serde(default)]
     pub server_name: String,
+    /// The number of our connection on this server.
+    #[serde(default)]
+    pub client_id: u64,
     /// The version, such as `2.9.10`.
     #[serde(default)]
     pub version: String,

@@ -1,12 +1,13 @@
-//! Subscriptions behind leaf connections.
+//! Which subscriptions count, and how they are read: leaf connections, accounts and pages.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_broker::{MonitorUrl, Monitors, Subscriber};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
-    net::TcpListener,
+    net::{TcpListener, TcpStream},
     task::JoinHandle,
+    time::timeout,
 };
 
 use crate::support::{Client, NatsServer, config};
@@ -55,6 +56,10 @@ async fn nodes_behind_a_leaf_connection_are_known_by_its_own_monitor_or_without(
     let (hub, leaf) = (hub.monitor(), leaf.monitor());
     let (found, problem) = read(&[&hub, &leaf]).await;
     assert_eq!((found, problem), ([NODE.to_owned()].into(), None));
+    let mut clients = Vec::new();
+    let reader = Monitors::new(vec![hub.parse().unwrap()], None);
+    reader.read(|found| clients.extend(found.connection.map(|_| found.subjects.to_vec()))).await;
+    assert!(!clients.concat().contains(&NODE.to_owned()), "it is not a client of the hub");
     let (found, problem) = read(&[&hub]).await;
     if NatsServer::version() < [2, 10] {
         assert_eq!(
@@ -111,6 +116,65 @@ async fn a_leaf_connection_without_nodes_needs_no_monitor() {
     };
     assert_eq!(problem("mcollective.node.>").await, None);
     assert_eq!(problem(NODE).await, Some((true, true)), "with the monitor that shows it");
+}
+
+#[tokio::test]
+async fn only_the_account_of_our_own_connection_counts() {
+    let other = "OTHER { users: [{user: other, password: secret}] }";
+    for ours in [
+        format!("accounts {{ PROD {{ users: [{{user: prod, password: x}}] }}, {other} }}"),
+        format!("authorization {{ users: [{{user: prod, password: x}}] }}\naccounts {{ {other} }}"),
+    ] {
+        let server = NatsServer::start(&format!("{ours}\nno_auth_user: prod")).await;
+        let mut node = Client::connect(config(&[server.url()])).await;
+        node.subscribed(NODE).await;
+        let address = server.url().trim_start_matches("nats://").to_owned();
+        let mut tenant = BufReader::new(TcpStream::connect(address).await.unwrap());
+        let orders = "CONNECT {\"verbose\":false,\"user\":\"other\",\"pass\":\"secret\"}\r\n\
+                      SUB mcollective.node.payroll 1\r\nPING\r\n";
+        tenant.write_all(orders.as_bytes()).await.unwrap();
+        let mut heard = String::new();
+        for _ in ["INFO", "PONG"] {
+            timeout(Duration::from_secs(60), tenant.read_line(&mut heard)).await.unwrap().unwrap();
+        }
+        assert!(heard.ends_with("PONG\r\n"), "{heard}");
+        let mut gateway = Client::start(config(&[server.url()]));
+        let monitors = Monitors::new(vec![server.monitor().parse().unwrap()], None);
+        monitors.set_connection(&gateway.connected().await);
+
+        let mut subjects = Vec::new();
+        let coverage = monitors.read(|found| subjects.extend(found.subjects.to_vec())).await;
+
+        assert_eq!((subjects, coverage.problem), (vec![NODE.to_owned()], None), "{ours}");
+        assert_eq!(monitors.listeners("mcollective.node.payroll").await.0, []);
+    }
+}
+
+/// Returns a page with these connections, of 1,200 in all.
+fn connections(numbers: std::ops::Range<u32>) -> String {
+    let connections: Vec<_> = numbers.map(|cid| serde_json::json!({"cid": cid + 1})).collect();
+    serde_json::json!({"total": 1200, "connections": connections}).to_string()
+}
+
+#[tokio::test]
+async fn pages_are_large_unless_that_fails() {
+    let small = vec![
+        ("/connz", "too large".to_owned()),
+        ("/connz?subs=1&sort=cid&limit=1000&offset=0", connections(0..1000)),
+        ("/connz?subs=1&sort=cid&limit=1000&offset=950", connections(950..1200)),
+    ];
+    let large = vec![
+        ("/connz", connections(0..1200)),
+        ("/connz?subs=1&sort=cid&limit=1000&offset=0", "too small".to_owned()),
+    ];
+    for mut pages in [small, large] {
+        pages.push(("/varz", r#"{"connections":1200,"subscriptions":12000}"#.to_owned()));
+        pages.push(("/routez", "{}".to_owned()));
+        let (url, _server) = stand_in(pages).await;
+        let mut count = 0;
+        let coverage = Monitors::new(vec![url.parse().unwrap()], None).read(|_| count += 1).await;
+        assert_eq!((count, coverage.problem), (1200, None));
+    }
 }
 
 /// Serves these pages. A page without a query also answers queries that have no page of their own.

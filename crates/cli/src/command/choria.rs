@@ -105,8 +105,7 @@ async fn missing_nodes(admin: AdminArgs, pinged: PingedNodes) -> Option<String> 
     let asking = async {
         let mut asked = admin.connect().await?;
         let report = asked.report().await?;
-        let absent_since_secs = report.at.saturating_sub(LEFT_WITHIN).as_secs();
-        let wanted = NodesQuery { absent_since_secs, ..NodesQuery::default() };
+        let wanted = NodesQuery::seen_within(LEFT_WITHIN, report.at);
         query(&asked, &report.core, None, &wanted, NAMES_PATIENCE).await
     };
     let mut found = timeout(NAMES_PATIENCE, asking).await.ok()?.ok()?;

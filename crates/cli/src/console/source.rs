@@ -182,11 +182,7 @@ impl Live {
     async fn absent_nodes(&self) -> Result<FabricNodes, Failure> {
         let mut asked = self.gateway().await?;
         let report = asked.report().await?;
-        let wanted = NodesQuery {
-            absent: true,
-            absent_since_secs: report.at.saturating_sub(GONE_WITHIN).as_secs(),
-            ..NodesQuery::default()
-        };
+        let wanted = NodesQuery { absent: true, ..NodesQuery::seen_within(GONE_WITHIN, report.at) };
         Box::pin(nodes::query(&asked, &report.core, None, &wanted, PATIENCE)).await
     }
 

@@ -127,6 +127,11 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::NotAudited { lasted, reason } => {
             format!("no audit log for {}: {reason}", span(lasted))
         }
+        Fault::DuplicateNodes(names) => format!(
+            "two nodes of this region have one name ({}), and both execute its requests: see \
+             antiphon nodes",
+            count(names, "name")
+        ),
         Fault::NoOtherRegion => "knows no other region".to_owned(),
         Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
         Fault::NoRoute(view) => format!("no route to region {}", view.region),

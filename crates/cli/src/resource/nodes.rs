@@ -1,6 +1,6 @@
 //! `antiphon nodes`: the nodes of all regions, and which of them are missing.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::nodes::{NodeState, NodeView};
 use antiphon_core::{GatewayId, RegionId};
@@ -87,6 +87,41 @@ fn select(found: &FabricNodes, shown: Shown) -> Vec<(ShownState, &RegionNodes, &
     }
 }
 
+/// Returns when the connection of a node ended, or `None` if it is connected.
+fn left_secs(node: &NodeView) -> Option<u64> {
+    (node.state != NodeState::Connected).then_some(node.seen_secs)
+}
+
+/// Returns the connected nodes whose names other nodes have too, with their regions.
+fn duplicate_names(found: &FabricNodes) -> BTreeMap<&str, Vec<&RegionId>> {
+    let mut names: BTreeMap<&str, (Vec<&RegionId>, bool)> = BTreeMap::new();
+    for region in &found.regions {
+        for node in region.nodes.iter().filter(|node| node.state == NodeState::Connected) {
+            let (regions, is_duplicate) = names.entry(&node.name).or_default();
+            *is_duplicate |= node.duplicate || !regions.is_empty();
+            regions.push(&region.region);
+        }
+    }
+    let duplicates = names.into_iter().filter(|(_, (_, is_duplicate))| *is_duplicate);
+    duplicates.map(|(name, (regions, _))| (name, regions)).collect()
+}
+
+/// Returns warnings about the names that are connected more than once.
+#[must_use]
+pub fn duplicates(found: &FabricNodes) -> Vec<String> {
+    let names = duplicate_names(found);
+    let named = names.iter().take(NAMES_MAX).map(|(name, regions)| {
+        format!(
+            "{name} is connected more than once, in {}: two machines execute its requests, unless \
+             one connection has just ended",
+            human::list(regions)
+        )
+    });
+    let more = names.len().saturating_sub(NAMES_MAX);
+    let more = (more > 0).then(|| format!("-o json shows {more} more of these as duplicate"));
+    named.chain(more).collect()
+}
+
 /// Returns one row for each node.
 #[must_use]
 pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
@@ -116,7 +151,7 @@ pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
             node.name.as_str().into(),
             region.region.as_str().into(),
             Cell::from(state.label()).tone(state.tone()),
-            ago(node.since_secs),
+            ago(left_secs(node).unwrap_or(node.since_secs)),
             ago(node.seen_secs),
             node.server.as_str().into(),
             human::list(&node.collectives).into(),
@@ -181,6 +216,12 @@ struct Node<'a> {
     since: Option<Timestamp>,
     /// When it was last seen connected, RFC 3339 in UTC.
     seen: Option<Timestamp>,
+    /// When its connection ended, RFC 3339 in UTC; null if it is connected.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    left: Option<Timestamp>,
+    /// True if its name is connected more than once, in this region or in several.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    duplicate: bool,
 }
 
 /// One region.
@@ -201,6 +242,7 @@ struct Region<'a> {
 #[must_use]
 pub fn document<'a>(header: Header<'a>, found: &'a FabricNodes, shown: Shown) -> Document<'a> {
     let time = |secs: u64| (secs > 0).then(|| Duration::from_secs(secs).into());
+    let duplicates = duplicate_names(found);
     let nodes = select(found, shown).into_iter().map(|(state, region, node)| Node {
         node: &node.name,
         region: &region.region,
@@ -209,6 +251,8 @@ pub fn document<'a>(header: Header<'a>, found: &'a FabricNodes, shown: Shown) ->
         server: &node.server,
         since: time(node.since_secs),
         seen: time(node.seen_secs),
+        left: left_secs(node).and_then(time),
+        duplicate: duplicates.contains_key(node.name.as_str()),
     });
     let regions = found.regions.iter().map(|view| Region {
         region: &view.region,

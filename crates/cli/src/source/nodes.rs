@@ -1,10 +1,13 @@
 //! The lists of nodes, which the gateways of each region keep.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_admin::{
     UNKNOWN_TOPIC,
-    nodes::{NodeView, NodesQuery, NodesView},
+    nodes::{NodeState, NodeView, NodesQuery, NodesView},
 };
 use antiphon_core::{GatewayId, RegionId, RegionView, Snapshot};
 use schemars::JsonSchema;
@@ -16,6 +19,8 @@ use crate::{Failure, output::text::clean_line};
 
 /// The most pages of one list. A region has up to 250,000 nodes, and a page up to 10,000.
 const PAGES_MAX: usize = 100;
+/// The most names in a question. For more, all nodes are requested.
+const NAMES_MAX: usize = 100;
 
 /// The nodes of one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +75,8 @@ impl FabricNodes {
     ) -> BTreeSet<RegionId> {
         let mut without_answer = BTreeSet::new();
         for region in &mut self.regions {
+            // A node that answers is not missing, even if no list shows it as connected yet.
+            region.nodes.retain(|node| !is_absent(node) || !answered.contains(&node.name));
             let unheard: BTreeSet<String> = region.unheard(collective, answered).collect();
             if !unheard.is_empty() && region.nodes.iter().all(|node| !answered.contains(&node.name))
             {
@@ -80,6 +87,29 @@ impl FabricNodes {
         }
         without_answer
     }
+
+    fn all(&self) -> impl Iterator<Item = &NodeView> {
+        self.regions.iter().flat_map(|region| &region.nodes)
+    }
+
+    /// Removes the entries that nodes have left behind when they moved to another region. `others`
+    /// has the lists of further regions.
+    fn remove_moved(&mut self, others: &Self) {
+        let recency = |node: &NodeView| if is_absent(node) { node.seen_secs } else { u64::MAX };
+        let absent = self.all().filter(|node| is_absent(node));
+        let mut latest: BTreeMap<_, _> = absent.map(|node| (node.name.clone(), 0)).collect();
+        for node in self.all().chain(others.all()) {
+            if let Some(latest) = latest.get_mut(&node.name) {
+                *latest = recency(node).max(*latest);
+            }
+        }
+        let is_latest = |node: &NodeView| latest.get(&node.name) <= Some(&recency(node));
+        self.regions.iter_mut().for_each(|region| region.nodes.retain(is_latest));
+    }
+}
+
+fn is_absent(node: &NodeView) -> bool {
+    node.state != NodeState::Connected
 }
 
 impl RegionNodes {
@@ -94,11 +124,34 @@ impl RegionNodes {
 }
 
 /// Asks one gateway of each region for its nodes, or only one of this region. Regions without nodes
-/// are left out.
+/// are left out. A node that has moved is listed only in its new region.
 ///
 /// # Errors
 /// Fails if a query panicked.
 pub async fn query(
+    asked: &AdminConnection,
+    core: &Snapshot,
+    only: Option<&str>,
+    wanted: &NodesQuery,
+    patience: Duration,
+) -> Result<FabricNodes, Failure> {
+    let mut found = ask_regions(asked, core, only, wanted, patience).await?;
+    let absent = found.all().filter(|node| is_absent(node));
+    let mut names: BTreeSet<String> = absent.map(|node| node.name.clone()).collect();
+    let mut others = FabricNodes::default();
+    if !names.is_empty() && (only.is_some() || wanted.absent) {
+        if names.len() > NAMES_MAX {
+            names.clear();
+        }
+        let elsewhere = NodesQuery { names, absent: false, ..wanted.clone() };
+        others = ask_regions(asked, core, None, &elsewhere, patience).await?;
+        others.regions.retain(|region| only != Some(region.region.as_str()));
+    }
+    found.remove_moved(&others);
+    Ok(found)
+}
+
+async fn ask_regions(
     asked: &AdminConnection,
     core: &Snapshot,
     only: Option<&str>,
@@ -222,8 +275,6 @@ impl Pages {
 
 #[cfg(test)]
 mod tests {
-    use antiphon_admin::nodes::NodeState;
-
     use super::*;
 
     fn page(names: &[&str], more: bool) -> NodesView {
@@ -235,8 +286,49 @@ mod tests {
             since_secs: 0,
             seen_secs: 0,
             changed_ms: 0,
+            duplicate: false,
         };
         NodesView { nodes: names.iter().map(node).collect(), more, ..NodesView::default() }
+    }
+
+    /// Returns regions with one node `app` each, which is connected or was last seen at this time.
+    fn fabric(regions: &[(&str, Option<u64>)]) -> FabricNodes {
+        let region = |(region, seen): &(&str, Option<u64>)| {
+            let mut nodes = page(&["app"], false).nodes;
+            if let Some(seen) = seen {
+                (nodes[0].state, nodes[0].seen_secs) = (NodeState::Left, *seen);
+            }
+            RegionNodes {
+                region: region.parse().unwrap(),
+                gateway: "g".parse().unwrap(),
+                read: Duration::ZERO,
+                problem: String::new(),
+                nodes,
+                silent: BTreeSet::new(),
+            }
+        };
+        FabricNodes { regions: regions.iter().map(region).collect(), unknown: Vec::new() }
+    }
+
+    #[test]
+    fn a_node_that_moved_is_listed_only_in_its_latest_region() {
+        let listed = |ours: &[(&str, Option<u64>)], others: &[(&str, Option<u64>)]| {
+            let mut found = fabric(ours);
+            found.remove_moved(&fabric(others));
+            let regions = found.regions.iter().filter(|region| !region.nodes.is_empty());
+            regions.map(|region| region.region.to_string()).collect::<Vec<_>>()
+        };
+        assert_eq!(listed(&[("ap", None), ("us", Some(9))], &[]), ["ap"]);
+        assert_eq!(listed(&[("ap", Some(5)), ("us", Some(9))], &[]), ["us"]);
+        assert_eq!(listed(&[("us", Some(9))], &[("ap", None)]), [""; 0]);
+        assert_eq!(listed(&[("ap", None), ("us", None)], &[]), ["ap", "us"], "two machines");
+    }
+
+    #[test]
+    fn a_node_that_answers_a_ping_has_not_left() {
+        let mut found = fabric(&[("us", Some(9))]);
+        found.mark_silent("mcollective", &["app".to_owned()].into());
+        assert_eq!(found.all().count(), 0);
     }
 
     #[test]

@@ -178,6 +178,7 @@ fn nodes_that_only_gateways_list_may_be_in_more_collectives() {
         since_secs: 0,
         seen_secs: 0,
         changed_ms: 0,
+        duplicate: false,
     };
     evidence.listed.regions.push(RegionNodes {
         region: "us".parse().unwrap(),

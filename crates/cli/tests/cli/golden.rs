@@ -134,6 +134,7 @@ fn nodes() -> FabricNodes {
         since_secs: read.as_secs() - 9 * 86_400,
         seen_secs: read.as_secs() - hours * 3600,
         changed_ms: 0,
+        duplicate: false,
     };
     let region = RegionNodes {
         region: "eu".parse().expect("a name"),

@@ -8,17 +8,23 @@ use std::{
 };
 
 use antiphon_admin::nodes::{NodeCounts, NodeState, NodeView, NodesQuery, NodesView};
+use antiphon_core::Now;
 use antiphon_wire::Collective;
 
-/// Limit for the nodes of a region, including those that have left. Each takes about 200 bytes. If
+use super::{
+    calendar::Calendar,
+    node::{Absence, BETWEEN, Node, State, Twice},
+};
+
+/// Limit for the nodes of a region, including those that have left. Each takes about 250 bytes. If
 /// the list is full, new nodes replace those that left first.
 pub(super) const NODES_MAX: usize = 250_000;
 /// Time for which a node that has left is remembered.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// Limit for the nodes in one answer, which are less than a megabyte after compression.
 const PAGE_LEN_MAX: usize = 10_000;
-/// The text between the collectives of a node. Their names contain no blanks.
-const BETWEEN: &str = " ";
+/// The time by which the clock of another gateway of the region may be ahead of ours.
+const SKEW_MAX: Duration = Duration::from_secs(300);
 
 /// The nodes of a region, by name.
 #[derive(Debug)]
@@ -26,12 +32,13 @@ pub(super) struct NodeList {
     nodes: BTreeMap<Box<str>, Node>,
     /// The names of servers and the lists of collectives, which many nodes have in common.
     texts: BTreeSet<Arc<str>>,
+    calendar: Calendar,
     /// Grows with each change.
     version: u64,
     /// The number of the current reading. After a reading, no node has this number.
     reading: u64,
-    /// When the current reading began, in milliseconds since 1970-01-01 UTC.
-    begun_ms: u64,
+    /// When the current reading began.
+    begun: Now,
     /// When the brokers were last read completely; zero: never.
     read_secs: u64,
     /// The reason why the latest reading was incomplete, or an empty text.
@@ -44,44 +51,13 @@ pub(super) struct NodeList {
     pub(super) nodes_max: usize,
 }
 
-#[derive(Debug)]
-struct Node {
-    server: Arc<str>,
-    /// Its collectives, separated by [`BETWEEN`].
-    collectives: Arc<str>,
-    since_secs: u64,
-    state: State,
-    /// When a gateway of the region noticed the state. The latest state counts.
-    changed_ms: u64,
-    /// The version of the list with this state.
-    version: u64,
-    /// The last reading that showed the node.
-    reading: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
-    Connected,
-    /// The last reading did not show the node. It may just have changed to another server, so it
-    /// counts as connected until the next reading.
-    Missed(Absence),
-    /// The reading after that did not show it either.
-    Absent(Absence),
-}
-
-/// The facts about a node that is not connected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Absence {
-    seen_secs: u64,
-    /// True if its server closed the connection because the node did not answer.
-    silent: bool,
-}
-
 /// A node in the subscriptions of a connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FoundNode<'a> {
     pub(crate) name: &'a str,
     pub(crate) server: &'a str,
+    /// A number that distinguishes the connection from all others.
+    pub(crate) connection: u64,
     /// When the connection began, since 1970-01-01 UTC.
     pub(crate) since: Duration,
     pub(crate) collectives: &'a BTreeSet<Collective>,
@@ -90,13 +66,14 @@ pub(crate) struct FoundNode<'a> {
 impl NodeList {
     /// Creates an empty list. The version begins with the time, so that it grows with each start of
     /// the gateway.
-    pub(super) fn new(now: Duration) -> Self {
+    pub(super) fn new(now: Now) -> Self {
         Self {
             nodes: BTreeMap::new(),
             texts: BTreeSet::new(),
-            version: millis(now),
+            calendar: Calendar::new(now),
+            version: millis(now.unix),
             reading: 1,
-            begun_ms: 0,
+            begun: now,
             read_secs: 0,
             problem: String::new(),
             counts: NodeCounts::default(),
@@ -105,9 +82,9 @@ impl NodeList {
         }
     }
 
-    pub(super) fn begin(&mut self, now: Duration) {
+    pub(super) fn begin(&mut self, now: Now) {
         self.reading += 1;
-        self.begun_ms = millis(now);
+        self.begun = self.calendar.steady(now);
         self.counts.omitted = 0;
     }
 
@@ -115,72 +92,112 @@ impl NodeList {
         let (server, since_secs) = (self.share(found.server), found.since.as_secs());
         let collectives: Vec<&str> = found.collectives.iter().map(Collective::as_str).collect();
         let collectives = self.share(&collectives.join(BETWEEN));
-        let full = self.nodes.len() >= self.nodes_max;
         let (version, reading) = (self.version + 1, self.reading);
-        let mut changed_ms = self.begun_ms;
+        let mut new = Node {
+            server,
+            collectives,
+            since_secs,
+            state: State::Connected,
+            changed_ms: millis(self.begun.unix),
+            version,
+            reading,
+            connection: found.connection,
+            twice: Twice::default(),
+        };
+        let full = self.nodes.len() >= self.nodes_max;
         if let Some(node) = self.nodes.get_mut(found.name) {
-            // A node that has just changed servers may be listed by both.
-            if node.reading == reading && node.since_secs > since_secs {
+            if node.reading == reading {
+                node.twice.now |= node.connection != new.connection && node.shares_collective(&new);
+                // A node that has just changed servers may be listed by both.
+                if (node.since_secs, node.connection) >= (since_secs, new.connection) {
+                    return;
+                }
+            }
+            (node.reading, node.connection) = (reading, new.connection);
+            if node.is_still(&new, self.begun.mono) {
                 return;
             }
-            node.reading = reading;
-            let is_absent = matches!(node.state, State::Absent(_));
-            let same = node.since_secs == since_secs
-                && node.server == server
-                && node.collectives == collectives;
-            if same && !is_absent {
-                node.state = State::Connected;
-                return;
-            }
-            changed_ms = changed_ms.max(node.changed_ms + 1);
+            new.changed_ms = new.changed_ms.max(node.changed_ms + 1);
+            new.twice = node.twice;
         } else if full {
             self.counts.omitted += 1;
             return;
         }
         self.version = version;
-        let state = State::Connected;
-        let node = Node { server, collectives, since_secs, state, changed_ms, version, reading };
-        self.nodes.insert(found.name.into(), node);
+        self.nodes.insert(found.name.into(), new);
     }
 
-    /// Ends a reading. If it was complete, nodes that it did not show are missed, and those that the
-    /// one before did not show either are absent.
-    pub(super) fn end(&mut self, problem: Option<&str>, now: Duration) {
+    /// Notes the shutdown event of a node. Any client can publish one, so it only counts if a
+    /// reading confirms it.
+    pub(super) fn stopping(&mut self, name: &str, now: Now) {
+        let now = self.calendar.steady(now);
+        if let Some(node) = self.nodes.get_mut(name) {
+            node.stopping(now);
+        }
+    }
+
+    /// Ends a reading. If it was complete, nodes that it did not show are absent: at once after
+    /// their shutdown event, and otherwise when they have not returned within `return_time`.
+    pub(super) fn end(&mut self, problem: Option<&str>, return_time: Duration, now: Now) {
+        let now = self.calendar.steady(now);
         self.problem = problem.unwrap_or_default().to_owned();
         self.unexplained = 0;
-        if problem.is_none() {
-            let missed = self.nodes.values_mut().filter(|node| node.reading != self.reading);
-            for node in missed {
-                match node.state {
-                    State::Connected => {
-                        let seen_secs = self.read_secs.max(node.since_secs);
-                        node.state = State::Missed(Absence { seen_secs, silent: false });
-                        self.unexplained += 1;
-                    }
-                    State::Missed(absence) => {
-                        self.version += 1;
-                        node.state = State::Absent(absence);
-                        node.version = self.version;
-                        node.changed_ms = millis(now).max(node.changed_ms + 1);
-                    }
-                    State::Absent(_) => {}
-                }
+        self.limit_dates(now.unix);
+        for node in self.nodes.values_mut() {
+            let before = node.shown();
+            let is_found = node.reading == self.reading;
+            if problem.is_none() && !is_found {
+                let is_new = node.state == State::Connected;
+                self.unexplained += usize::from(is_new);
+                node.miss(self.read_secs, return_time, now.mono);
             }
-            self.read_secs = now.as_secs();
+            // An incomplete reading may have missed the second connection.
+            if problem.is_none() || node.twice.now {
+                node.twice.end_reading();
+            }
+            if node.shown() != before {
+                self.version += 1;
+                node.version = self.version;
+                node.changed_ms = millis(now.unix).max(node.changed_ms + 1);
+            }
+        }
+        if problem.is_none() {
+            self.read_secs = now.unix.as_secs();
         }
         self.reading += 1;
-        self.forget(now);
+        self.forget(now.unix);
         self.count();
     }
 
-    /// Notes how the connection of a node ended.
-    pub(super) fn closed(&mut self, closed: &FoundNode<'_>, silent: bool) {
+    /// Notes when and how the connection of a node ended.
+    pub(super) fn closed(&mut self, closed: &FoundNode<'_>, until: Duration, silent: bool) {
         if let Some(node) = self.nodes.get_mut(closed.name)
-            && let State::Missed(absence) = &mut node.state
+            && let State::Missed { absence, .. } = &mut node.state
             && node.since_secs == closed.since.as_secs()
         {
-            absence.silent = silent;
+            // The broker has a clock of its own.
+            let seen_secs = until.as_secs().min(self.read_secs).max(absence.seen_secs);
+            *absence = Absence { seen_secs, silent };
             self.unexplained = self.unexplained.saturating_sub(1);
+        }
+    }
+
+    /// Moves dates in the future to the present. They were noted by a clock that was ahead, and
+    /// would win against everything that is noticed from now on.
+    fn limit_dates(&mut self, now: Duration) {
+        let latest = now + SKEW_MAX;
+        if self.read_secs > latest.as_secs() {
+            self.read_secs = now.as_secs();
+        }
+        for node in self.nodes.values_mut() {
+            if node.changed_ms > millis(latest) {
+                node.changed_ms = millis(now);
+            }
+            if let State::Missed { absence, .. } | State::Absent(absence) = &mut node.state
+                && absence.seen_secs > latest.as_secs()
+            {
+                absence.seen_secs = now.as_secs();
+            }
         }
     }
 
@@ -192,9 +209,11 @@ impl NodeList {
     /// Forgets nodes that left long ago and, if the list was full, as many more as there was no
     /// room for.
     fn forget(&mut self, now: Duration) {
-        let oldest = now.saturating_sub(KEPT_FOR).as_secs();
-        self.nodes
-            .retain(|_, node| node.absence().is_none_or(|absence| absence.seen_secs >= oldest));
+        if self.calendar.is_trusted() {
+            let oldest = now.saturating_sub(KEPT_FOR).as_secs();
+            self.nodes
+                .retain(|_, node| node.absence().is_none_or(|absence| absence.seen_secs >= oldest));
+        }
         if self.counts.omitted > 0 {
             let left = self.nodes.iter();
             let left =
@@ -214,7 +233,8 @@ impl NodeList {
         let (silent, left): (Vec<_>, Vec<_>) = absences.partition(|absence| absence.silent);
         let (silent, left) = (silent.len() as u64, left.len() as u64);
         let connected = self.nodes.len() as u64 - silent - left;
-        self.counts = NodeCounts { connected, silent, left, ..self.counts };
+        let duplicates = self.nodes.values().filter(|node| node.twice.is_lasting()).count() as u64;
+        self.counts = NodeCounts { connected, silent, left, duplicates, ..self.counts };
     }
 
     /// Returns the number of nodes, or `None` if no gateway has read them yet.
@@ -223,7 +243,9 @@ impl NodeList {
     }
 
     /// Takes over the nodes whose state another gateway has noticed later than this one.
-    pub(super) fn merge(&mut self, view: NodesView) {
+    pub(super) fn merge(&mut self, view: NodesView, now: Now) {
+        let now = self.calendar.steady(now);
+        self.limit_dates(now.unix);
         for node in view.nodes {
             self.take(node);
         }
@@ -236,7 +258,16 @@ impl NodeList {
 
     /// Takes over the state of a node, unless this gateway has noticed a later one.
     fn take(&mut self, view: NodeView) {
-        let NodeView { name, state, collectives, server, since_secs, seen_secs, changed_ms } = view;
+        let NodeView {
+            name,
+            state,
+            collectives,
+            server,
+            since_secs,
+            seen_secs,
+            changed_ms,
+            duplicate,
+        } = view;
         let is_newer = match self.nodes.get(name.as_str()) {
             Some(own) => own.changed_ms < changed_ms && own.reading != self.reading,
             None => self.nodes.len() < self.nodes_max,
@@ -258,16 +289,26 @@ impl NodeList {
             changed_ms,
             version: self.version,
             reading: 0,
+            connection: 0,
+            twice: if duplicate { Twice::LASTING } else { Twice::default() },
         };
         self.nodes.insert(name.into(), node);
     }
 
-    pub(super) fn page(&self, query: &NodesQuery) -> NodesView {
+    pub(super) fn page(&self, query: &NodesQuery, now: Now) -> NodesView {
+        let now_secs = self.calendar.clone().steady(now).unix.as_secs();
+        let within = query.absent_within_secs.map(|within| now_secs.saturating_sub(within));
+        let absent_since_secs = within.unwrap_or(query.absent_since_secs);
+        let fits = |node: &Node| match node.absence() {
+            Some(absence) => absence.seen_secs >= absent_since_secs,
+            None => !query.absent,
+        };
         let after = query.after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut fitting = self
             .nodes
             .range::<str, _>((after, Bound::Unbounded))
-            .filter(|(_, node)| node.fits(query));
+            .filter(|(_, node)| node.version > query.changed_after && fits(node))
+            .filter(|(name, _)| query.names.is_empty() || query.names.contains::<str>(name));
         let limit = query.limit.unwrap_or(PAGE_LEN_MAX).min(PAGE_LEN_MAX);
         let page = fitting.by_ref().take(limit);
         let nodes = page.map(|(name, node)| node.view(name, self.read_secs)).collect();
@@ -288,42 +329,6 @@ impl NodeList {
         let shared: Arc<str> = text.into();
         self.texts.insert(Arc::clone(&shared));
         shared
-    }
-}
-
-impl Node {
-    fn fits(&self, query: &NodesQuery) -> bool {
-        let fits = match self.absence() {
-            Some(absence) => absence.seen_secs >= query.absent_since_secs,
-            None => !query.absent,
-        };
-        fits && self.version > query.changed_after
-    }
-
-    fn absence(&self) -> Option<Absence> {
-        match self.state {
-            State::Absent(absence) => Some(absence),
-            State::Connected | State::Missed(_) => None,
-        }
-    }
-
-    fn view(&self, name: &str, read_secs: u64) -> NodeView {
-        let (state, seen_secs) = match self.state {
-            State::Connected => (NodeState::Connected, read_secs.max(self.since_secs)),
-            State::Missed(absence) => (NodeState::Connected, absence.seen_secs),
-            State::Absent(Absence { seen_secs, silent: true }) => (NodeState::Silent, seen_secs),
-            State::Absent(Absence { seen_secs, silent: false }) => (NodeState::Left, seen_secs),
-        };
-        let collectives = self.collectives.split(BETWEEN).filter(|name| !name.is_empty());
-        NodeView {
-            name: name.to_owned(),
-            state,
-            collectives: collectives.map(str::to_owned).collect(),
-            server: self.server.to_string(),
-            since_secs: self.since_secs,
-            seen_secs,
-            changed_ms: self.changed_ms,
-        }
     }
 }
 

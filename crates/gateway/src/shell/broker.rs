@@ -15,7 +15,10 @@ use tokio::{
     time::Instant,
 };
 
-use super::Shell;
+use super::{
+    Shell,
+    lifecycle::{self, SHUTDOWN_SUBJECT},
+};
 
 /// Prefix of the subjects of all beacons. No other subject that the gateway subscribes to has it.
 pub(crate) const BEACON_PREFIX: &str = "antiphon.beacon.";
@@ -151,6 +154,7 @@ impl Shell {
         match event {
             BrokerEvent::Connected(server) => self.on_connected(server),
             BrokerEvent::Moved(server) => {
+                self.interest.iter().for_each(|interest| interest.set_connection(&server));
                 let server = known(server);
                 tracing::info!(url = server.url, name = server.name, "broker connection moved");
                 self.drive(Event::BrokerMoved(server));
@@ -164,6 +168,7 @@ impl Shell {
                 self.state.troubles.broker = Some(format!("{server}: {reason}"));
             }
             BrokerEvent::Message(delivery) => self.on_delivery(delivery),
+            BrokerEvent::Unsubscribed { id } if lifecycle::is_own(id) => {}
             BrokerEvent::Unsubscribed { id } => {
                 let subscription = antiphon_core::SubscriptionId(id.0);
                 self.drive(Event::Unsubscribed { subscription });
@@ -195,18 +200,21 @@ impl Shell {
         self.broker.outage_logged = false;
         self.state.troubles.broker = None;
         self.state.counters.denied.clear();
+        self.interest.iter().for_each(|interest| interest.set_connection(&server));
         let server = known(server);
         let BrokerInfo { url, name, version, max_payload } = &server;
         tracing::info!(url, name, version, max_payload, "broker connected");
         self.drive(Event::BrokerUp(server));
+        self.subscribe_to_shutdowns();
     }
 
     /// Handles a message. Its share of the memory budget is released once the core is done with it.
     fn on_delivery(&mut self, delivery: Delivery) {
+        self.note_lifecycle(&delivery);
         let Delivery { subscription, subject, headers, payload, permit, .. } = delivery;
         if subject.starts_with(BEACON_PREFIX) {
             self.on_beacon(payload);
-        } else {
+        } else if !lifecycle::is_own(subscription) {
             let mark = headers.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(MARK));
             let mark = mark.map(|(_, value)| value);
             let more = !self.inputs.broker.is_empty();
@@ -223,6 +231,7 @@ impl Shell {
                 let reason = DropReason::PublishDenied;
                 self.drive(Event::PublishRefused { subject, reason });
             }
+            Operation::Subscribe if subject == SHUTDOWN_SUBJECT => self.on_shutdowns_denied(),
             Operation::Subscribe => self.state.counters.deny(not_permitted(subject)),
         }
     }

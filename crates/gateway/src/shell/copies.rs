@@ -4,13 +4,17 @@ use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::nodes::NodesQuery;
 use antiphon_core::{GatewayId, Snapshot};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::ShellHandle;
 use crate::nodes::Nodes;
 
 /// Interval at which a gateway copies changes.
 const INTERVAL: Duration = Duration::from_secs(15);
+/// The same while nodes start or stop.
+const SHORT_INTERVAL: Duration = Duration::from_secs(1);
+/// Time after a startup or shutdown event within which the reading gateway has confirmed it.
+const CONFIRMED: Duration = Duration::from_secs(15);
 /// Time limit for each page.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -25,8 +29,14 @@ struct Source {
 /// only once, to learn which nodes left before it started.
 pub(crate) async fn copy_nodes(shell: ShellHandle, nodes: Arc<Nodes>) {
     let mut source: Option<Source> = None;
+    let (announced, mut tried) = (nodes.announcements(), Instant::now());
     loop {
-        sleep(INTERVAL).await;
+        sleep(SHORT_INTERVAL).await;
+        let is_changing = announced.borrow().is_some_and(|at| at.elapsed() < CONFIRMED);
+        if !is_changing && tried.elapsed() < INTERVAL {
+            continue;
+        }
+        tried = Instant::now();
         let Ok(report) = shell.report().await else { return };
         if report.core.interest.reads && source.is_some() {
             continue;
@@ -71,6 +81,11 @@ async fn copy(
     loop {
         let page = shell.ask_typed(gateway.clone(), &query, TIMEOUT).await?.content;
         anyhow::ensure!(page.read_secs > 0, "it has no list yet");
+        if page.version < query.changed_after {
+            // The gateway has restarted with a clock that is behind, from which its versions begin.
+            (query, version) = (NodesQuery::default(), None);
+            continue;
+        }
         // Nodes that change while the pages are copied have a later version than the first page.
         let version = *version.get_or_insert(page.version);
         query.after = page.nodes.last().map(|node| node.name.clone());

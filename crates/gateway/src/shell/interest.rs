@@ -1,18 +1,22 @@
 //! Reads the brokers' subscription lists for the core, in a task beside the shell's loop.
 
+mod events;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::ControlFlow,
     sync::Arc,
+    time::Duration,
 };
 
-use antiphon_broker::{Listener, Monitors, Subscriber};
+use antiphon_broker::{Listener, Monitors, ServerInfo, Subscriber};
 use antiphon_core::{
     CollectiveInterest, Event, IdentityHash, Interest, InterestAnswer, InterestRead, QuestionId,
 };
 use antiphon_wire::{Agent, Collective, Identity, Subject};
-use tokio::{sync::mpsc, task::JoinSet};
+use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 
+use self::events::Confirmations;
 use crate::nodes::{FoundNode, Nodes};
 
 /// Limit for queued reads. The core requests one at a time.
@@ -21,10 +25,14 @@ const READS_MAX: usize = 2;
 const QUESTIONS_MAX: usize = 256;
 /// Number of questions that are sent to the servers at the same time.
 const ASKING_MAX: usize = 16;
+/// Longest time for which a node may be away without a shutdown event before it has left. Nodes
+/// reconnect within this time when their server restarts.
+const RETURN_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The shell's handle, which requests reads and asks questions without waiting.
 #[derive(Debug)]
 pub(crate) struct InterestOut {
+    monitors: Arc<Monitors>,
     reads: mpsc::Sender<WantedSubscriptions>,
     questions: mpsc::Sender<(QuestionId, String)>,
 }
@@ -36,6 +44,8 @@ pub(crate) struct WantedSubscriptions {
     pub(crate) collectives: BTreeSet<Collective>,
     /// Nodes whose names are wanted.
     pub(crate) names: BTreeSet<IdentityHash>,
+    /// The usual interval between reads.
+    pub(crate) poll: Duration,
 }
 
 /// The task that reads the lists and answers the questions.
@@ -55,17 +65,23 @@ pub(crate) fn interest(
     let (reads, read_orders) = mpsc::channel(READS_MAX);
     let (questions, question_orders) = mpsc::channel(QUESTIONS_MAX);
     let (facts, events) = mpsc::channel(QUESTIONS_MAX);
+    let monitors = Arc::new(monitors);
     let reader = Reader {
-        monitors: Arc::new(monitors),
+        monitors: Arc::clone(&monitors),
         nodes,
         reads: read_orders,
         questions: question_orders,
         facts,
     };
-    (InterestOut { reads, questions }, reader, events)
+    (InterestOut { monitors, reads, questions }, reader, events)
 }
 
 impl InterestOut {
+    /// Sets our connection to the broker, whose account is the one that counts.
+    pub(crate) fn set_connection(&self, server: &ServerInfo) {
+        self.monitors.set_connection(server);
+    }
+
     pub(crate) fn read(&self, wanted: WantedSubscriptions) {
         if self.reads.try_send(wanted).is_err() {
             tracing::debug!(
@@ -86,15 +102,32 @@ impl Reader {
     pub(crate) async fn run(self) {
         let Self { monitors, nodes, mut reads, mut questions, facts } = self;
         let reading = async {
-            while let Some(wanted) = reads.recv().await {
+            let mut confirmations = Confirmations::new(nodes.announcements());
+            let Some(mut wanted) = reads.recv().await else { return };
+            let mut is_for_core = true;
+            loop {
+                let begun = Instant::now();
                 let reading = read(&monitors, &nodes, &wanted).await;
-                if facts.send(Event::InterestRead(reading)).await.is_err() {
-                    return;
+                if is_for_core {
+                    confirmations.on_duty(wanted.poll);
+                    if facts.send(Event::InterestRead(reading)).await.is_err() {
+                        return;
+                    }
                 }
                 if nodes.has_unexplained() {
                     explain_missing(&monitors, &nodes, &wanted).await;
                 }
                 nodes.save().await;
+                confirmations.on_read(begun);
+                is_for_core = tokio::select! {
+                    biased;
+                    next = reads.recv() => {
+                        let Some(next) = next else { return };
+                        wanted = next;
+                        true
+                    }
+                    () = confirmations.due() => false,
+                };
             }
         };
         let asking = async {
@@ -129,7 +162,7 @@ async fn read(monitors: &Monitors, nodes: &Nodes, wanted: &WantedSubscriptions) 
             nodes.found(found_nodes(&found, subscriber));
         })
         .await;
-    nodes.end(coverage.problem.as_deref());
+    nodes.end(coverage.problem.as_deref(), wanted.poll.min(RETURN_TIME_MAX));
     let names = std::mem::take(&mut subscriptions.names).into_iter().collect();
     // Sorting a million identities takes a tenth of a second, so it must not block a runtime
     // thread.
@@ -160,7 +193,7 @@ async fn explain_missing(monitors: &Monitors, nodes: &Nodes, wanted: &WantedSubs
     let problem = monitors.read_closed(|closed| {
         let subscriber = &closed.subscriber;
         let found = FoundSubscriptions::default().note_all(subscriber, wanted);
-        match nodes.closed(found_nodes(&found, subscriber), closed.unresponsive) {
+        match nodes.closed(found_nodes(&found, subscriber), closed.until, closed.unresponsive) {
             true => ControlFlow::Continue(()),
             false => ControlFlow::Break(()),
         }
@@ -170,17 +203,16 @@ async fn explain_missing(monitors: &Monitors, nodes: &Nodes, wanted: &WantedSubs
     }
 }
 
-/// Returns the nodes of a connection for the list of nodes.
+/// Returns the nodes of a connection for the list of nodes. Those behind a leaf connection may belong
+/// to another region, so they are left out.
 fn found_nodes<'a>(
     found: &'a BTreeMap<Identity, BTreeSet<Collective>>,
     subscriber: &Subscriber<'a>,
 ) -> impl Iterator<Item = FoundNode<'a>> {
-    let (server, since) = (subscriber.server, subscriber.since);
-    found.iter().map(move |(identity, collectives)| FoundNode {
-        name: identity.as_str(),
-        server,
-        since,
-        collectives,
+    let Subscriber { server, connection, since, .. } = *subscriber;
+    found.iter().filter_map(move |(identity, collectives)| {
+        let (name, connection) = (identity.as_str(), connection?);
+        Some(FoundNode { name, server, connection, since, collectives })
     })
 }
 
@@ -287,8 +319,6 @@ impl FoundSubscriptions {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]
@@ -296,6 +326,7 @@ mod tests {
         let wanted = WantedSubscriptions {
             collectives: ["mcollective".parse().unwrap()].into(),
             names: ["n1.example.net", "n3.example.net"].map(IdentityHash::of).into(),
+            poll: Duration::ZERO,
         };
         let mut subscriptions = FoundSubscriptions::default();
         let subjects = [
@@ -311,8 +342,12 @@ mod tests {
         ];
         let subjects = subjects.map(str::to_owned);
         let since = Duration::ZERO;
-        let subscriber = Subscriber { server: "nats1", since, subjects: &subjects };
+        let subscriber =
+            Subscriber { server: "nats1", connection: Some(1), since, subjects: &subjects };
         let nodes = subscriptions.note_all(&subscriber, &wanted);
+        assert_eq!(found_nodes(&nodes, &subscriber).count(), 1);
+        let behind_leaf = Subscriber { connection: None, ..subscriber };
+        assert_eq!(found_nodes(&nodes, &behind_leaf).count(), 0);
         let [(node, collectives)] = &nodes.into_iter().collect::<Vec<_>>()[..] else { panic!() };
         assert_eq!((node.as_str(), collectives), ("n1.example.net", &wanted.collectives));
         assert_eq!(subscriptions.names, ["n1.example.net".to_owned()].into());

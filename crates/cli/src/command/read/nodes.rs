@@ -61,11 +61,11 @@ impl Args {
         let mut asked = self.admin.connect().await?;
         let report = asked.report().await?;
         check_region(&report, self.pick.region())?;
-        let absent_since_secs = report.at.saturating_sub(self.since).as_secs();
-        let wanted = NodesQuery { absent_since_secs, ..NodesQuery::default() };
+        let wanted = NodesQuery::seen_within(self.since, report.at);
         let region = self.pick.region();
         let mut found = query(&asked, &report.core, region, &wanted, self.timeout).await?;
         let mut exit = explain_gaps(&found);
+        nodes::duplicates(&found).iter().for_each(|text| message(format_args!("{text}")));
         if !self.missing {
             explain_empty_lists(&found);
         }
@@ -137,7 +137,8 @@ fn explain_gaps(found: &FabricNodes) -> Exit {
             "region {name}: nodes that left after {read} are not recognised: {problem}"
         ));
     }
-    if found.unknown.is_empty() { Exit::Good } else { Exit::Problem }
+    let is_whole = found.regions.iter().all(|region| region.problem.is_empty());
+    if found.unknown.is_empty() && is_whole { Exit::Good } else { Exit::Problem }
 }
 
 /// Prints which regions had no nodes when their brokers were last read.

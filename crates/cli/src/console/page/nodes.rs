@@ -17,7 +17,7 @@ use crate::{
     source::nodes::FabricNodes,
 };
 
-/// Interval at which the names are queried. Gateways read them every two minutes.
+/// Interval at which the names are queried.
 const FRESH: Duration = Duration::from_secs(10);
 /// Most nodes that are listed. `antiphon nodes` lists all.
 const SHOWN_MAX: usize = 500;

@@ -9,7 +9,7 @@ use anyhow::anyhow;
 use axum::http::Uri;
 use tokio::{task::JoinSet, time::timeout};
 
-use self::document::{connection, routes, server};
+use self::document::{Accounts, connection, routes, server, with_own_nodes};
 use crate::{
     check::{Evidence, evidence::GatewayAnswer, facts::ServerFacts},
     output::human,
@@ -101,36 +101,41 @@ pub(super) async fn ask_all(places: BTreeSet<Place>, tls: Option<TlsOptions>) ->
     for (region, url) in places {
         asking.spawn(ask(region, url, tls.clone()));
     }
-    let mut servers: Vec<ServerFacts> = Vec::new();
+    let mut servers = Vec::new();
     while let Some(asked) = asking.join_next().await {
         servers.extend(asked.ok());
     }
+    let mut servers = with_own_nodes(servers);
     servers.sort_by(|one, other| (&one.region, &one.url).cmp(&(&other.region, &other.url)));
     servers
 }
 
-async fn ask(region: String, url: String, tls: Option<TlsOptions>) -> ServerFacts {
+async fn ask(
+    region: String,
+    url: String,
+    tls: Option<TlsOptions>,
+) -> (ServerFacts, Option<Accounts>) {
     let mut facts = ServerFacts { region, url, ..ServerFacts::default() };
-    if let Err(error) = fill(&mut facts, tls.as_ref()).await {
-        facts.error = Some(format!("{error:#}"));
-    }
-    facts
+    let accounts = fill(&mut facts, tls.as_ref()).await;
+    facts.error = accounts.as_ref().err().map(|error| format!("{error:#}"));
+    (facts, accounts.ok().flatten())
 }
 
-async fn fill(facts: &mut ServerFacts, tls: Option<&TlsOptions>) -> anyhow::Result<()> {
+/// Reads a server. Returns its clients, unless it has too many to list.
+async fn fill(
+    facts: &mut ServerFacts,
+    tls: Option<&TlsOptions>,
+) -> anyhow::Result<Option<Accounts>> {
     let url: MonitorUrl = facts.url.parse()?;
     if url.wants_tls() && tls.is_none() {
         anyhow::bail!("https needs a CA: the client's, with --client FILE");
     }
     let late = |_| anyhow!("no answer within {}", human::span(PATIENCE));
     let mut pages = timeout(PATIENCE, overview(facts, &url, tls)).await.map_err(late)??;
-    let mut nodes = BTreeSet::new();
-    let listing = pages.connections(|entry| connection(facts, &mut nodes, entry));
-    if let Ok(listed) = timeout(LIST_PATIENCE, listing).await {
-        listed?;
-        facts.nodes = Some(nodes);
-    }
-    Ok(())
+    let mut accounts = Accounts::default();
+    let listing = pages.connections(|entry| connection(facts, &mut accounts, entry));
+    let listed = timeout(LIST_PATIENCE, listing).await.ok().transpose()?;
+    Ok(listed.map(|()| accounts))
 }
 
 /// Reads the pages about the server as a whole.
