@@ -47,6 +47,7 @@ impl Channel {
             url: "nats://localhost:4222".to_owned(),
             name: "channel".to_owned(),
             id: "channel".to_owned(),
+            connection: 0,
             version: "2.11.0".to_owned(),
             cluster: None,
             max_payload: 1 << 20,

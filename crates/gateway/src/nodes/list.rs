@@ -16,7 +16,7 @@ use super::{
     node::{Absence, BETWEEN, Node, State, Twice},
 };
 
-/// Limit for the nodes of a region, including those that have left. Each takes about 250 bytes. If
+/// Limit for the nodes of a region, including those that have left. Each takes about 270 bytes. If
 /// the list is full, new nodes replace those that left first.
 pub(super) const NODES_MAX: usize = 250_000;
 /// Time for which a node that has left is remembered.

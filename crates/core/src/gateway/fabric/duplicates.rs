@@ -118,7 +118,11 @@ impl Gateway {
             name: self.hints.duplicates.name_of(called.identity).to_owned(),
             held,
         };
-        let unread = self.hints.duplicates.unread();
+        let mut unread = self.hints.duplicates.unread();
+        if self.is_sibling(&call.from) {
+            // A sibling looks nodes up for requests, and needs an answer for each.
+            unread.clear();
+        }
         let nodes = call.nodes.iter().zip(held).map(answer);
         let nodes = nodes.filter(|node| !node.held || !unread.contains(&node.identity)).collect();
         let answer = self.node_query(&call.from, &call.collective, nodes);
