@@ -44,6 +44,7 @@ impl Gateway {
     fn apply_limits(&mut self) {
         let limits = &self.config.limits;
         self.traffic.queues.set_limit(limits.queue_bytes_max);
+        self.traffic.fallbacks.set_limit(limits.queue_bytes_max);
         self.fabric.database.set_limit(limits.gateways_max);
         self.hints.store.set_limit(limits.gateways_max);
     }

@@ -168,9 +168,7 @@ fn a_second_attempt_follows_a_new_halt() {
 #[test]
 fn hints_leave_no_region_out_while_no_more_requests_can_be_kept() {
     let mut bench = misled();
-    let mut config = bench.gateway.config.clone();
-    config.limits.queue_bytes_max = 100;
-    bench.gateway.traffic.fallbacks = message::fallback::Fallbacks::new(&config);
+    bench.gateway.traffic.fallbacks.set_limit(100);
     request(&mut bench);
     request(&mut bench);
     assert_eq!(sent(&bench), ["us", "ap", "us"]);

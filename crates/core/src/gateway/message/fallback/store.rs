@@ -61,7 +61,7 @@ pub(crate) struct Fallbacks {
     /// The messages for which every expected region has reported that it lacks the target.
     ready: Vec<Fallback>,
     bytes: BTreeMap<RegionId, u64>,
-    bytes_max: u64,
+    queue_bytes_max: u64,
     memory: Duration,
     next: u64,
 }
@@ -96,16 +96,20 @@ impl Fallbacks {
             units: BTreeMap::new(),
             ready: Vec::new(),
             bytes: BTreeMap::new(),
-            bytes_max: config.limits.queue_bytes_max / 2,
+            queue_bytes_max: config.limits.queue_bytes_max,
             // A report after the lifetime still counts: the request is then recorded as expired.
             memory: periods.lifetime_max + periods.receipt_timeout + periods.doubt_memory,
             next: 0,
         }
     }
 
+    pub(crate) fn set_limit(&mut self, queue_bytes_max: u64) {
+        self.queue_bytes_max = queue_bytes_max;
+    }
+
     /// Returns true if another message can be kept until this region reports.
     pub(crate) fn has_room(&self, region: &RegionId) -> bool {
-        self.bytes.get(region).is_none_or(|bytes| *bytes < self.bytes_max)
+        self.bytes.get(region).is_none_or(|bytes| *bytes < self.queue_bytes_max / 2)
     }
 
     pub(crate) fn has_ready(&self) -> bool {
