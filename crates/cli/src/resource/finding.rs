@@ -11,6 +11,9 @@ pub use self::advice::Advice;
 use super::certificates::name;
 use crate::{Exit, output::human};
 
+/// Limit for the changed keys that a finding names.
+const KEYS_SHOWN_MAX: usize = 4;
+
 /// One point that needs attention.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Finding {
@@ -152,7 +155,9 @@ fn describe_unapplied(file: &str, changes: &UnappliedConfig) -> String {
     } else {
         (restart, "restart the gateway")
     };
-    format!("{file} has changed and is not applied ({}): {next}", human::list(keys))
+    let shown = human::list(keys.iter().take(KEYS_SHOWN_MAX));
+    let more = if keys.len() > KEYS_SHOWN_MAX { " and more" } else { "" };
+    format!("{file} has changed and is not applied ({shown}{more}): {next}")
 }
 
 fn describe_line(fault: LineFault) -> String {

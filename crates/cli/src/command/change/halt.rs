@@ -203,17 +203,28 @@ pub(super) fn give(admin: &AdminArgs, orders: Vec<OrderGiven>) -> Result<Exit, F
                 tell_if_unseen(&mut asked, caller).await;
             }
         }
-        tell_if_not_stored(&mut asked).await;
+        tell_weaknesses(&mut asked).await;
         Ok(Exit::Good)
     })
 }
 
-/// Prints a warning if the gateway could not store its orders for the next start.
-async fn tell_if_not_stored(asked: &mut AdminConnection) {
+/// Prints a warning if the gateway could not store its orders for the next start, or if they are too
+/// many for some gateways.
+async fn tell_weaknesses(asked: &mut AdminConnection) {
     // An operator who may give orders may lack the right to read reports.
     let Ok(report) = asked.report().await else { return };
     if let Some(reason) = &report.daemon.files.orders_problem {
         message(Finding::of(&Fault::OrdersNotStored(reason)).text);
+    }
+    let core = &report.core;
+    let ours = core.orders.iter().filter(|view| view.region == core.region && view.order.is_stop);
+    let older = core.gateways.iter().filter(|member| member.version == "0.1.0");
+    let older: Vec<_> = older.map(|member| &member.gateway).collect();
+    if ours.count() > antiphon_core::ORDERS_FIRST_MAX && !older.is_empty() {
+        let older = human::list(older);
+        message(format_args!(
+            "release 0.1.0 follows only 32 halts of a region, and may miss their lifts: upgrade {older}"
+        ));
     }
 }
 
