@@ -191,7 +191,8 @@ async fn playbooks_and_inventories(fabric: &Fabric) {
 
     let allowed = async || {
         let ended = run(fabric, "playbook run touch.yaml --allow-missing-regions us").await;
-        (ended.code == Some(0)).then_some(())
+        let is_named = ended.out.contains("region us was not reached");
+        (ended.code == Some(0) && is_named).then_some(())
     };
     // On a busy machine, the node may miss the discovery timeout.
     assert!(wait::until(PATIENCE, allowed).await.is_some() && begun.exists());

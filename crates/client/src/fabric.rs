@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use antiphon_wire::Collective;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The source of knowledge about other regions.
 pub trait Fabric: Debug + Send + Sync {
@@ -37,7 +37,7 @@ pub struct ReachQuery {
 }
 
 /// A region that was not reached.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MissingRegion {
     /// The name.
     pub region: String,

@@ -109,7 +109,8 @@ enum Fate {
 
 /// Returns true if a region is expected, and may have nodes in the collective.
 fn may_have_nodes(core: &Snapshot, view: &RegionView, collective: &str) -> bool {
-    // Gateways of 0.1.0 forget the collectives of a lost region.
+    // A gateway does not know the collectives of a region that was lost before it started, and those
+    // of 0.1.0 forget them.
     let is_forgotten = view.usable == 0 && view.collectives.is_empty() && view.observed.is_empty();
     let is_empty = core.hints.iter().any(|hints| {
         let same = hints.region == view.region && hints.collective == collective;

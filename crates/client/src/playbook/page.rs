@@ -93,6 +93,10 @@ fn problems(report: &Report) -> Markup {
                 @for (node, steps) in &report.unknown { tr { td { (node) } td { (steps.join(", ")) } } }
             }
         }
+        @if !report.missing_regions.is_empty() {
+            h2 { "Regions not reached" }
+            table { @for lost in &report.missing_regions { tr { td { (lost.region) } td { (lost.reason) } } } }
+        }
         @if !report.skipped.is_empty() {
             h2 { "Skipped" }
             table { @for node in &report.skipped { tr { td { (node) } td { "no answer at the start" } } } }

@@ -59,6 +59,11 @@ pub struct Report {
     /// the start. The state is about the other nodes.
     #[schemars(extend("$comment" = "since 0.2.0"))]
     pub skipped: Vec<Name>,
+    /// The regions that were not reached at the start, which the user accepted. Left out if there are
+    /// none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    pub missing_regions: Vec<crate::MissingRegion>,
 }
 
 /// The state of a run.
@@ -181,6 +186,7 @@ impl Report {
             unknown: outcome.unknown,
             left: outcome.left,
             skipped: begun.skipped.iter().cloned().collect(),
+            missing_regions: begun.missing_regions.clone(),
         })
     }
 

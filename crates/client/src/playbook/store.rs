@@ -13,6 +13,7 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
 use crate::environment::Environment;
+use crate::fabric::MissingRegion;
 
 /// The maximum number of ended runs to keep. The oldest ones are removed first.
 const ENDED_MAX: usize = 200;
@@ -43,6 +44,9 @@ pub struct Begun {
     /// The nodes that a list or a source named, and that did not answer.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub skipped: BTreeSet<Name>,
+    /// The regions that were not reached, which the user accepted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_regions: Vec<MissingRegion>,
     /// The first 20 hexadecimal digits of the ids of the run's tasks.
     pub task_prefix: String,
 }

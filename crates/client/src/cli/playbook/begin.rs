@@ -120,6 +120,7 @@ impl Prepared {
             setup: setup.without_secrets(&self.playbook),
             collectives: found.collectives,
             skipped: found.skipped,
+            missing_regions: found.missing.regions,
             task_prefix: prefix.to_owned(),
         })
     }

@@ -179,6 +179,9 @@ fn summary(text: &mut String, report: &Report) {
         let nodes = some_nodes(report.skipped.iter().map(|node| &**node), NAMED);
         writeln!(text, "  skipped, no answer at the start: {nodes}").ok();
     }
+    for missing in &report.missing_regions {
+        writeln!(text, "  region {} was not reached: {}", missing.region, missing.reason).ok();
+    }
     for left in &report.left {
         let nodes = some_nodes(left.nodes.iter().map(|node| &**node), NAMED);
         writeln!(text, "  not undone: {} on {nodes}: {}", left.step, left.why).ok();
