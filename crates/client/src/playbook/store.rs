@@ -18,6 +18,9 @@ use crate::fabric::MissingRegion;
 /// The maximum number of ended runs to keep. The oldest ones are removed first.
 const ENDED_MAX: usize = 200;
 
+/// The file of a run whose start time is not later than that of the run before it.
+const RANK: &str = "rank";
+
 /// The maximum number of attempts to lock a journal.
 const LOOKS: usize = 10;
 /// The pause between two attempts.
@@ -179,7 +182,12 @@ impl Store {
         self.remove_old();
         let id = begun.setup.id.clone();
         let folder = Folder { path: self.runs().join(&id), id };
+        let latest = self.list().unwrap_or_default().first().map(|(run, begun)| run.rank(begun));
         make_folder(&folder.path)?;
+        // Commands act on the latest run by default, so the order must not depend on the clock.
+        if let Some(latest) = latest.filter(|latest| *latest >= begun.at_ms) {
+            write(&folder.path.join(RANK), latest.saturating_add(1).to_string().as_bytes())?;
+        }
         write(&folder.path.join("playbook.yaml"), text.as_bytes())?;
         let path = folder.path.join("run.json");
         let json = serde_json::to_vec(begun)
@@ -206,7 +214,7 @@ impl Store {
             Some((folder, begun))
         };
         let mut runs: Vec<_> = entries.filter_map(folder).collect();
-        runs.sort_by_key(|(_, begun)| std::cmp::Reverse(begun.at_ms));
+        runs.sort_by_cached_key(|(folder, begun)| std::cmp::Reverse(folder.rank(begun)));
         Ok(runs)
     }
 
@@ -260,6 +268,12 @@ impl Store {
 }
 
 impl Folder {
+    /// Returns a number that is higher for each later run.
+    fn rank(&self, begun: &Begun) -> u64 {
+        let stored = fs::read_to_string(self.path.join(RANK)).ok();
+        stored.and_then(|text| text.parse().ok()).unwrap_or(begun.at_ms)
+    }
+
     /// Returns the data with which the run started.
     ///
     /// # Errors

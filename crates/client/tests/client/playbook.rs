@@ -361,3 +361,15 @@ async fn a_task_that_runs_when_the_process_is_killed_is_followed_and_not_run_aga
     assert_eq!(ids.len(), 1);
     assert_eq!(ids.first().unwrap().len(), 32);
 }
+
+#[test]
+fn the_latest_run_is_the_last_one_even_after_the_clock_was_set_back() {
+    let stage = Stage::new("");
+    let mut begun = stage.folder.begun().unwrap();
+    for id in ["update-2", "update-3"] {
+        begun.at_ms -= 3_600_000;
+        begun.setup.id = id.into();
+        stage.store.create(&begun, "").unwrap();
+        assert_eq!(stage.store.find(None).unwrap().0.id, id);
+    }
+}
