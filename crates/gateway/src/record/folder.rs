@@ -5,6 +5,7 @@ use std::{
     io,
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use super::{Begin, Record};
@@ -68,7 +69,9 @@ fn make_room(folder: &Path, bytes_max: u64) -> io::Result<()> {
             found.push((facts.modified()?, path, facts.len()));
         }
     }
-    found.sort();
+    // A recording from a time when the clock was ahead must not outlive all later ones.
+    let now = SystemTime::now();
+    found.sort_by_key(|(modified, path, _)| (*modified <= now, *modified, path.clone()));
     let mut total: u64 = found.iter().map(|(_, _, bytes)| bytes).sum();
     for (_, path, bytes) in found {
         if total <= bytes_max {

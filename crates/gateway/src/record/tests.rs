@@ -129,6 +129,19 @@ fn older_recordings_make_room() {
 }
 
 #[test]
+fn a_recording_from_the_future_makes_room_first() {
+    let (_folder, to) = folder(100_000);
+    record(&to, 1, 1);
+    let future = to.folder.join("future.jsonl");
+    fs::write(&future, vec![b' '; 50_000]).unwrap();
+    let later = std::time::SystemTime::now() + std::time::Duration::from_secs(400 * 86_400);
+    fs::File::open(&future).unwrap().set_modified(later).unwrap();
+    record(&to, 2, 1);
+    assert!(!future.exists());
+    assert_eq!(fs::read_dir(&to.folder).unwrap().count(), 2);
+}
+
+#[test]
 fn a_killed_process_leaves_a_recording_that_ends_early() {
     let (_folder, to) = folder(1 << 20);
     let text = record(&to, 1, 1);
