@@ -13,7 +13,7 @@ use crate::command::{client_source::ClientSource, runtime};
 use crate::{
     Exit, Failure,
     output::{
-        Format, human,
+        CommandLine, Format, human,
         screen::{Screen, message},
     },
     resource::trace::{self, Delivery},
@@ -138,7 +138,8 @@ impl Args {
         if regions.is_empty() {
             let to = &self.to;
             return Err(Failure::problem(if is_event {
-                anyhow!("no other region gets {to}: see antiphon explain {to}")
+                let explain = CommandLine::new("antiphon explain").value(to);
+                anyhow!("no other region gets {to}: see {explain}")
             } else {
                 anyhow!("no region is called {to}, and no region may have a node {to}")
             }));
