@@ -131,3 +131,48 @@ async fn every_request_that_nodes_executed_is_in_the_audit_log_once() {
     assert_eq!((count("unexpected", true.into()), count("event", "gap".into())), (2, 1));
     assert!(requests(&fabric, &["--region", "us"]).await.is_empty(), "us gives no access");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_search_shows_whole_requests_and_names_a_gateway_that_stopped() {
+    let mut fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateway_settings =
+            toml::from_str("[audit]\nfile = 'audit-{gateway}.jsonl'").expect("valid TOML");
+    })
+    .await;
+    let dir = fabric.lab.dir().display().to_string();
+    let list = format!("{dir}/nodes.txt");
+    let names: String = (0..500).map(|number| format!("web-{number}.example.net\n")).collect();
+    fs::write(&list, names).expect("the folder is ours");
+    let batches = ["--batch", "250", "--batch-sleep", "0", "--timeout", "1"];
+    run(&[&["req", "rpcutil", "ping", "--lab", &dir, "--nodes", &list], &batches[..]].concat())
+        .await;
+    let search = async |options: &[&str]| {
+        let fixed = ["audit", "--lab", &dir, "--agent", "rpcutil", "--limit", "1", "-o", "json"];
+        let output = run(&[&fixed, options].concat()).await;
+        let document: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        (output.status.code(), document)
+    };
+
+    // Both gateways of a region have a part of both batches. Those of us hear each other's.
+    for (gateway, event) in [("eu-1", "request"), ("us-1", "received")] {
+        let mut last = (None, Value::Null);
+        let whole = wait::until(PATIENCE, async || {
+            last = search(&["--gateway", gateway, "--node", "web-317"]).await;
+            let events = last.1["events"].as_array()?;
+            let is_whole = events.len() == 1 && events[0]["node_count"] == 500;
+            (is_whole && events[0]["event"] == event && last.0 == Some(0)).then_some(())
+        });
+        assert!(whole.await.is_some(), "{gateway}: {last:?}");
+    }
+    let (_, other) = search(&["--gateway", "eu-1", "--node", "web-500"]).await;
+    assert_eq!(other["events"], Value::Array(Vec::new()));
+
+    let stopped = fabric.lab.gateway_mut("eu-2").expect("a gateway").process_mut();
+    stopped.terminate();
+    stopped.end(PATIENCE).await;
+    let (code, partial) = search(&["--gateway", "eu-1"]).await;
+    let silent = partial["silent"].as_array().expect("a list");
+    assert!(silent.iter().any(|silent| silent["gateway"] == "eu-2"), "{partial}");
+    assert_eq!(code, Some(2));
+}

@@ -2,14 +2,20 @@
 
 mod line;
 mod merge;
+mod select;
 
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
+use antiphon_core::GatewayId;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
     line::{AuditEvent, AuditLine, FORMAT, SignedCaller, timestamp},
     merge::add,
+    select::{Match, id_end},
 };
 
 /// A query for lines of the audit log.
@@ -23,6 +29,16 @@ pub struct AuditQuery {
     /// Only requests of this caller, and commands of this operator. A name without its kind or
     /// domain is enough.
     pub caller: Option<String>,
+    /// The same, and used instead of `caller`. Gateways of 0.1.0 find no name that has a dot and
+    /// lacks its domain, so `caller` is then only the part before the dot.
+    pub login: Option<String>,
+    /// Only requests that may have reached this node. A name without its domain is enough.
+    pub node: Option<String>,
+    /// If not empty: all lines about the requests with these [ends of ids](id_end), and no others.
+    /// Outcomes are then lines of their own.
+    pub id_ends: BTreeSet<String>,
+    /// True to search the overflow instead of the main files.
+    pub overflow: bool,
     /// Only requests to this agent.
     pub agent: Option<String>,
     /// Only requests whose id begins with this text.
@@ -33,7 +49,7 @@ pub struct AuditQuery {
     pub at: Option<AuditPosition>,
 }
 
-/// Lines of the audit log, the newest first.
+/// Lines of the audit log, the last written first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditPage {
     /// The matching lines. Requests include their outcome. Lines that show when the gateway
@@ -41,6 +57,45 @@ pub struct AuditPage {
     pub lines: Vec<AuditLine>,
     /// The place where the next page begins; `None` if there are no more lines.
     pub next: Option<AuditPosition>,
+    /// The latest time among the lines at the beginning of the next page. It is later than times in
+    /// this page if the clock has been set back.
+    #[serde(default)]
+    pub next_time: Option<String>,
+    /// Callers whose events were left out, because their names only begin with the wanted one.
+    #[serde(default)]
+    pub similar_callers: BTreeSet<String>,
+    /// The number of lines that could not be read.
+    #[serde(default)]
+    pub damaged: u64,
+    /// The state of the whole log; `None` from gateways of 0.1.0, which also ignore all parts of a
+    /// query from `login` to `overflow`.
+    #[serde(default)]
+    pub state: Option<LogState>,
+}
+
+/// The facts about a log that show whether a search is complete.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LogState {
+    /// The times whose files are missing.
+    pub holes: Vec<Hole>,
+    /// The names of files that another program has compressed. They are not searched.
+    pub compressed: Vec<String>,
+    /// The time before which lines need not be kept.
+    pub kept_since: String,
+    /// True if the log has an overflow, which needs a query of its own.
+    pub has_overflow: bool,
+    /// The other gateways of the region, and the time until which each may have written a log.
+    pub siblings: BTreeMap<GatewayId, String>,
+}
+
+/// A time whose files are missing. Times are RFC 3339 in UTC.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hole {
+    /// Its beginning; `None` for the time before the oldest file.
+    pub from: Option<String>,
+    /// Its end.
+    pub until: String,
 }
 
 /// A place in the files of the log. It stays valid when a file is renamed.

@@ -56,6 +56,8 @@ pub enum Fault<'a> {
     NotAudited { lasted: Duration, reason: &'a str },
     /// This number of names is used by several nodes of the gateway's region.
     DuplicateNodes(u64),
+    /// The audit log is full, so lines of this age were deleted before their time.
+    AuditDisplaced(Duration),
     /// The gateway knows no other region.
     NoOtherRegion,
     /// There is no route to this region, or only one over a suspect link.
@@ -91,6 +93,7 @@ impl Fault<'_> {
         "link-ordered-down",
         "certificate-not-renewed",
         "audit-log-not-written",
+        "audit-log-full",
     ];
 
     /// Returns its label in the metric `antiphon_alarms`, or `None` if it has a metric of its own.
@@ -100,6 +103,7 @@ impl Fault<'_> {
             Self::Alarm(alarm) => Some(alarm.kind()),
             Self::NotRenewed { .. } => Some("certificate-not-renewed"),
             Self::NotAudited { .. } => Some("audit-log-not-written"),
+            Self::AuditDisplaced(_) => Some("audit-log-full"),
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NotActive(_)
@@ -155,6 +159,7 @@ impl Fault<'_> {
             | Self::OrdersNotStored(_)
             | Self::NotAudited { .. }
             | Self::DuplicateNodes(_)
+            | Self::AuditDisplaced(_)
             | Self::NoOtherRegion
             | Self::GatewaysMissing { .. }
             | Self::Alarm(

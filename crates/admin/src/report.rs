@@ -181,6 +181,9 @@ pub struct AuditFacts {
     pub lost: u64,
     /// The reason why nothing can be written at the moment.
     pub problem: Option<AuditProblem>,
+    /// The age of the latest lines that were deleted in the last day because the log was full.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub displaced: Option<Duration>,
 }
 
 /// The reason why the audit log cannot be written.

@@ -33,7 +33,7 @@ pub use model::advert::{
     Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Stamp, Topology,
 };
 pub use model::audit::{
-    AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget,
+    AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, BodyFault,
 };
 pub use model::config::{
     BEACON_WAIT, Config, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach,

@@ -4,6 +4,7 @@
 pub(crate) mod action;
 pub(crate) mod advert;
 pub(crate) mod audit;
+pub(crate) mod audit_names;
 pub(crate) mod config;
 pub(crate) mod control;
 pub(crate) mod decision;
@@ -27,5 +28,6 @@ pub(crate) mod question;
 pub(crate) mod return_address;
 pub(crate) mod route;
 pub(crate) mod snapshot;
+pub(crate) mod steady_clock;
 pub(crate) mod subject_pattern;
 pub(crate) mod tally;

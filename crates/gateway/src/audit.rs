@@ -1,17 +1,20 @@
-//! The audit log: the requests of our region's clients, the changes that operators make, and the
-//! requests that the gateway signs for callers of other regions.
+//! The audit log: the requests of our region's clients, the changes that operators make, and what
+//! other regions do here: their requests, their orders, and the signatures for their callers.
 //!
-//! With `[audit] file`, all of it is in a file, in the format of [`AuditLine`]. The changes and the
+//! With `[audit] file`, all of it is in files, in the format of [`AuditLine`]. The changes and the
 //! signatures are in the ordinary log too.
 
 mod files;
+mod folder;
 mod read;
+mod shares;
+mod siblings;
 mod writer;
 
 use std::{
     path::PathBuf,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -21,7 +24,7 @@ use antiphon_admin::{
     AuditFacts, AuditProblem,
     audit::{AuditEvent, AuditLine, AuditPage, AuditQuery, FORMAT, SignedCaller, timestamp},
 };
-use antiphon_core::{AuditedRequest, GatewayId, RegionId};
+use antiphon_core::{AuditedRequest, GatewayId, OrderView, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_wire::Transport;
 use tokio::{
@@ -31,20 +34,29 @@ use tokio::{
     time::timeout,
 };
 
-use self::files::Files;
 pub(crate) use self::writer::Writer;
+use self::{
+    files::{Files, Limits, Lines, Series},
+    shares::Shares,
+    siblings::Siblings,
+};
 use crate::{
     clock::Clock,
-    config::AuditFile,
+    config::{AUDIT_BYTES_DEFAULT, AUDIT_KEEP_DEFAULT, AuditFile},
     credentials::vouch::{VouchError, Vouched},
 };
 
 /// The log target of the audit log, for filters: `ANTIPHON_LOG=warn,antiphon::audit=info`.
 const TARGET: &str = "antiphon::audit";
 
-/// Limits for the lines that wait for the writer.
+/// Limits for the lines that wait for the writer. Lines for the overflow may use half of them.
 const WAITING_MAX: usize = 16 * 1024;
 const WAITING_BYTES_MAX: u64 = 16 << 20;
+
+/// Longest text that comes from an operator or from another region, in characters.
+const TEXT_MAX: usize = 1024;
+/// Time for which the deletion of young lines is an alarm.
+const DISPLACED_FOR: Duration = Duration::from_secs(24 * 3600);
 
 /// Longest time for reading a page.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,7 +66,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct AuditLog {
     author: Author,
     /// The queue of the writer; `None` without `[audit] file`.
-    queue: Option<mpsc::Sender<Vec<u8>>>,
+    queue: Option<mpsc::Sender<Lines>>,
     shared: Arc<Shared>,
     file: Option<PathBuf>,
     /// Has one permit, for the thread that reads the log.
@@ -70,31 +82,42 @@ pub(crate) struct Author {
 }
 
 /// The state that the handles and the writer share.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Shared {
     /// The size of the lines that wait for the writer, in bytes.
     waiting: AtomicU64,
     lost: AtomicU64,
     problem: Mutex<Option<AuditProblem>>,
+    limits: Mutex<Limits>,
+    shares: Mutex<Shares>,
+    siblings: Mutex<Siblings>,
+    /// The monotonic time when lines were last deleted before their time, and their age.
+    displaced: Mutex<Option<(Duration, Duration)>>,
 }
 
 impl AuditLog {
     /// Creates the handle and, for a file, the task that writes it.
     pub(crate) fn new(author: Author, settings: Option<AuditFile>) -> (Self, Option<Writer>) {
-        let (shared, reading) = (Arc::default(), Arc::new(Semaphore::new(1)));
+        let (shared, reading) = (Arc::new(Shared::new()), Arc::new(Semaphore::new(1)));
         let log = Self { author, queue: None, shared, file: None, reading };
         let Some(settings) = settings else { return (log, None) };
+        log.set_limits(settings.bytes_max, settings.keep);
         let (queue, lines) = mpsc::channel(WAITING_MAX);
         let file = Some(settings.file.clone());
         let (author, shared) = (log.author.clone(), Arc::clone(&log.shared));
-        let writer = Writer::new(Files::new(settings), author, lines, shared);
+        let writer = Writer::new(Files::new(settings.file, author.clone()), author, lines, shared);
         (Self { queue: Some(queue), file, ..log }, Some(writer))
+    }
+
+    /// Sets the most space for the log, and the time for which lines are kept.
+    pub(crate) fn set_limits(&self, bytes_max: u64, keep: Duration) {
+        *locked(&self.shared.limits) = Limits { bytes_max, keep };
     }
 
     /// Logs that the operator `who` did `what`. Its level is always logged.
     pub(crate) fn note(&self, who: &str, what: &str, detail: &str) {
         tracing::warn!(target: TARGET, who, what, detail, "operator action");
-        let (operator, command, detail) = (who.to_owned(), what.to_owned(), detail.to_owned());
+        let (operator, command, detail) = (cut(who), what.to_owned(), cut(detail));
         self.write(AuditEvent::Command { operator, command, detail });
     }
 
@@ -110,11 +133,11 @@ impl AuditLog {
             from: region.clone(),
             caller: proved.caller.to_string(),
             vouched_as: proved.vouched_as.to_string(),
-            credential: proved.credential.clone(),
+            credential: cut(&proved.credential),
             request_id: head.map(|head| head.id.to_string()),
             agent: head.map(|head| head.agent.to_string()),
             // Discovery requests have no action.
-            action: signed.as_ref().and_then(|signed| signed.action().ok()),
+            action: signed.as_ref().and_then(|signed| signed.action().ok()).as_deref().map(cut),
         };
         tracing::info!(
             target: TARGET,
@@ -132,17 +155,45 @@ impl AuditLog {
 
     /// Logs that such a request was not signed.
     pub(crate) fn not_vouched(&self, region: &RegionId, refused: &VouchError) {
-        let (kind, reason) = (refused.kind(), with_sources(refused));
+        let (kind, reason) = (refused.kind(), cut(&with_sources(refused)));
         tracing::warn!(target: TARGET, %region, kind, reason, "a request was not signed");
         let (from, kind) = (region.clone(), kind.to_owned());
         self.write(AuditEvent::SignatureRefused { from, kind, reason });
     }
 
-    /// Logs a request of a client of our region, or what happened to it.
+    /// Logs a request, or what happened to it.
     pub(crate) fn request(&self, entry: Box<AuditedRequest>) {
-        let is_outcome = entry.messages == 0;
-        let event = if is_outcome { AuditEvent::Outcome } else { AuditEvent::Request };
+        let event = match (&entry.from, &entry.claimed_origin) {
+            (Some(_), _) => AuditEvent::Received,
+            (None, Some(_)) => AuditEvent::Claimed,
+            (None, None) if entry.messages == 0 => AuditEvent::Outcome,
+            (None, None) => AuditEvent::Request,
+        };
         self.write(event(entry));
+    }
+
+    /// Logs that the gateway follows an order of another region.
+    pub(crate) fn followed(&self, OrderView { order, region, .. }: OrderView) {
+        let joint = if order.reason.is_empty() { "" } else { ": " };
+        self.write(AuditEvent::Order {
+            from: region,
+            operator: cut(&order.by),
+            command: if order.is_stop { "stop" } else { "lift" }.to_owned(),
+            detail: cut(&format!("{}{joint}{}", order.stop, order.reason)),
+            given: timestamp(order.made),
+        });
+    }
+
+    /// Notes that a gateway is linked. A search needs the logs of all gateways of our region.
+    pub(crate) fn linked(&self, gateway: &GatewayId, region: &RegionId) {
+        if *region == self.author.region {
+            locked(&self.shared.siblings).linked(gateway);
+        }
+    }
+
+    /// Notes that the last link with a gateway has ended.
+    pub(crate) fn unlinked(&self, gateway: &GatewayId) {
+        locked(&self.shared.siblings).unlinked(gateway, self.author.clock.now().unix);
     }
 
     /// Logs whether this gateway receives the requests of its region.
@@ -152,10 +203,13 @@ impl AuditLog {
 
     /// Returns the state of the file; `None` without one.
     pub(crate) fn facts(&self) -> Option<AuditFacts> {
+        let now = self.author.clock.now().mono;
+        let displaced = locked(&self.shared.displaced).filter(|(at, _)| now < *at + DISPLACED_FOR);
         Some(AuditFacts {
+            displaced: displaced.map(|(_, age)| age),
             file: self.file.as_ref()?.display().to_string(),
             lost: self.shared.lost.load(Ordering::Relaxed),
-            problem: self.shared.problem().clone(),
+            problem: locked(&self.shared.problem).clone(),
         })
     }
 
@@ -166,24 +220,40 @@ impl AuditLog {
         };
         let slow = || format!("{}: the disk does not respond", file.display());
         // While a disk does not respond, only one thread waits for it.
-        let turn = Arc::clone(&self.reading).try_acquire_owned().map_err(|_| slow())?;
-        let path = file.clone();
+        let turn = timeout(READ_TIMEOUT, Arc::clone(&self.reading).acquire_owned()).await;
+        let turn = turn.map_err(|_| slow())?;
+        let (path, gateway) = (file.clone(), self.author.gateway.clone());
         let read = spawn_blocking(move || {
-            let page = read::page(&path, &query);
+            let page = read::page(&path, &gateway, &query);
             drop(turn);
             page
         });
         let page = timeout(READ_TIMEOUT, read).await.map_err(|_| slow())?;
         let page = page.map_err(|error| error.to_string())?;
-        page.map_err(|error| format!("cannot read {}: {error}", file.display()))
+        let mut page = page.map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+        let (now, state) = (self.author.clock.now().unix, page.state.get_or_insert_default());
+        state.kept_since = timestamp(now.saturating_sub(self.shared.limits().keep));
+        let siblings = locked(&self.shared.siblings);
+        let seen = siblings.last_seen(now).map(|(gateway, at)| (gateway.clone(), timestamp(at)));
+        state.siblings = seen.collect();
+        Ok(page)
     }
 
     fn write(&self, event: AuditEvent) {
         let Some(queue) = &self.queue else { return };
-        let line = self.author.line(event);
-        let bytes = line.len() as u64;
+        let now = self.author.clock.now();
+        let line = self.author.dated(now.unix, event);
+        let (text, limits) = (encode(&line), self.shared.limits());
+        let series = locked(&self.shared.shares).place(&line.event, text.len(), limits, now.mono);
+        let bytes = text.len() as u64;
         let waiting = self.shared.waiting.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if waiting > WAITING_BYTES_MAX || queue.try_send(line).is_err() {
+        let has_room = match series {
+            Series::Main => waiting <= WAITING_BYTES_MAX,
+            Series::Overflow => {
+                waiting <= WAITING_BYTES_MAX / 2 && queue.capacity() > WAITING_MAX / 2
+            }
+        };
+        if !has_room || queue.try_send(Lines { series, at: now.unix, text }).is_err() {
             self.shared.waiting.fetch_sub(bytes, Ordering::Relaxed);
             self.shared.lost.fetch_add(1, Ordering::Relaxed);
         }
@@ -191,37 +261,52 @@ impl AuditLog {
 }
 
 impl Author {
-    /// Returns the line for an event that happens now.
-    fn line(&self, event: AuditEvent) -> Vec<u8> {
-        self.line_at(self.clock.now().unix, event)
+    /// Returns the line for an event of this time.
+    fn line_at(&self, at: Duration, event: AuditEvent) -> Vec<u8> {
+        encode(&self.dated(at, event))
     }
 
-    fn line_at(&self, at: Duration, event: AuditEvent) -> Vec<u8> {
+    fn dated(&self, at: Duration, event: AuditEvent) -> AuditLine {
         let (region, gateway) = (self.region.clone(), self.gateway.clone());
-        let line = AuditLine { format: FORMAT, timestamp: timestamp(at), region, gateway, event };
-        let mut text = serde_json::to_vec(&line).unwrap_or_else(|error| {
-            tracing::error!(%error, "cannot encode a line of the audit log as JSON");
-            Vec::new()
-        });
-        text.push(b'\n');
-        text
+        AuditLine { format: FORMAT, timestamp: timestamp(at), region, gateway, event }
     }
 }
 
 impl Shared {
+    fn new() -> Self {
+        Self {
+            waiting: AtomicU64::new(0),
+            lost: AtomicU64::new(0),
+            problem: Mutex::default(),
+            limits: Mutex::new(Limits { bytes_max: AUDIT_BYTES_DEFAULT, keep: AUDIT_KEEP_DEFAULT }),
+            shares: Mutex::default(),
+            siblings: Mutex::default(),
+            displaced: Mutex::default(),
+        }
+    }
+
+    fn limits(&self) -> Limits {
+        *locked(&self.limits)
+    }
+
     /// Notes that the writer has taken a line from the queue, and returns it.
-    fn taken(&self, line: Vec<u8>) -> Vec<u8> {
-        self.waiting.fetch_sub(line.len() as u64, Ordering::Relaxed);
+    fn taken(&self, line: Lines) -> Lines {
+        self.waiting.fetch_sub(line.text.len() as u64, Ordering::Relaxed);
         line
     }
 
-    fn problem(&self) -> std::sync::MutexGuard<'_, Option<AuditProblem>> {
-        self.problem.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Notes that lines of this age were deleted before their time. The first deletion is logged.
+    fn displace(&self, age: Duration, now: Duration) {
+        let before = locked(&self.displaced).replace((now, age));
+        if before.is_none_or(|(at, _)| at + DISPLACED_FOR <= now) {
+            let age_s = age.as_secs();
+            tracing::warn!(age_s, "the audit log is full: lines younger than keep were deleted");
+        }
     }
 
     /// Notes that the file cannot be written. The first failure is logged.
     fn fail(&self, reason: &str, now: Duration) {
-        let mut problem = self.problem();
+        let mut problem = locked(&self.problem);
         if problem.is_none() {
             tracing::error!(reason, "cannot write the audit log; trying again every second");
         }
@@ -231,10 +316,27 @@ impl Shared {
 
     /// Notes that the file can be written.
     fn recover(&self) {
-        if self.problem().take().is_some() {
+        if locked(&self.problem).take().is_some() {
             tracing::info!("the audit log is written again");
         }
     }
+}
+
+fn encode(line: &AuditLine) -> Vec<u8> {
+    let mut text = serde_json::to_vec(line).unwrap_or_else(|error| {
+        tracing::error!(%error, "cannot encode a line of the audit log as JSON");
+        Vec::new()
+    });
+    text.push(b'\n');
+    text
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(TEXT_MAX).collect()
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Describes the user at the other end of a Unix socket, whose name may be unknown:
@@ -246,3 +348,6 @@ pub(crate) fn local(peer: &UCred, name: Option<&str>) -> String {
         None => format!("{name} (uid {uid})"),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -306,6 +306,7 @@ impl Shell {
             Action::StaysLocal(request) => report::log_local(&request),
             Action::Alarm { alarm, raised } => report::log_alarm(&alarm, raised),
             Action::Audit(entry) => self.audit.request(entry),
+            Action::AuditOrder(view) => self.audit.followed(*view),
             Action::Ready { ready } => {
                 tracing::info!(ready, "readiness changed");
                 self.audit.listens(ready);

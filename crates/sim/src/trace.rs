@@ -113,6 +113,7 @@ fn action_words(action: &Action) -> (u64, u64) {
             (43, text(dropped.reason.label()))
         }
         Action::Audit(entry) => (54, text(&entry.request)),
+        Action::AuditOrder(view) => (54, text(view.region.as_str())),
         Action::Alarm { raised, .. } => (44, u64::from(*raised)),
         Action::Ready { ready } => (45, u64::from(*ready)),
         Action::Traced { asked, .. } => (53, asked.number),

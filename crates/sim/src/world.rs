@@ -440,6 +440,7 @@ impl World {
             | Action::Answered { .. }
             | Action::Traced { .. }
             | Action::Suspect { .. }
+            | Action::AuditOrder(_)
             | Action::Audit(_) => {}
             Action::Stop => {
                 self.kill(slot, processes::Ending::Reset);

@@ -1,6 +1,9 @@
 //! The lines of the audit log. Every later release can read them, so new fields must have defaults.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use antiphon_core::{AuditedRequest, GatewayId, RegionId};
 use schemars::JsonSchema;
@@ -17,7 +20,7 @@ pub struct AuditLine {
     /// The version of the format.
     #[schemars(extend("const" = FORMAT))]
     pub format: u32,
-    /// The time of the event, as RFC 3339 in UTC. For requests, at most a second after they
+    /// The time of the event, as RFC 3339 in UTC. For requests, at most two seconds after they
     /// arrived.
     #[schemars(extend("format" = "date-time"))]
     pub timestamp: String,
@@ -71,14 +74,91 @@ pub enum AuditEvent {
     },
     /// Lines are missing, because the disk was full or too slow.
     Missing {
-        /// The number of missing lines.
+        /// The number of lines.
         #[schemars(range(min = 1))]
         lines: u64,
+    },
+    /// The gateway published a request of another region, or refused it.
+    Received(Box<AuditedRequest>),
+    /// A request on the region's broker had the header that gateways set. If no other gateway of the
+    /// region has received it, a client or node has set the header.
+    Claimed(Box<AuditedRequest>),
+    /// The gateway follows an order of another region.
+    Order {
+        /// The region of the caller.
+        from: RegionId,
+        /// The operator.
+        operator: String,
+        /// The command.
+        command: String,
+        /// Details of the command, for people.
+        detail: String,
+        /// When the order was given, by the clock of its region.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        given: String,
+    },
+    /// The first line of a file that is not the first of the main files.
+    Continued {
+        /// The time of the first line of the file before this one.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        previous: Option<String>,
+    },
+    /// Lines went to the overflow since the last such event.
+    Overflow {
+        /// The number of lines.
+        #[schemars(range(min = 1))]
+        lines: u64,
+        /// The numbers of these lines for the first 16 callers.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        callers: BTreeMap<String, u64>,
+    },
+    /// A file was deleted before the time `keep` had passed, because the log was full.
+    Removed {
+        /// The time of the last line of the deleted file.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        until: String,
+        /// The size of the deleted file.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        bytes: u64,
+    },
+    /// The clock of the gateway jumped.
+    ClockJump {
+        /// The size of the jump; negative if the clock was set back.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        by_ms: i64,
     },
     /// An event of a later release.
     #[serde(other)]
     #[schemars(skip)]
     Unknown,
+}
+
+impl AuditEvent {
+    /// Returns the entry of an event about a request.
+    #[must_use]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other events have no entry")]
+    pub fn request(&self) -> Option<&AuditedRequest> {
+        match self {
+            Self::Request(entry)
+            | Self::Outcome(entry)
+            | Self::Received(entry)
+            | Self::Claimed(entry) => Some(entry),
+            _ => None,
+        }
+    }
+
+    /// Returns the entry of an event about a request, to change it.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other events have no entry")]
+    pub fn request_mut(&mut self) -> Option<&mut AuditedRequest> {
+        match self {
+            Self::Request(entry)
+            | Self::Outcome(entry)
+            | Self::Received(entry)
+            | Self::Claimed(entry) => Some(entry),
+            _ => None,
+        }
+    }
 }
 
 /// A caller of another region whose request the region signed.
@@ -118,7 +198,8 @@ mod tests {
     /// Lines as released gateways write them. They must stay readable, so none is ever changed.
     #[test]
     fn released_lines_can_be_read() {
-        for text in include_str!("released.jsonl").lines() {
+        let later = include_str!("since-0.2.0.jsonl").lines();
+        for text in include_str!("released.jsonl").lines().chain(later) {
             let line: AuditLine = serde_json::from_str(text).unwrap();
             assert_ne!(line.event, AuditEvent::Unknown, "{text}");
             assert_eq!(serde_json::to_string(&line).unwrap(), text);

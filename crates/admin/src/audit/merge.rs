@@ -2,16 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_core::{AUDITED_NODES_MAX, AuditedRequest};
+use antiphon_core::AuditedRequest;
 
 /// Adds an entry about a request to another entry about the same request.
 pub fn add(entry: &mut AuditedRequest, other: AuditedRequest) {
+    // Without a count, the sum still shows that it lacks names.
+    let is_whole = !entry.lacks_names() && !other.lacks_names();
+    let named = if is_whole { entry.named().saturating_add(other.named()) } else { 0 };
     let AuditedRequest {
         request,
+        from: _,
+        claimed_origin: _,
         subject,
         messages,
         content,
         nodes,
+        more_nodes,
+        node_count: _,
         sent,
         not_sent,
         local,
@@ -31,8 +38,10 @@ pub fn add(entry: &mut AuditedRequest, other: AuditedRequest) {
     if entry.content.is_none() {
         entry.content = content;
     }
-    let room = AUDITED_NODES_MAX.saturating_sub(entry.nodes.len());
-    entry.nodes.extend(nodes.into_iter().take(room));
+    entry.more_nodes.extend(more_nodes);
+    if !nodes.is_empty() {
+        entry.add_nodes(nodes, named);
+    }
     add_counts(&mut entry.sent, sent);
     add_counts(&mut entry.local, local);
     add_counts(&mut entry.refused, refused);

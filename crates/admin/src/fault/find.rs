@@ -43,6 +43,8 @@ impl Report {
             let lasted = at.saturating_sub(problem.since);
             faults.push(Fault::NotAudited { lasted, reason: &problem.reason });
         }
+        let displaced = daemon.audit.as_ref().and_then(|audit| audit.displaced);
+        faults.extend(displaced.map(Fault::AuditDisplaced));
         faults.extend(self.other_certificate_faults());
         let duplicates = daemon.nodes.map_or(0, |nodes| nodes.duplicates);
         faults.extend((duplicates > 0).then_some(Fault::DuplicateNodes(duplicates)));

@@ -2,14 +2,15 @@
 
 mod events;
 mod gaps;
+mod journeys;
 
 use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_admin::audit::{AuditEvent, AuditLine, SignedCaller};
 use antiphon_core::{
-    AuditedContent, AuditedRequest, AuditedTarget, DropReason, RegionId, RegionUnits,
-    RejectedMessages, RejectedRegion, RequestContent, RequestView, RequestedNodes, ReturnedView,
-    Tally, policy::CallerProof,
+    AuditedContent, AuditedRequest, AuditedTarget, BodyFault, DropReason, GatewayId, RegionId,
+    RegionUnits, RejectedMessages, RejectedRegion, RequestContent, RequestView, RequestedNodes,
+    ReturnedView, Tally, policy::CallerProof,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -38,6 +39,14 @@ const ID_SHOWN: usize = 10;
 pub enum Entry {
     /// An event. Requests are merged from the lines of all gateways of the region.
     Event(AuditLine),
+    /// Messages with the mark of the fabric, more than the logs show that gateways have published.
+    Claim {
+        /// The merged lines.
+        #[serde(flatten)]
+        line: AuditLine,
+        /// False if no gateway of the region accepted them; `None` if a log could not show that.
+        accepted: Option<bool>,
+    },
     /// No gateway of the region listened.
     Gap(Gap),
 }
@@ -47,9 +56,16 @@ impl Entry {
     #[must_use]
     pub fn time(&self) -> &str {
         match self {
-            Self::Event(line) => &line.timestamp,
+            Self::Event(line) | Self::Claim { line, .. } => &line.timestamp,
             Self::Gap(gap) => &gap.from,
         }
+    }
+
+    /// Returns true for a request of which the log may lack names of nodes.
+    #[must_use]
+    pub fn lacks_names(&self) -> bool {
+        let Self::Event(line) = self else { return false };
+        line.event.request().is_some_and(AuditedRequest::lacks_names)
     }
 }
 
@@ -92,6 +108,16 @@ struct Row {
 fn row(entry: &Entry) -> Vec<Cell> {
     let (region, gateway, row) = match entry {
         Entry::Event(line) => (&line.region, Some(&line.gateway), Row::of(line)),
+        Entry::Claim { line, accepted } => {
+            let mut row = Row::of(line);
+            let verdict = match accepted {
+                Some(_) => "no gateway recorded accepting it",
+                None => "not all logs can confirm that",
+            };
+            let origin = line.event.request().and_then(|entry| entry.claimed_origin.as_deref());
+            row.problems.push(format!("claims to be from {}: {verdict}", origin.unwrap_or("?")));
+            (&line.region, Some(&line.gateway), row)
+        }
         Entry::Gap(gap) => (&gap.region, None, Row::of_gap(gap)),
     };
     let problems = Cell::from(human::list(&row.problems));
@@ -120,8 +146,43 @@ fn second(time: &str) -> String {
 impl Row {
     fn of(line: &AuditLine) -> Self {
         match &line.event {
+            AuditEvent::Outcome(entry) if entry.request.is_empty() => Self {
+                what: Some("answers to unknown requests".to_owned()),
+                ..Self::of_request(&line.region, entry)
+            },
             AuditEvent::Request(entry) | AuditEvent::Outcome(entry) => {
                 Self::of_request(&line.region, entry)
+            }
+            AuditEvent::Received(entry) | AuditEvent::Claimed(entry) => {
+                let row = Self::of_request(&line.region, entry);
+                let is_published = entry.refused.values().total() < entry.messages;
+                let caller = match (row.caller, &entry.from) {
+                    (Some(caller), Some(from)) => Some(format!("{caller} from {from}")),
+                    (caller, _) => caller,
+                };
+                Self { caller, regions: is_published.then(|| line.region.to_string()), ..row }
+            }
+            AuditEvent::Order { from, operator, command, detail, .. } => Self {
+                caller: Some(format!("{operator} from {from}")),
+                what: Some(format!("{command} {detail}")),
+                ..Self::default()
+            },
+            AuditEvent::Overflow { lines, callers } => Self {
+                caller: callers.iter().max_by_key(|(_, lines)| **lines).map(|most| most.0.clone()),
+                what: Some(format!("{} in the overflow", human::count(*lines, "line"))),
+                ..Self::default()
+            },
+            AuditEvent::Removed { until, .. } => Self::of_problem(
+                format!("the log of {} was full", line.gateway),
+                format!("lines until {} were deleted", second(until)),
+            ),
+            AuditEvent::ClockJump { by_ms } => {
+                let by = human::span(Duration::from_secs((by_ms.unsigned_abs() + 500) / 1000));
+                let direction = if *by_ms < 0 { "back" } else { "ahead" };
+                Self::of_problem(
+                    format!("the clock of {} jumped", line.gateway),
+                    format!("{by} {direction}"),
+                )
             }
             AuditEvent::Command { operator, command, detail } => Self {
                 caller: Some(operator.clone()),
@@ -152,9 +213,10 @@ impl Row {
                 format!("{} was killed", line.gateway),
                 "its last second may be missing".to_owned(),
             ),
-            AuditEvent::Listening | AuditEvent::NotListening | AuditEvent::Unknown => {
-                Self::default()
-            }
+            AuditEvent::Listening
+            | AuditEvent::NotListening
+            | AuditEvent::Continued { .. }
+            | AuditEvent::Unknown => Self::default(),
         }
     }
 
@@ -162,13 +224,18 @@ impl Row {
         let merged = Merged { request: view(region, entry), parts: Vec::new() };
         let outcome = Outcome::of(&merged);
         let content = entry.content.as_ref();
+        let body = content.and_then(|content| content.body).map(|fault| match fault {
+            BodyFault::Ambiguous => "its body is ambiguous, so its action is unknown",
+            BodyFault::TooLarge => "it is too large to log its action",
+            BodyFault::Unreadable => "its body cannot be read",
+        });
         Self {
             caller: caller(&merged.request).map(str::to_owned),
             what: what(&merged.request).or_else(|| Some(entry.subject.clone())),
             nodes: nodes(&merged.request),
             regions: Some(human::list(outcome.reached())),
             answers: Some(outcome.answers()),
-            problems: outcome.problems(),
+            problems: body.map(str::to_owned).into_iter().chain(outcome.problems()).collect(),
             request: Some(entry.request.clone()).filter(|id| !id.is_empty()),
             host: content.and_then(|content| content.sender.clone()),
             signature: content.and_then(|content| content.signature).map(|proof| match proof {
@@ -242,7 +309,7 @@ fn of_content(from: &RegionId, entry: &AuditedRequest, content: &AuditedContent)
         AuditedTarget::Service => RequestedNodes::Service,
         AuditedTarget::Named => RequestedNodes::Named {
             first: entry.nodes.first().cloned().unwrap_or_default(),
-            count: Some(entry.messages.max(entry.nodes.len() as u64)),
+            count: Some(entry.named()),
         },
     };
     RequestContent {
@@ -267,11 +334,27 @@ pub struct Document<'a> {
     /// The events, the newest first, in the format of the log itself: antiphon.audit-log.v1.
     /// Requests include their outcome, and are merged from the logs of all gateways of their
     /// region. The event gap is a time in which no gateway of the region listened, from timestamp
-    /// until until.
+    /// until until. The event received is left out if the region of the client has logged the
+    /// request, and claimed if another gateway has received it. Otherwise claimed has the key
+    /// accepted: false, or null if not all logs of the region could be checked.
     #[schemars(with = "Vec<Map<String, Value>>")]
     pub events: &'a [Entry],
     /// True if there are older events.
     pub more: bool,
-    /// The gateways that did not answer.
+    /// The gateways that did not answer, and those that have stopped.
     pub silent: &'a [Silent],
+    /// The parts of the other logs that are missing in the searched time.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    pub unread: &'a [Unread],
+}
+
+/// A part of a gateway's log that could not be searched.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct Unread {
+    /// The gateway.
+    pub gateway: GatewayId,
+    /// Its region.
+    pub region: RegionId,
+    /// The part and the reason, for people.
+    pub reason: String,
 }

@@ -135,6 +135,9 @@ fn describe(fault: &Fault<'_>) -> String {
              antiphon nodes",
             count(names, "name")
         ),
+        Fault::AuditDisplaced(age) => {
+            format!("the audit log is full: it deleted lines that were {} old", span(age))
+        }
         Fault::NoOtherRegion => "knows no other region".to_owned(),
         Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
         Fault::NoRoute(view) => format!("no route to region {}", view.region),

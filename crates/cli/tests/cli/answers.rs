@@ -173,11 +173,19 @@ fn the_audit_logs_of_several_gateways_are_shown_as_one() {
     }
     let again = r#"{"format":1,"timestamp":"2026-12-24T07:00:45.000Z","region":"eu","gateway":"eu-1","event":"listening"}"#;
     events.add(serde_json::from_str(again).expect("a line"));
+    for line in include_str!("../../../admin/src/audit/since-0.2.0.jsonl").lines() {
+        events.add(serde_json::from_str(line).expect("a line"));
+    }
     let entries = events.entries();
     check_tables("audit", &[audit::rows(&entries)]);
     let said: Answer<RequestsView> = said("records.json");
-    let document =
-        audit::Document { header: (&said).into(), events: &entries, more: false, silent: &[] };
+    let document = audit::Document {
+        header: (&said).into(),
+        events: &entries,
+        more: false,
+        silent: &[],
+        unread: &[],
+    };
     check_document("audit", &json!(document));
 }
 

@@ -161,7 +161,8 @@ fn the_lines_of_the_audit_log_fit_their_published_schema() {
     let schema = schema("audit-log");
     let described = schema["properties"].as_object().unwrap();
     let mut seen = BTreeSet::new();
-    for line in include_str!("../../../admin/src/audit/released.jsonl").lines() {
+    let later = include_str!("../../../admin/src/audit/since-0.2.0.jsonl").lines();
+    for line in include_str!("../../../admin/src/audit/released.jsonl").lines().chain(later) {
         let line: Value = serde_json::from_str(line).unwrap();
         validate(&line, &schema, "audit-log");
         seen.extend(line.as_object().unwrap().keys().cloned());

@@ -17,7 +17,11 @@ mod outcome;
 mod unread;
 mod view;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_wire::RequestHead;
 use bytes::Bytes;
@@ -57,7 +61,7 @@ pub(crate) struct RecordId(u64);
 
 /// All records of this gateway.
 ///
-/// Limits: [`RECORDS_MAX`] and [`BYTES_MAX`]. Each record is forgotten after [`MEMORY`].
+/// Limits: [`RECORDS_MAX`] and [`BYTES_MAX`], and a quarter of both for strays. Each record is forgotten after [`MEMORY`].
 #[derive(Debug)]
 pub(crate) struct Records {
     /// The records, the oldest first: both the ids and the times of the first messages grow.
@@ -66,7 +70,8 @@ pub(crate) struct Records {
     /// The record that was used last. Successive replies and copies often belong to the same
     /// request.
     latest: Option<(Arc<str>, RecordId)>,
-    bytes: usize,
+    known: Pool,
+    strays: Pool,
     next: u64,
     /// A counter of the changes to all records.
     version: u64,
@@ -75,6 +80,22 @@ pub(crate) struct Records {
     audit: Option<Audit>,
     /// The messages whose content is read at the next tick.
     unread: Unread,
+}
+
+/// The kind of a record, by the messages that this gateway has seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    /// A message of the request.
+    Known,
+    /// Only answers. A node can invent any number of those, so they displace only each other.
+    Stray,
+}
+
+/// The records of one [`Kind`], and their estimated size.
+#[derive(Debug, Default)]
+struct Pool {
+    ids: BTreeSet<RecordId>,
+    bytes: usize,
 }
 
 /// The limits on records.
@@ -88,6 +109,7 @@ struct Bounds {
 #[derive(Debug)]
 struct Record {
     request: Arc<str>,
+    kind: Kind,
     first: Now,
     last: Duration,
     version: u64,
@@ -167,7 +189,8 @@ impl Records {
             records: BTreeMap::new(),
             by_request: BTreeMap::new(),
             latest: None,
-            bytes: 0,
+            known: Pool::default(),
+            strays: Pool::default(),
             next: 1,
             version: 0,
             bounds,
@@ -209,15 +232,18 @@ impl Records {
     }
 
     /// Returns the record of a request. Creates it if there is none yet.
-    fn open(&mut self, request: &str, now: Now) -> (RecordId, &mut Record) {
+    fn open(&mut self, request: &str, kind: Kind, now: Now) -> (RecordId, &mut Record) {
         let id = match &self.latest {
             Some((latest, id)) if **latest == *request => Some(*id),
             Some(_) | None => self.by_request.get(request).copied(),
         };
-        let id = id.unwrap_or_else(|| self.insert(request, now));
+        let id = id.unwrap_or_else(|| self.insert(request, kind, now));
+        if kind == Kind::Known {
+            self.promote(id);
+        }
         self.version += 1;
         let version = self.version;
-        let record = self.records.entry(id).or_insert_with(|| Record::new(request.into(), now));
+        let record = self.records.get_mut(&id).expect("room is made before a record is added");
         if self.latest.as_ref().is_none_or(|(_, latest)| *latest != id) {
             self.latest = Some((Arc::clone(&record.request), id));
         }
@@ -226,17 +252,50 @@ impl Records {
         (id, record)
     }
 
-    fn insert(&mut self, request: &str, now: Now) -> RecordId {
+    fn insert(&mut self, request: &str, kind: Kind, now: Now) -> RecordId {
         let id = RecordId(self.next);
         self.next += 1;
-        let record = Record::new(request.into(), now);
-        self.bytes += record.bytes;
+        let record = Record::new(request.into(), kind, now);
+        self.join_pool(id, kind, record.bytes);
         self.by_request.insert(Arc::clone(&record.request), id);
         self.records.insert(id, record);
-        while self.records.len() > self.bounds.records {
-            self.forget_oldest();
-        }
         id
+    }
+
+    /// Moves a stray to the known requests.
+    fn promote(&mut self, id: RecordId) {
+        let record = self.records.get_mut(&id).filter(|record| record.kind == Kind::Stray);
+        let Some(record) = record else { return };
+        record.kind = Kind::Known;
+        let bytes = record.bytes;
+        self.strays.ids.remove(&id);
+        self.strays.bytes -= bytes;
+        self.join_pool(id, Kind::Known, bytes);
+    }
+
+    /// Makes room for a record in a pool, and adds it.
+    fn join_pool(&mut self, id: RecordId, kind: Kind, bytes: usize) {
+        while self.pool(kind).ids.len() >= self.bounds_of(kind).records.max(1) {
+            self.forget_oldest(kind);
+        }
+        let pool = self.pool(kind);
+        pool.ids.insert(id);
+        pool.bytes += bytes;
+    }
+
+    fn pool(&mut self, kind: Kind) -> &mut Pool {
+        match kind {
+            Kind::Known => &mut self.known,
+            Kind::Stray => &mut self.strays,
+        }
+    }
+
+    fn bounds_of(&self, kind: Kind) -> Bounds {
+        let Bounds { records, bytes, memory } = self.bounds;
+        match kind {
+            Kind::Known => self.bounds,
+            Kind::Stray => Bounds { records: records / 4, bytes: bytes / 4, memory },
+        }
     }
 
     fn change(
@@ -261,24 +320,26 @@ impl Records {
         if by == 0 {
             return;
         }
-        if let Some(record) = self.records.get_mut(&id) {
-            record.bytes += by;
-            self.bytes += by;
-        }
-        while self.bytes > self.bounds.bytes && self.records.len() > 1 {
-            self.forget_oldest();
+        let Some(record) = self.records.get_mut(&id) else { return };
+        record.bytes += by;
+        let kind = record.kind;
+        self.pool(kind).bytes += by;
+        while self.pool(kind).bytes > self.bounds_of(kind).bytes && self.pool(kind).ids.len() > 1 {
+            self.forget_oldest(kind);
         }
     }
 
-    fn forget_oldest(&mut self) {
-        if let Some((id, _)) = self.records.first_key_value() {
-            self.forget(*id);
+    fn forget_oldest(&mut self, kind: Kind) {
+        if let Some(id) = self.pool(kind).ids.first().copied() {
+            self.forget(id);
         }
     }
 
     fn forget(&mut self, id: RecordId) {
         let Some(record) = self.records.remove(&id) else { return };
-        self.bytes -= record.bytes;
+        let pool = self.pool(record.kind);
+        pool.ids.remove(&id);
+        pool.bytes -= record.bytes;
         if let Some((audit, open)) = self.audit.as_mut().zip(record.entry) {
             audit.close(id, *open);
         }
@@ -297,10 +358,11 @@ pub(crate) enum UnitDestination<'a> {
 }
 
 impl Record {
-    fn new(request: Arc<str>, now: Now) -> Self {
+    fn new(request: Arc<str>, kind: Kind, now: Now) -> Self {
         Self {
             bytes: RECORD_BYTES + 2 * request.len(),
             request,
+            kind,
             first: now,
             last: now.unix,
             version: 0,

@@ -3,6 +3,7 @@
 pub(crate) mod facts;
 pub(crate) mod node_events;
 pub(crate) mod orders;
+mod orders_log;
 pub(crate) mod policing;
 pub(crate) mod verification;
 

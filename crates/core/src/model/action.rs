@@ -15,6 +15,7 @@ use crate::{
         hints::IdentityHash,
         id::{BarrierId, Endpoint, GatewayId, QuestionId, RegionId, SubscriptionId, TicketId},
         link::LinkOrder,
+        order::OrderView,
         probe::Trace,
         question::{AskFailure, QuestionKey},
     },
@@ -130,6 +131,8 @@ pub enum Action {
     StaysLocal(Box<Dropped>),
     /// Write an entry to the audit log. There are none without [`crate::Config::audit`].
     Audit(Box<AuditedRequest>),
+    /// Write to the audit log that this gateway follows an order of another region.
+    AuditOrder(Box<OrderView>),
     /// An alarm was raised or cleared.
     Alarm {
         /// The alarm.

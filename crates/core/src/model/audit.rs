@@ -14,7 +14,8 @@ pub struct AuditSettings {
     pub inputs: bool,
 }
 
-/// An entry of the audit log about a request that a client of our region has published.
+/// An entry of the audit log about a request: one that a client of our region has published, or
+/// one from another region.
 ///
 /// The first entry follows within a second. Later entries contain only what has happened since. So
 /// the numbers of all entries with the same id add up, also across the gateways of the region.
@@ -24,9 +25,17 @@ pub struct AuditSettings {
 #[serde(default)]
 pub struct AuditedRequest {
     /// The id of the request, as in the audit logs of the nodes. Empty for messages that are not
-    /// valid requests.
+    /// valid requests, and for the sum of answers to unknown requests.
     #[serde(rename = "request_id", skip_serializing_if = "String::is_empty")]
     pub request: String,
+    /// The region of the caller.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<RegionId>,
+    /// The header `Antiphon-Origin` of the messages: a region and a gateway, with a dot between them.
+    /// Any client or node can set it.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claimed_origin: Option<String>,
     /// The subject of the first message that is not a valid request.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub subject: String,
@@ -38,9 +47,18 @@ pub struct AuditedRequest {
     /// The content of these messages; `None` if there are none.
     #[serde(flatten)]
     pub content: Option<AuditedContent>,
-    /// The names of the addressed nodes, 100 at most.
+    /// The names of the first 100 addressed nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
+    /// The other names. Each item is base64 of a text with one name on each line, compressed with
+    /// zstd.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub more_nodes: Vec<String>,
+    /// The number of all names, if there are 100 or more.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    #[serde(skip_serializing_if = "is_zero")]
+    pub node_count: u64,
     /// The number of messages sent to other regions, by region.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sent: BTreeMap<RegionId, u64>,
@@ -50,8 +68,8 @@ pub struct AuditedRequest {
     /// Messages that only their own region needs, by reason. Nothing is lost.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub local: BTreeMap<DropReason, u64>,
-    /// Messages that were refused entirely, by reason. Nodes of the own region got them
-    /// nevertheless.
+    /// Messages that were refused entirely, by reason. If a client of the region published them, its
+    /// nodes got them nevertheless.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub refused: BTreeMap<DropReason, u64>,
     /// Messages that were lost or refused on their way to a region, by reason.
@@ -68,7 +86,7 @@ pub struct AuditedRequest {
     pub lost_answers: BTreeMap<RegionId, BTreeMap<DropReason, u64>>,
 }
 
-/// Limit on the names of nodes in one [`AuditedRequest`].
+/// Limit on the names in [`AuditedRequest::nodes`].
 pub const AUDITED_NODES_MAX: usize = 100;
 
 /// The content of a request, as its client states it.
@@ -94,6 +112,10 @@ pub struct AuditedContent {
     /// The Puppet task that the request runs, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<String>,
+    /// The reason why the action or the task is unknown. Nodes may have run the request.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<BodyFault>,
     /// The addressed nodes: all that satisfy the conditions, nodes by name, or one that runs the
     /// service.
     pub target: AuditedTarget,
@@ -103,6 +125,23 @@ pub struct AuditedContent {
     /// The inputs of the action or task, with `[audit] inputs = true`.
     #[serde(default, rename = "data", skip_serializing_if = "Option::is_none")]
     pub inputs: Option<serde_json::Value>,
+    /// The size of inputs that exceed 64 KiB or cannot be parsed. `data` is then the beginning of
+    /// their text.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub data_bytes: u64,
+}
+
+/// The reason why the body of a request could not be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum BodyFault {
+    /// It has a key twice, such as `action` and `ACTION`.
+    Ambiguous,
+    /// The message exceeds 1 MiB.
+    TooLarge,
+    /// It is not a call of an action.
+    Unreadable,
 }
 
 /// The kind of nodes that a request addresses.
@@ -126,6 +165,10 @@ impl AuditedRequest {
             subject: _,
             content: _,
             nodes: _,
+            more_nodes: _,
+            node_count: _,
+            from: _,
+            claimed_origin: _,
             messages,
             sent,
             not_sent,

@@ -1,42 +1,64 @@
-//! The files of the audit log: the one that is written, and older ones beside it.
+//! The files of the audit log: the main ones, and the overflow for sources that exceed their share.
 //!
 //! `audit.jsonl` is renamed to `audit-20261224T070637.123Z.jsonl` when it is large, and once a day.
 
+mod current;
+mod retention;
+
 use std::{
-    fs::{self, File, OpenOptions, TryLockError},
-    io::{self, Read, Seek, SeekFrom, Write},
-    os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _},
+    collections::VecDeque,
+    fs::{self, File},
+    io::{self, Read, Seek, SeekFrom},
     path::{Path, PathBuf},
-    time::{Duration, UNIX_EPOCH},
+    time::Duration,
 };
 
-use antiphon_admin::audit::timestamp;
+use antiphon_admin::audit::{AuditEvent, timestamp};
 
-use crate::config::AuditFile;
+pub(super) use self::retention::Today;
+use self::{current::Current, retention::Old};
+use super::{Author, folder};
 
-/// Mode of new files, because inputs may be secret. A new file gets the mode of the one before.
-const MODE: u32 = 0o600;
-/// The parts into which the space for the whole log is divided: the size at which a file is renamed.
-const PARTS: u64 = 10;
-/// The part at the end of a file in which its last line is searched, in bytes. Longer lines exist
-/// only with large inputs.
+/// The part at the end of a file in which its last line is searched, in bytes.
 const TAIL_BYTES: u64 = 1 << 20;
-const DAY: u64 = 86_400;
+/// Limit on the lines that are written together, in bytes. It is less than the smallest file.
+const WRITE_BYTES_MAX: usize = 32 << 10;
+pub(super) const DAY: u64 = 86_400;
+
+/// A sequence of files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Series {
+    Main,
+    /// It gets the space that the main files do not need.
+    Overflow,
+}
+
+/// The limits on all files together.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) bytes_max: u64,
+    pub(super) keep: Duration,
+}
+
+/// Whole lines of one day for one series.
+#[derive(Debug)]
+pub(super) struct Lines {
+    pub(super) series: Series,
+    /// The time of the last of them.
+    pub(super) at: Duration,
+    pub(super) text: Vec<u8>,
+}
 
 /// The files of one gateway's audit log.
 #[derive(Debug)]
 pub(super) struct Files {
-    settings: AuditFile,
-    open: Option<Open>,
-}
-
-/// The file that is written.
-#[derive(Debug)]
-struct Open {
-    file: File,
-    bytes: u64,
-    /// The day of its last line, counted from 1970-01-01 UTC.
-    day: u64,
+    author: Author,
+    main: Current,
+    overflow: Current,
+    /// The lines that are not written yet. The writer adds one queue of lines at most.
+    waiting: VecDeque<Lines>,
+    /// The age of the latest lines that were deleted before their time, since it was last taken.
+    pub(super) displaced: Option<Duration>,
 }
 
 /// The end of a log that an earlier process wrote.
@@ -48,242 +70,125 @@ pub(super) struct Tail {
     pub(super) modified: Duration,
 }
 
+impl Limits {
+    /// Returns the size at which a file is renamed.
+    fn file_bytes(self, series: Series) -> u64 {
+        match series {
+            Series::Main => self.bytes_max / 10,
+            Series::Overflow => self.bytes_max / 20,
+        }
+    }
+}
+
 impl Files {
-    pub(super) fn new(settings: AuditFile) -> Self {
-        Self { settings, open: None }
+    pub(super) fn new(path: PathBuf, author: Author) -> Self {
+        let overflow = Current::new(folder::overflow(&path), Series::Overflow);
+        let main = Current::new(path, Series::Main);
+        Self { author, main, overflow, waiting: VecDeque::new(), displaced: None }
     }
 
-    /// Appends whole lines. Without lines, only sets the time of the file, which shows until when
-    /// the process was alive.
+    /// Returns the current main file.
+    pub(super) fn path(&self) -> &Path {
+        &self.main.path
+    }
+
+    /// Adds lines to those that wait.
+    pub(super) fn add(&mut self, lines: Lines) {
+        let mut latest = self.waiting.iter_mut().rev().take(2);
+        match latest.find(|latest| latest.series == lines.series) {
+            Some(latest)
+                if latest.at.as_secs() / DAY == lines.at.as_secs() / DAY
+                    && latest.text.len() + lines.text.len() <= WRITE_BYTES_MAX =>
+            {
+                latest.at = lines.at;
+                latest.text.extend(lines.text);
+            }
+            Some(_) | None => self.waiting.push_back(lines),
+        }
+    }
+
+    /// Writes the lines that wait.
     ///
     /// # Errors
-    /// Returns an error if the lines cannot be written. The file then contains none of them.
-    pub(super) fn append(&mut self, lines: &[u8], now: Duration) -> io::Result<()> {
-        let mut open = self.current(now)?;
-        let is_large = open.bytes + lines.len() as u64 > self.settings.bytes_max / PARTS;
-        // A pipe such as /dev/stdout has no size.
-        if open.bytes > 0 && (is_large || open.day != now.as_secs() / DAY) {
-            drop(open);
-            self.rotate(now)?;
-            open = self.current(now)?;
+    /// Returns an error if a file cannot be written. The lines that it lacks still wait.
+    pub(super) fn write(&mut self, limits: Limits, today: Today) -> io::Result<()> {
+        while let Some(lines) = self.waiting.pop_front() {
+            if let Err(error) = self.append(&lines, limits, today) {
+                self.waiting.push_front(lines);
+                return Err(error);
+            }
         }
-        open.day = now.as_secs() / DAY;
-        if let Err(error) = open.file.write_all(lines) {
-            // Part of the lines may have fitted on the disk. If it cannot be removed, the cut line
-            // is ended when the file is opened again.
-            open.file.set_len(open.bytes).ok();
-            return Err(error);
-        }
-        // A file system that does not support this shows the time of the last line.
-        open.file.set_modified(UNIX_EPOCH + now).ok();
-        open.bytes += lines.len() as u64;
-        self.open = Some(open);
         Ok(())
     }
 
-    /// Returns the last line of the log, or `None` if there is no log yet.
+    /// Returns the last line of the current main file, or `None` if it has none.
     pub(super) fn tail(&self) -> io::Result<Option<Tail>> {
-        let paths = list(&self.settings.file)?;
-        let mut modified = None;
-        for path in paths.iter().rev() {
-            let about = fs::metadata(path)?;
-            if !about.is_file() {
-                continue;
-            }
-            let mut file = File::open(path)?;
-            let since = about.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-            let modified = *modified.get_or_insert(since);
-            file.seek(SeekFrom::Start(about.len().saturating_sub(TAIL_BYTES)))?;
-            let mut end = Vec::new();
-            file.take(TAIL_BYTES).read_to_end(&mut end)?;
-            let mut lines = end.split(|byte| *byte == b'\n').rev();
-            if let Some(line) = lines.find(|line| !line.is_empty()) {
-                return Ok(Some(Tail { line: line.to_owned(), modified }));
-            }
+        if !self.path().is_file() {
+            return Ok(None);
         }
-        Ok(None)
-    }
-
-    /// Returns the file to write. Opens it if it is not open yet, or if another program has renamed
-    /// it.
-    fn current(&mut self, now: Duration) -> io::Result<Open> {
-        let path = &self.settings.file;
-        let id = |about: fs::Metadata| (about.dev(), about.ino());
-        if let Some(open) = self.open.take() {
-            let about = open.file.metadata()?;
-            let bytes = about.len();
-            if fs::metadata(path).is_ok_and(|named| id(named) == id(about)) {
-                return Ok(Open { bytes, ..open });
-            }
-        }
-        if let Some(folder) = path.parent() {
-            fs::create_dir_all(folder)?;
-        }
-        let mut file =
-            OpenOptions::new().read(true).append(true).create(true).mode(MODE).open(path)?;
-        if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
-            return Err(io::Error::other("another gateway writes to it: set another [audit] file"));
-        }
+        let mut file = File::open(self.path())?;
         let about = file.metadata()?;
-        let mut bytes = about.len();
-        let mut last = [b'\n'];
-        if bytes > 0 {
-            file.read_exact_at(&mut last, bytes - 1)?;
-        }
-        if last != *b"\n" {
-            // The machine went down while the last line was written.
-            file.write_all(b"\n")?;
-            bytes += 1;
-        }
-        let modified = about.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let day = if bytes > 0 { modified } else { now }.as_secs() / DAY;
-        Ok(Open { file, bytes, day })
+        let modified = folder::modified(&about)?;
+        file.seek(SeekFrom::Start(about.len().saturating_sub(TAIL_BYTES)))?;
+        let mut end = Vec::new();
+        file.take(TAIL_BYTES).read_to_end(&mut end)?;
+        let line = end.split(|byte| *byte == b'\n').rfind(|line| !line.is_empty());
+        Ok(line.map(|line| Tail { line: line.to_owned(), modified }))
     }
 
-    /// Renames the current file, creates a new one with the same mode, and deletes the oldest ones.
-    fn rotate(&self, now: Duration) -> io::Result<()> {
-        let path = &self.settings.file;
-        let (stem, ending) = parts(path);
-        let renamed = |at: Duration| {
-            let time = timestamp(at).replace(['-', ':'], "");
-            path.with_file_name(format!("{stem}-{time}{ending}"))
+    fn append(&mut self, lines: &Lines, limits: Limits, today: Today) -> io::Result<()> {
+        let Lines { series, at, text } = lines;
+        let main = fs::metadata(self.path()).ok().filter(fs::Metadata::is_file);
+        let series = match (series, main) {
+            (Series::Overflow, Some(main)) => {
+                self.overflow.permissions = Some(main.permissions());
+                Series::Overflow
+            }
+            // A pipe has no limit on its size, and no place for another file.
+            (Series::Overflow, None) | (Series::Main, _) => Series::Main,
         };
-        let mut at = now;
-        while renamed(at).exists() {
-            at += Duration::from_millis(1);
+        let bytes_max = limits.file_bytes(series);
+        if self.current(series).is_over(*at, text.len() as u64, bytes_max)? {
+            self.current(series).close(*at)?;
+            // The last file of a flood has to expire too.
+            self.overflow.close(*at)?;
+            self.remove_old(limits, today)?;
         }
-        fs::rename(path, renamed(at))?;
-        let permissions = fs::metadata(renamed(at))?.permissions();
-        let file = OpenOptions::new().append(true).create(true).mode(MODE).open(path)?;
-        file.set_permissions(permissions)?;
-        self.remove_old(now)
+        let author = self.author.clone();
+        self.current(series).append(text, *at, &author)
+    }
+
+    fn current(&mut self, series: Series) -> &mut Current {
+        match series {
+            Series::Main => &mut self.main,
+            Series::Overflow => &mut self.overflow,
+        }
     }
 
     /// Deletes the oldest files beyond the limits on size and age.
-    fn remove_old(&self, now: Duration) -> io::Result<()> {
-        let AuditFile { file, bytes_max, keep, .. } = &self.settings;
-        let mut room = bytes_max - bytes_max / PARTS;
-        let oldest = UNIX_EPOCH + now.saturating_sub(*keep);
-        for path in list(file)?.iter().rev().filter(|path| *path != file) {
-            let about = fs::metadata(path)?;
-            let fits = about.len() <= room && about.modified()? >= oldest;
-            room = if fits { room - about.len() } else { 0 };
-            if !fits {
-                fs::remove_file(path)?;
+    fn remove_old(&mut self, limits: Limits, today: Today) -> io::Result<()> {
+        let old = |current: &Current| -> io::Result<Vec<Old>> {
+            folder::list(&current.path)?.own.into_iter().map(Old::read).collect()
+        };
+        let (main, overflow) = (old(&self.main)?, old(&self.overflow)?);
+        let [of_main, of_overflow] = retention::surplus(&main, &overflow, limits, today);
+        let main = main.into_iter().take(of_main).map(|file| (Series::Main, file));
+        let overflow = overflow.into_iter().take(of_overflow).map(|file| (Series::Overflow, file));
+        for (series, Old { path, bytes, end }) in main.chain(overflow) {
+            fs::remove_file(&path)?;
+            let age = today.unix.saturating_sub(end);
+            if age > limits.keep {
+                tracing::info!(file = %path.display(), "deleted an old file of the audit log");
+                continue;
             }
+            self.displaced = Some(self.displaced.map_or(age, |other| other.min(age)));
+            let event = AuditEvent::Removed { until: timestamp(end), bytes };
+            let text = self.author.line_at(today.unix, event);
+            self.waiting.push_back(Lines { series, at: today.unix, text });
         }
         Ok(())
     }
 }
 
-/// Returns the files of the log that exist, the oldest first.
-pub(super) fn list(path: &Path) -> io::Result<Vec<PathBuf>> {
-    let (stem, ending) = parts(path);
-    let begin = format!("{stem}-");
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder.unwrap_or(Path::new(".")))? {
-        let name = entry?.file_name();
-        let time = name.to_str().and_then(|name| name.strip_prefix(&begin)?.strip_suffix(&ending));
-        if time.is_some_and(is_time) {
-            found.push(path.with_file_name(name));
-        }
-    }
-    found.sort_unstable();
-    found.extend(path.exists().then(|| path.to_owned()));
-    Ok(found)
-}
-
-/// Returns true for a time in the name of a file: `20261224T070637.123Z`.
-fn is_time(text: &str) -> bool {
-    let form = b"00000000T000000.000Z";
-    let same =
-        |(byte, form): (u8, &u8)| if *form == b'0' { byte.is_ascii_digit() } else { byte == *form };
-    text.len() == form.len() && text.bytes().zip(form).all(same)
-}
-
-/// Returns the name of a file without its ending, and the ending with its dot.
-fn parts(path: &Path) -> (String, String) {
-    let text =
-        |part: Option<&std::ffi::OsStr>| part.unwrap_or_default().to_string_lossy().into_owned();
-    let ending = text(path.extension());
-    (text(path.file_stem()), if ending.is_empty() { ending } else { format!(".{ending}") })
-}
-
 #[cfg(test)]
-mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
-
-    use tempfile::TempDir;
-
-    use super::*;
-
-    /// 2026-11-24 02:17:49 UTC.
-    const NOW: Duration = Duration::from_secs(1_795_486_669);
-
-    fn files(bytes_max: u64) -> (TempDir, Files) {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("logs/audit.jsonl");
-        let keep = Duration::from_secs(2 * DAY);
-        (folder, Files::new(AuditFile { file, inputs: false, bytes_max, keep }))
-    }
-
-    fn contents(files: &Files) -> Vec<String> {
-        let paths = list(&files.settings.file).unwrap().into_iter();
-        paths.map(|path| fs::read_to_string(path).unwrap()).collect()
-    }
-
-    #[test]
-    fn a_large_file_is_renamed_and_the_oldest_are_deleted() {
-        let (_folder, mut files) = files(100);
-        for line in ["11111\n", "2222\n", "3333\n"] {
-            files.append(line.as_bytes(), NOW).unwrap();
-        }
-        assert_eq!(contents(&files), ["11111\n", "2222\n3333\n"], "ten bytes for each file");
-        fs::set_permissions(&files.settings.file, fs::Permissions::from_mode(0o640)).unwrap();
-        for line in 0..100 {
-            let now = NOW + Duration::from_secs(1 + line);
-            files.append(format!("{line:09}\n").as_bytes(), now).unwrap();
-        }
-        let contents = contents(&files);
-        assert_eq!((contents.len(), contents[0].as_str()), (10, "000000090\n"));
-        let mode = fs::metadata(&files.settings.file).unwrap().permissions().mode();
-        assert_eq!(mode & 0o777, 0o640);
-    }
-
-    #[test]
-    fn there_is_a_file_for_each_day_and_old_ones_are_deleted() {
-        let (_folder, mut files) = files(1 << 20);
-        for day in 0..5 {
-            let now = NOW + Duration::from_secs(day * DAY);
-            files.append(format!("{day}\n").as_bytes(), now).unwrap();
-        }
-        assert_eq!(contents(&files), ["2\n", "3\n", "4\n"]);
-    }
-
-    #[test]
-    fn a_file_that_another_program_renamed_is_created_again() {
-        let (folder, mut files) = files(1 << 20);
-        files.append(b"1\n", NOW).unwrap();
-        fs::rename(&files.settings.file, folder.path().join("moved")).unwrap();
-        files.append(b"2\n", NOW).unwrap();
-        assert_eq!(contents(&files), ["2\n"]);
-    }
-
-    #[test]
-    fn the_tail_is_the_last_line_even_if_it_is_cut_off() {
-        let (_folder, mut files) = files(1 << 20);
-        files.append(b"", NOW).unwrap();
-        assert_eq!(files.tail().unwrap(), None);
-        files.append(b"1\n2\n", NOW).unwrap();
-        let tail = Tail { line: b"2".to_vec(), modified: NOW };
-        assert_eq!(files.tail().unwrap(), Some(tail));
-        fs::write(&files.settings.file, "1\n{\"cut").unwrap();
-        let second = Files::new(files.settings.clone()).append(b"3\n", NOW);
-        assert!(second.is_err(), "the file belongs to one gateway");
-        let mut next = Files::new(files.settings.clone());
-        drop(files);
-        next.append(b"3\n", NOW).unwrap();
-        assert_eq!(contents(&next).concat(), "1\n{\"cut\n3\n");
-    }
-}
+mod tests;

@@ -1,13 +1,17 @@
 //! Reads the audit log from its end, in pages.
 
 mod backwards;
+mod parts;
 
-use std::{collections::BTreeMap, io, path::Path, time::Duration};
+use std::{collections::BTreeMap, io, path::Path};
 
-use antiphon_admin::audit::{AuditEvent, AuditLine, AuditPage, AuditQuery, add, timestamp};
-use antiphon_core::AuditedRequest;
+use antiphon_admin::audit::{
+    AuditEvent, AuditLine, AuditPage, AuditQuery, LogState, Match, add, id_end, timestamp,
+};
+use antiphon_core::{AuditedRequest, GatewayId};
 
 use self::backwards::Backwards;
+use super::folder::{self, Key, field};
 
 /// The part of the log that one page may search, in bytes. This takes a fraction of a second.
 const PAGE_BYTES_MAX: u64 = 16 << 20;
@@ -18,121 +22,163 @@ const OUTCOME_BYTES: u64 = 8 << 20;
 const LINES_MAX: usize = 1000;
 /// Limit for the size of a page, in bytes. Only lines with inputs are large.
 const ANSWER_BYTES_MAX: u64 = 8 << 20;
-/// Lines may be out of order by this time, because requests are written after up to a second.
-const DISORDER: Duration = Duration::from_secs(2);
+/// The part of the log before a page in which later times than the page's are searched, in bytes.
+const DISORDER_BYTES: u64 = 1 << 20;
+/// The size that the name of a node is assumed to have when it is unpacked.
+const NAME_BYTES: u64 = 32;
+/// Limit for each list about the log in a page.
+const LIST_MAX: usize = 20;
 
-/// Reads a page of the log with this current file.
+/// Reads a page of the log of a gateway with this current file.
 ///
 /// # Errors
-/// Returns an error if a file cannot be read.
-pub(crate) fn page(file: &Path, query: &AuditQuery) -> io::Result<AuditPage> {
-    let mut log = Backwards::open(file, query.since, query.until)?;
-    let mut page = AuditPage::default();
-    if query.at.is_some_and(|at| !log.go_to(at, OUTCOME_BYTES)) {
-        return Ok(page); // The file has been deleted, and all older ones with it.
+/// Returns an error if a file cannot be read, or was deleted after the previous page.
+pub(crate) fn page(file: &Path, gateway: &GatewayId, query: &AuditQuery) -> io::Result<AuditPage> {
+    let overflow = folder::overflow(file);
+    let has_overflow = overflow.exists() || !folder::list(&overflow)?.own.is_empty();
+    let path = if query.overflow { &overflow } else { file };
+    let listing = folder::list(path)?;
+    let mut parts = parts::open(path, &listing, gateway)?;
+    let (holes, mut compressed) = (parts::holes(&parts), listing.compressed);
+    compressed.truncate(LIST_MAX);
+    parts.retain(|part| part.may_have(query.since, query.until));
+    let mut log = Backwards::new(parts);
+    let behind = if query.id_ends.is_empty() { OUTCOME_BYTES } else { 0 };
+    if query.at.is_some_and(|at| !log.go_to(at, behind)) {
+        return Err(io::Error::other("a file was deleted during the search"));
     }
-    let mut outcomes = BTreeMap::new();
-    let (mut searched, mut found) = (0, 0);
-    let (since, oldest) = (timestamp(query.since), timestamp(query.since.saturating_sub(DISORDER)));
-    let until = query.until.map(timestamp);
-    while let Some((position, text)) = log.previous_line()? {
-        // Lines behind the page are read only for the outcome of its requests.
-        let is_behind = query.at.is_some_and(|at| log.is_newer(position, at));
-        if !is_behind {
-            let is_full = page.lines.len() >= query.limit.clamp(1, LINES_MAX);
-            if is_full || searched > PAGE_BYTES_MAX || found > ANSWER_BYTES_MAX {
-                page.next = Some(position);
-                break;
+    let mut search = Search::new(query);
+    search.run(&mut log)?;
+    let state = LogState { holes, compressed, has_overflow, ..LogState::default() };
+    Ok(AuditPage { state: Some(state), ..search.page })
+}
+
+/// The search for one page.
+struct Search<'a> {
+    query: &'a AuditQuery,
+    since: String,
+    until: Option<String>,
+    page: AuditPage,
+    /// The outcomes that wait for the line of their request.
+    outcomes: BTreeMap<String, AuditedRequest>,
+    /// The bytes that were searched, and those in the page.
+    searched: u64,
+    found: u64,
+}
+
+impl<'a> Search<'a> {
+    fn new(query: &'a AuditQuery) -> Self {
+        let (since, until) = (timestamp(query.since), query.until.map(timestamp));
+        let (page, outcomes) = Default::default();
+        Self { query, since, until, page, outcomes, searched: 0, found: 0 }
+    }
+
+    /// Fills the page. An early line does not end the search, because the clock may have been wrong.
+    fn run(&mut self, log: &mut Backwards) -> io::Result<()> {
+        let mut beyond = 0;
+        while let Some((position, text)) = log.previous_line()? {
+            let text = String::from_utf8_lossy(&text);
+            let time = field(&text, Key::Timestamp);
+            let is_early = time.is_some_and(|time| time < self.since.as_str());
+            let is_late =
+                time.zip(self.until.as_deref()).is_some_and(|(time, until)| time >= until);
+            // Lines behind the page are read only for the outcome of its requests.
+            let is_behind = self.query.at.is_some_and(|at| log.is_newer(position, at));
+            if !is_behind && self.is_full() {
+                self.page.next.get_or_insert(position);
+                if !is_late && time > self.page.next_time.as_deref() {
+                    self.page.next_time = time.map(str::to_owned);
+                }
+                beyond += text.len() as u64 + 1;
+                if beyond > DISORDER_BYTES {
+                    break;
+                }
+                continue;
             }
-            searched += text.len() as u64;
+            self.searched += if is_behind { 0 } else { text.len() as u64 + 1 };
+            if is_early || text.is_empty() {
+                continue;
+            }
+            if self.is_outcome_to_join(&text) {
+                self.keep_outcome(&text);
+            } else if !is_behind && !is_late && self.may_match(&text) {
+                self.add(&text);
+            }
         }
-        let Some(mut line) = parse(query, &text, is_behind) else { continue };
-        if line.timestamp < oldest {
-            break;
+        Ok(())
+    }
+
+    fn is_full(&self) -> bool {
+        self.page.lines.len() >= self.query.limit.clamp(1, LINES_MAX)
+            || self.searched > PAGE_BYTES_MAX
+            || self.found > ANSWER_BYTES_MAX
+    }
+
+    fn is_outcome_to_join(&self, text: &str) -> bool {
+        self.query.id_ends.is_empty()
+            && field(text, Key::Event) == Some("outcome")
+            && field(text, Key::RequestId).is_some()
+    }
+
+    fn keep_outcome(&mut self, text: &str) {
+        if let Ok(AuditLine { event: AuditEvent::Outcome(outcome), .. }) =
+            serde_json::from_str(text)
+        {
+            add(self.outcomes.entry(outcome.request.clone()).or_default(), *outcome);
         }
-        if let AuditEvent::Outcome(outcome) = line.event {
-            let all: &mut AuditedRequest = outcomes.entry(outcome.request.clone()).or_default();
-            add(all, *outcome);
-            continue;
+    }
+
+    /// Returns false if the line certainly does not match. This avoids parsing most lines.
+    fn may_match(&self, text: &str) -> bool {
+        let AuditQuery { agent, request, id_ends, .. } = self.query;
+        if !id_ends.is_empty() {
+            let is_wanted = |id: &str| id.contains('\\') || id_ends.contains(id_end(id));
+            return field(text, Key::RequestId).is_some_and(is_wanted);
         }
-        let in_time =
-            line.timestamp >= since && until.as_ref().is_none_or(|end| line.timestamp < *end);
-        if is_behind || !in_time || !includes(query, &line.event) {
-            continue;
+        let mut names = [self.query.wanted_caller(), agent.as_ref(), request.as_ref()].into_iter();
+        let lacks = |name: &String| !name.contains(['"', '\\']) && !text.contains(name.as_str());
+        let is_request =
+            matches!(field(text, Key::Event), Some("request" | "received" | "claimed"));
+        !is_request || !names.any(|name| name.is_some_and(lacks))
+    }
+
+    fn add(&mut self, text: &str) {
+        let Ok(mut line) = serde_json::from_str::<AuditLine>(text) else {
+            // A crash has cut it off, or a later release has written it.
+            self.page.damaged += 1;
+            return;
+        };
+        if let Some(entry) = line.event.request().filter(|_| self.query.node.is_some()) {
+            self.searched =
+                self.searched.saturating_add(entry.node_count.saturating_mul(NAME_BYTES));
+        }
+        match self.query.compare(&line.event) {
+            Match::Yes => {}
+            Match::SimilarCaller(caller) if self.page.similar_callers.len() < LIST_MAX => {
+                self.page.similar_callers.insert(caller.to_owned());
+                return;
+            }
+            Match::SimilarCaller(_) | Match::No => return,
         }
         if let AuditEvent::Request(request) = &mut line.event
-            && let Some(outcome) = outcomes.remove(&request.request)
+            && let Some(outcome) = self.outcomes.remove(&request.request)
         {
             add(request, outcome);
         }
-        found += text.len() as u64;
-        page.lines.push(line);
+        self.found += text.len() as u64;
+        self.page.lines.push(line);
     }
-    Ok(page)
-}
-
-/// Returns the line, or `None` if it certainly does not matter: a quick search of the text
-/// avoids parsing most lines. Lines that were cut off by a crash are left out too.
-fn parse(query: &AuditQuery, text: &[u8], outcomes_only: bool) -> Option<AuditLine> {
-    let text = std::str::from_utf8(text).ok()?;
-    let is_outcome = text.contains(r#""event":"outcome""#);
-    let names = [&query.caller, &query.agent, &query.request].into_iter().flatten();
-    let lacks = |name: &String| !name.contains(['"', '\\']) && !text.contains(name.as_str());
-    let is_request = text.contains(r#""event":"request""#);
-    if (outcomes_only && !is_outcome) || (is_request && names.into_iter().any(lacks)) {
-        return None;
-    }
-    serde_json::from_str(text).ok()
-}
-
-/// Returns true if the query asks for this event.
-fn includes(query: &AuditQuery, event: &AuditEvent) -> bool {
-    let of_caller = |caller: &str| query.caller.as_ref().is_none_or(|name| is_named(caller, name));
-    let to_agent = |agent: Option<&str>| query.agent.is_none() || query.agent.as_deref() == agent;
-    let has_id =
-        |id: &str| query.request.as_ref().is_none_or(|begin| id.starts_with(begin.as_str()));
-    match event {
-        AuditEvent::Request(entry) => {
-            let content = entry.content.as_ref();
-            of_caller(content.map_or("", |content| &content.caller))
-                && to_agent(content.map(|content| content.agent.as_str()))
-                && has_id(&entry.request)
-        }
-        AuditEvent::Signature(signed) => {
-            of_caller(&signed.caller)
-                && to_agent(signed.agent.as_deref())
-                && has_id(signed.request_id.as_deref().unwrap_or_default())
-        }
-        AuditEvent::Command { operator, .. } => {
-            let of_operator = |name: &String| operator.contains(name.as_str());
-            query.agent.is_none()
-                && query.request.is_none()
-                && query.caller.as_ref().is_none_or(of_operator)
-        }
-        AuditEvent::SignatureRefused { .. } => {
-            query.caller.is_none() && query.agent.is_none() && query.request.is_none()
-        }
-        AuditEvent::Listening
-        | AuditEvent::NotListening
-        | AuditEvent::Ended { .. }
-        | AuditEvent::Missing { .. } => true,
-        AuditEvent::Outcome(_) | AuditEvent::Unknown => false,
-    }
-}
-
-/// Returns true if a caller id such as `choria=alice.mcollective` has this name: the whole id, or
-/// `alice.mcollective`, or `alice`.
-fn is_named(caller: &str, name: &str) -> bool {
-    let certificate = caller.split_once('=').map_or(caller, |(_, certificate)| certificate);
-    let first = certificate.split('.').next();
-    caller == name || certificate == name || first == Some(name)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use std::{fs, time::Duration};
 
     use super::*;
+
+    fn page(file: &Path, query: &AuditQuery) -> io::Result<AuditPage> {
+        super::page(file, &"eu-1".parse().unwrap(), query)
+    }
 
     const START: Duration = Duration::from_secs(1_795_478_400);
 
@@ -196,6 +242,30 @@ mod tests {
         assert!(pages.iter().all(|page| page.len() <= 3), "{pages:?}");
         let answered = pages.iter().flatten().filter(|(_, answers)| *answers > 0).count();
         assert_eq!(answered, 15, "those of requests 1 to 15 are in the log: {pages:?}");
+    }
+
+    #[test]
+    fn a_page_announces_later_lines_before_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("audit.jsonl");
+        let lines = [(900, 1), (5, 2), (6, 3), (901, 4)].map(|(at, id)| request(at, id, "alice"));
+        fs::write(&file, lines.concat()).unwrap();
+        let page = page(&file, &AuditQuery { limit: 2, ..AuditQuery::default() }).unwrap();
+        assert_eq!(page.next_time, Some(timestamp(at(900))));
+    }
+
+    #[test]
+    fn a_query_for_ids_returns_each_of_their_lines() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("audit.jsonl");
+        let lines = [request(1, 1, "alice"), request(2, 2, "bob"), answers(3, 1), answers(4, 2)];
+        fs::write(&file, lines.concat()).unwrap();
+        let query =
+            AuditQuery { id_ends: ["r1".to_owned()].into(), limit: 9, ..Default::default() };
+        let lines = page(&file, &query).unwrap().lines;
+        let entries = lines.iter().filter_map(|line| line.event.request());
+        let numbers: Vec<_> = entries.map(|entry| (entry.messages, entry.answers.len())).collect();
+        assert_eq!(numbers, [(0, 1), (1, 0)]);
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! The task that writes the audit log, so that a slow or full disk delays no request.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError, atomic::Ordering},
+    sync::{Arc, Mutex, atomic::Ordering},
     time::Duration,
 };
 
 use antiphon_admin::audit::{AuditEvent, AuditLine};
+use antiphon_core::Now;
 use antiphon_errors::with_sources;
 use tokio::{
     sync::mpsc,
@@ -16,7 +17,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     Author, Shared,
-    files::{Files, Tail},
+    files::{Files, Lines, Series, Tail, Today},
+    locked, siblings,
 };
 
 /// Time for which lines are gathered, to be written together.
@@ -27,6 +29,10 @@ const TOUCH: Duration = Duration::from_secs(1);
 const RETRY: Duration = Duration::from_secs(1);
 /// Time after which a disk that does not respond is reported.
 const SLOW: Duration = Duration::from_secs(5);
+/// The smallest step of the wall clock that is logged as a jump.
+const JUMP: Duration = Duration::from_secs(2);
+/// Time without a jump after which the wall clock alone decides which files are old.
+const STEADY: Duration = Duration::from_secs(7 * 86_400);
 
 /// The task that writes the lines. Lines that could not be written stay in memory and are tried
 /// again; further ones wait in the queue, up to its limits.
@@ -34,89 +40,138 @@ const SLOW: Duration = Duration::from_secs(5);
 pub(crate) struct Writer {
     files: Arc<Mutex<Files>>,
     author: Author,
-    lines: mpsc::Receiver<Vec<u8>>,
+    lines: mpsc::Receiver<Lines>,
     shared: Arc<Shared>,
     /// The missing lines that the log already reports.
     reported: u64,
+    /// The last reading of the clocks.
+    now: Now,
+    /// The monotonic time of the start, or of the last jump of the wall clock.
+    steady_since: Duration,
 }
 
 impl Writer {
     pub(super) fn new(
         files: Files,
         author: Author,
-        lines: mpsc::Receiver<Vec<u8>>,
+        lines: mpsc::Receiver<Lines>,
         shared: Arc<Shared>,
     ) -> Self {
-        Self { files: Arc::new(Mutex::new(files)), author, lines, shared, reported: 0 }
+        let (files, now) = (Arc::new(Mutex::new(files)), author.clock.now());
+        Self { files, author, lines, shared, reported: 0, now, steady_since: now.mono }
     }
 
     /// Writes lines until cancelled, and then those that still wait.
     pub(crate) async fn run(mut self, cancelled: CancellationToken) {
-        let begin = self.earlier_end().await;
+        let begin = self.resume().await;
         self.write(begin, &cancelled).await;
         loop {
             let next = timeout(TOUCH, self.lines.recv());
             let Some(next) = cancelled.run_until_cancelled(next).await else { break };
-            let mut text = match next {
-                Ok(Some(line)) => self.shared.taken(line),
+            let mut lines = Vec::new();
+            match next {
+                Ok(Some(line)) => {
+                    lines.push(self.shared.taken(line));
+                    cancelled.run_until_cancelled(sleep(GATHER)).await;
+                }
                 Ok(None) => break cancelled.cancelled().await,
-                Err(_) => Vec::new(),
-            };
-            if !text.is_empty() {
-                cancelled.run_until_cancelled(sleep(GATHER)).await;
-                self.take_waiting(&mut text);
+                Err(_) => {}
             }
-            self.write(text, &cancelled).await;
+            self.take_waiting(&mut lines, self.author.clock.now().mono);
+            self.write(lines, &cancelled).await;
         }
         self.lines.close();
         let mut rest = Vec::new();
-        self.take_waiting(&mut rest);
-        rest.extend(self.author.line(AuditEvent::Ended { unexpected: false }));
+        self.take_waiting(&mut rest, Duration::MAX);
+        rest.push(self.line(self.now.unix, AuditEvent::Ended { unexpected: false }));
         self.write(rest, &cancelled).await;
     }
 
-    /// Adds the lines that wait in the queue, and a note if others are missing.
-    fn take_waiting(&mut self, text: &mut Vec<u8>) {
-        while let Ok(line) = self.lines.try_recv() {
-            text.extend(self.shared.taken(line));
+    /// Adds the lines that wait in the queue, and those about the log itself that are due.
+    fn take_waiting(&mut self, lines: &mut Vec<Lines>, due_by: Duration) {
+        for _ in 0..self.lines.len() {
+            lines.extend(self.lines.try_recv().map(|line| self.shared.taken(line)));
         }
+        lines.extend(self.read_clock());
+        let summary = locked(&self.shared.shares).take_summary(due_by);
+        // A flood that is faster than the disk must not fill the main files with such notes.
+        let is_due = summary.is_some() || lines.iter().all(|line| line.series == Series::Main);
         let lost = self.shared.lost.load(Ordering::Relaxed);
-        if lost > self.reported {
-            let lines = lost - self.reported;
-            text.extend(self.author.line(AuditEvent::Missing { lines }));
-            self.reported = lost;
-        }
+        let missing = (lost > self.reported && (is_due || due_by == Duration::MAX)).then(|| {
+            AuditEvent::Missing { lines: lost - std::mem::replace(&mut self.reported, lost) }
+        });
+        let events = [summary, missing].into_iter().flatten();
+        lines.extend(events.map(|event| self.line(self.now.unix, event)));
     }
 
-    /// Writes lines, and tries again until that succeeds or the gateway ends.
-    async fn write(&mut self, text: Vec<u8>, cancelled: &CancellationToken) {
-        let text = Arc::new(text);
-        let now = self.author.clock.now().unix;
+    /// Reads the clocks. Returns a line if the wall clock has jumped.
+    fn read_clock(&mut self) -> Option<Lines> {
+        let before = std::mem::replace(&mut self.now, self.author.clock.now());
+        let expected = before.unix + self.now.mono.saturating_sub(before.mono);
+        let by = Some(self.now.unix.abs_diff(expected)).filter(|by| *by >= JUMP)?;
+        self.steady_since = self.now.mono;
+        let by_ms = i64::try_from(by.as_millis()).unwrap_or(i64::MAX);
+        let by_ms = if self.now.unix < expected { -by_ms } else { by_ms };
+        // A line from the future would be the first row of every search until then.
+        Some(self.line(expected.min(self.now.unix), AuditEvent::ClockJump { by_ms }))
+    }
+
+    fn line(&self, at: Duration, event: AuditEvent) -> Lines {
+        Lines { series: Series::Main, at, text: self.author.line_at(at, event) }
+    }
+
+    /// Writes lines and touches the file. Tries again until that succeeds or the gateway ends.
+    async fn write(&mut self, mut lines: Vec<Lines>, cancelled: &CancellationToken) {
+        lines.push(Lines { series: Series::Main, at: self.now.unix, text: Vec::new() });
+        let is_trusted = self.now.mono >= self.steady_since + STEADY;
+        let today = Today { unix: self.now.unix, is_trusted };
         loop {
-            let lines = Arc::clone(&text);
-            let written = self.on_disk(move |files| files.append(&lines, now)).await;
-            let Err(problem) = written else { return self.shared.recover() };
+            let (lines, limits) = (std::mem::take(&mut lines), self.shared.limits());
+            let written = self.on_disk(move |files| {
+                lines.into_iter().for_each(|lines| files.add(lines));
+                files.write(limits, today).map(|()| files.displaced.take())
+            });
+            let problem = match written.await {
+                Ok(displaced) => {
+                    if let Some(age) = displaced {
+                        self.shared.displace(age, self.now.mono);
+                    }
+                    self.shared.recover();
+                    return self.store_siblings().await;
+                }
+                Err(problem) => problem,
+            };
             self.shared.fail(&problem, self.author.clock.now().unix);
             if cancelled.run_until_cancelled(sleep(RETRY)).await.is_none() {
-                return tracing::error!(
-                    problem,
-                    bytes = text.len(),
-                    "part of the audit log is lost"
-                );
+                return tracing::error!(problem, "part of the audit log is lost");
             }
         }
     }
 
-    /// Returns a line about the end of an earlier process that was killed, or nothing.
-    async fn earlier_end(&self) -> Vec<u8> {
-        let Ok(Some(Tail { line, modified })) = self.on_disk(|files| files.tail()).await else {
-            return Vec::new();
-        };
-        let last = serde_json::from_slice::<AuditLine>(&line).ok();
-        if last.is_some_and(|last| matches!(last.event, AuditEvent::Ended { .. })) {
-            return Vec::new();
+    async fn store_siblings(&self) {
+        let Some(seen) = locked(&self.shared.siblings).take_changed() else { return };
+        if let Err(problem) = self.on_disk(move |files| siblings::store(files.path(), &seen)).await
+        {
+            tracing::warn!(problem, "cannot store the region's gateways beside the audit log");
         }
-        self.author.line_at(modified, AuditEvent::Ended { unexpected: true })
+    }
+
+    /// Takes over from an earlier process. Returns a line about its end if it was killed.
+    async fn resume(&self) -> Vec<Lines> {
+        let tail = self.on_disk(|files| files.tail()).await.ok().flatten();
+        let ended = tail.as_ref().map_or(self.now.unix, |tail| tail.modified);
+        match self.on_disk(|files| siblings::load(files.path())).await {
+            Ok(seen) => locked(&self.shared.siblings).restore(seen, ended, self.now.unix),
+            Err(problem) => {
+                tracing::warn!(problem, "cannot read the region's gateways beside the audit log");
+            }
+        }
+        let was_killed = |Tail { line, .. }: &Tail| {
+            let last = serde_json::from_slice::<AuditLine>(line);
+            !last.is_ok_and(|last| matches!(last.event, AuditEvent::Ended { .. }))
+        };
+        let line = |_| self.line(ended, AuditEvent::Ended { unexpected: true });
+        tail.filter(was_killed).map(line).into_iter().collect()
     }
 
     /// Runs a file operation on a thread where it may block.
@@ -125,8 +180,7 @@ impl Writer {
         work: impl FnOnce(&mut Files) -> std::io::Result<T> + Send + 'static,
     ) -> Result<T, String> {
         let files = Arc::clone(&self.files);
-        let mut work =
-            spawn_blocking(move || work(&mut files.lock().unwrap_or_else(PoisonError::into_inner)));
+        let mut work = spawn_blocking(move || work(&mut locked(&files)));
         let done = match timeout(SLOW, &mut work).await {
             Ok(done) => done,
             Err(_) => {

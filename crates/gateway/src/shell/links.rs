@@ -21,6 +21,7 @@ impl Shell {
                     None => self.suspect_one_way(&gateway),
                 }
                 self.state.troubles.linked(&gateway, dialed.as_ref());
+                self.audit.linked(&gateway, &peer.region);
                 self.gossip.link_up(gateway);
                 self.drive(Event::LinkUp { link, peer, dialed });
             }
@@ -28,6 +29,7 @@ impl Shell {
                 if let Some(gateway) = self.state.open_links.remove(link) {
                     if !self.state.open_links.contains(&gateway) {
                         self.state.one_way.remove(&gateway);
+                        self.audit.unlinked(&gateway);
                     }
                     self.gossip.link_down(&gateway);
                 }

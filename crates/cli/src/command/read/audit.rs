@@ -1,5 +1,7 @@
 //! `antiphon audit`.
 
+mod coverage;
+mod log;
 mod logs;
 mod moment;
 mod quota;
@@ -9,17 +11,25 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::audit::AuditQuery;
+use antiphon_admin::{
+    Report,
+    audit::{AuditQuery, timestamp},
+};
 use antiphon_core::{GatewayId, RegionId};
 use anyhow::anyhow;
 
-use self::{logs::Logs, moment::Moment};
+use self::{
+    coverage::Period,
+    log::Log,
+    logs::{Found, Logs},
+    moment::Moment,
+};
 use super::{ReportFormat, check_region};
 use crate::{
     Exit, Failure,
     command::runtime,
-    output::{human, screen::message, text::clean_line},
-    resource::audit,
+    output::{CommandLine, human, screen::message, text::clean_line},
+    resource::audit::{self, Entry, Unread},
     source::{admin::AdminArgs, archive::Silent},
 };
 
@@ -28,16 +38,19 @@ use crate::{
 pub struct Args {
     /// Only this request; the beginning of its ID is enough
     request: Option<String>,
-    /// Only requests of this caller, such as alice or choria=alice.mcollective
+    /// Only requests of this caller, such as alice, ann.lee or choria=alice.mcollective
     #[arg(long, value_name = "NAME")]
     caller: Option<String>,
     /// Only requests to this agent
     #[arg(long, value_name = "AGENT")]
     agent: Option<String>,
-    /// Only requests of clients in this region
+    /// Only requests that name this node, and broadcasts, which may have reached it
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    node: Option<String>,
+    /// Only the logs of this region
     #[arg(long, value_name = "REGION")]
     region: Option<RegionId>,
-    /// Only events since this time: 30d, 2026-12-22 or 2026-12-22T14:30:00Z
+    /// Only events since this time: 30d, 2026-12-22 or 2026-12-22T14:30:00+01:00
     #[arg(long, value_name = "TIME")]
     since: Option<Moment>,
     /// Only events before this time
@@ -70,45 +83,91 @@ impl Args {
         let report = asked.report().await?;
         check_region(&report, self.region.as_ref().map(RegionId::as_str))?;
         let query = self.query(report.at);
-        let limit = usize::try_from(self.limit).unwrap_or(usize::MAX);
-        let mut logs = Logs::new(asked, &report, self.region.as_ref(), self.timeout);
-        let (events, is_complete) = logs.latest(query, limit).await?;
-        // Other regions need not give access to their logs, so they matter only if they were named.
-        let ours = self.region.as_ref().unwrap_or(&report.core.region);
-        let is_silent = logs.silent.iter().any(|silent| silent.region == *ours);
-        print_silent(&logs.silent);
-        if !logs.has_answers() {
+        let mut search = Logs::new(asked, &report, self.region.as_ref(), self.timeout);
+        let Found { mut events, cut, logs } = search.latest(&query).await?;
+        let period = Period {
+            since: cut.clone().or(self.since.map(|_| timestamp(query.since))),
+            until: query.until.map(timestamp),
+        };
+        let (mut silent, unread) = (search.silent, coverage::unread(&logs, &period));
+        silent.extend(coverage::stopped(&report, self.region.as_ref(), (&logs, &silent), &period));
+        print_silent(&silent);
+        if logs.is_empty() {
             return Err(Failure::problem(anyhow!("no gateway gave access to its audit log")));
         }
+        let old = logs.iter().filter(|log| log.state.is_none()).map(|log| &log.target.region);
+        let partial =
+            silent.iter().map(|all| &all.region).chain(unread.iter().map(|all| &all.region));
+        old.chain(partial).for_each(|region| events.set_unchecked(region.clone()));
         let entries = events.entries();
         if let Some(format) = self.output.of_document() {
-            let header = (&report).into();
             format.show(&audit::Document {
-                header,
+                header: (&report).into(),
                 events: &entries,
-                more: !is_complete,
-                silent: &logs.silent,
+                more: cut.is_some(),
+                silent: &silent,
+                unread: &unread,
             })?;
         } else {
             self.output.screen().show_tables(&[audit::rows(&entries)])?;
-            if let (false, Some(last)) = (is_complete, entries.last()) {
-                message(format_args!("older events: add --until {}", clean_line(last.time())));
+            if let Some(cut) = &cut {
+                message(format_args!("older events: {}", older(cut)));
             }
         }
-        Ok(if is_silent { Exit::Problem } else { Exit::Good })
+        self.print_notes(&entries, &logs, &unread);
+        let is_missing = |silent: &Silent| self.is_needed(silent, &report, &logs);
+        let is_partial = !unread.is_empty() || silent.iter().any(is_missing);
+        Ok(if is_partial { Exit::Problem } else { Exit::Good })
+    }
+
+    /// Returns true if the result is partial without the log of this gateway. Other regions need not
+    /// give access to their logs.
+    fn is_needed(&self, silent: &Silent, report: &Report, logs: &[Log]) -> bool {
+        let mut members = report.core.gateways.iter();
+        silent.region == *self.region.as_ref().unwrap_or(&report.core.region)
+            || logs.iter().any(|log| log.target.region == silent.region)
+            || members.all(|member| member.region != silent.region || member.route.is_none())
+    }
+
+    /// Prints what the events lack, and what may not belong to them.
+    fn print_notes(&self, entries: &[Entry], logs: &[Log], unread: &[Unread]) {
+        for Unread { gateway, reason, .. } in unread {
+            message(format_args!("{gateway}: {}", clean_line(reason)));
+        }
+        let similar: BTreeSet<_> = logs.iter().flat_map(|log| &log.similar_callers).collect();
+        if !similar.is_empty() {
+            let names = human::list(similar.into_iter().map(|name| clean_line(name)));
+            message(format_args!("not shown, because they are other callers: {names}"));
+        }
+        let unsure = entries.iter().filter(|entry| entry.lacks_names()).count();
+        if self.node.is_some() && unsure > 0 {
+            let requests = human::count(unsure as u64, "request");
+            message(format_args!(
+                "{requests} may be for other nodes: gateways of 0.1.0 log only 100 names"
+            ));
+        }
     }
 
     fn query(&self, now: Duration) -> AuditQuery {
-        AuditQuery {
+        let mut query = AuditQuery {
             since: self.since.map(|since| since.before(now)).unwrap_or_default(),
             until: self.until.map(|until| until.before(now)),
-            caller: self.caller.clone(),
             agent: self.agent.clone(),
             request: self.request.clone(),
+            node: self.node.clone(),
             limit: usize::try_from(self.limit).unwrap_or(usize::MAX),
-            at: None,
+            ..AuditQuery::default()
+        };
+        if let Some(caller) = &self.caller {
+            query.set_caller(caller);
         }
+        query
     }
+}
+
+/// Returns the option that continues a search. The time may be any text of another region.
+fn older(cut: &str) -> CommandLine {
+    CommandLine::new("add").option("--until", clean_line(cut))
 }
 
 /// Prints which gateways did not answer. Most have the same reason: their region gives no access.
@@ -118,6 +177,18 @@ fn print_silent(silent: &[Silent]) {
         reasons.entry(reason).or_default().insert(gateway);
     }
     for (reason, gateways) in reasons {
-        message(format_args!("{}: {reason}", human::list(gateways)));
+        message(format_args!("{}: {}", human::list(gateways), clean_line(reason)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_time_in_the_suggested_option_is_one_word() {
+        let time = "2026-12-24T07:00:00.000Z";
+        assert_eq!(older(time).as_str(), format!("add --until {time}"));
+        assert_eq!(older("9;$(id)").as_str(), "add --until '9;$(id)'");
     }
 }

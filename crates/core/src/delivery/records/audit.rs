@@ -4,19 +4,20 @@
 //! a message of the request arrived, so that the copies of a directed request share one entry. The
 //! outcome of the messages follows in later entries.
 
+mod entry;
+mod foreign;
+mod junk;
+
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_wire::{Request, RequestHead, Transport};
-use bytes::Bytes;
-
+pub(super) use self::entry::OpenEntry;
+use self::{foreign::Foreign, junk::Junk};
 use super::{
-    MessageOutcome, ParsedMessage, RecordId, Records, RequestMessage, TARGET_MAX, Units,
+    Kind, MessageOutcome, ParsedMessage, RecordId, Records, Units,
     outcome::{BY_HINTS, uncount, withheld},
 };
 use crate::{
-    AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, DropReason,
-    Outcome, RegionId, RequestContent, RequestedNodes, Target, delivery::account::OutcomeChange,
-    model::policy::CallerProof,
+    AuditSettings, AuditedRequest, DropReason, Outcome, RegionId, delivery::account::OutcomeChange,
 };
 
 /// Time for which further copies of a request are added to its entry.
@@ -25,11 +26,11 @@ const GATHER: Duration = Duration::from_millis(250);
 const OUTCOMES: Duration = Duration::from_secs(30);
 /// Entries are due at multiples of this time, so that the driver writes many of them together.
 const TICK: Duration = Duration::from_millis(500);
-/// Limit on the payloads that are kept to recognise copies, in bytes. Beyond it, the open entries
-/// are closed at once.
-const PAYLOAD_BYTES_MAX: usize = 4 << 20;
+/// Limit on the payloads and names in the open entries, in bytes. Beyond it, the entries with
+/// messages are closed at once.
+const BYTES_MAX: usize = 8 << 20;
 
-/// The open entries of all records. Limits: one for each record, [`PAYLOAD_BYTES_MAX`], and the
+/// The open entries. Limits: one for each record, those of [`Foreign`], [`BYTES_MAX`], and the
 /// finished entries of a single event.
 #[derive(Debug)]
 pub(super) struct Audit {
@@ -38,18 +39,10 @@ pub(super) struct Audit {
     changed: Vec<(RecordId, Duration)>,
     due: BTreeSet<(Duration, RecordId)>,
     finished: Vec<AuditedRequest>,
-    payload_bytes: usize,
-    /// Messages that are not valid requests, and when their entry is due.
-    unreadable: Option<(Duration, AuditedRequest)>,
-}
-
-/// The open entry of a record.
-#[derive(Debug, Default)]
-pub(super) struct OpenEntry {
-    entry: AuditedRequest,
-    /// The payload that the entry describes.
-    payload: Option<Bytes>,
-    due: Option<Duration>,
+    /// The size of the payloads and names in the open entries.
+    bytes: usize,
+    foreign: Foreign,
+    junk: Junk,
 }
 
 impl Audit {
@@ -59,18 +52,23 @@ impl Audit {
             changed: Vec::new(),
             due: BTreeSet::new(),
             finished: Vec::new(),
-            payload_bytes: 0,
-            unreadable: None,
+            bytes: 0,
+            foreign: Foreign::default(),
+            junk: Junk::default(),
         }
     }
 
     /// Closes an entry. The driver gets it after the current event.
     pub(super) fn close(&mut self, id: RecordId, open: OpenEntry) {
-        let OpenEntry { entry, payload, due } = open;
-        self.payload_bytes -= payload.map_or(0, |payload| payload.len());
-        if let Some(due) = due {
+        if let Some(due) = open.due {
             self.due.remove(&(due, id));
         }
+        self.finish(open);
+    }
+
+    fn finish(&mut self, open: OpenEntry) {
+        self.bytes -= open.bytes();
+        let entry = open.finish();
         if !entry.is_empty() {
             self.finished.push(entry);
         }
@@ -87,6 +85,9 @@ impl Records {
     pub(super) fn audit(&mut self, id: RecordId, note: impl FnOnce(&mut AuditedRequest)) {
         let Some(audit) = &mut self.audit else { return };
         let Some(record) = self.records.get_mut(&id) else { return };
+        if record.kind == Kind::Stray && record.entry.is_none() && !audit.junk.admit_stray() {
+            return note(&mut audit.junk.answers);
+        }
         let open = record.entry.get_or_insert_with(|| {
             audit.changed.push((id, OUTCOMES));
             Box::new(OpenEntry::new(&record.request))
@@ -171,45 +172,31 @@ impl Records {
     pub(super) fn audit_message(&mut self, id: RecordId, message: &ParsedMessage<'_>) {
         let Some(audit) = &mut self.audit else { return };
         let Some(record) = self.records.get_mut(&id) else { return };
-        let payload = message.message.payload;
-        let is_other =
-            |open: &mut Box<OpenEntry>| open.payload.as_ref().is_some_and(|first| first != payload);
-        if let Some(other) = record.entry.take_if(is_other) {
+        if let Some(other) = record.entry.take_if(|open| !open.takes(message, audit.settings)) {
             audit.close(id, *other);
         }
         let open = record.entry.get_or_insert_with(|| Box::new(OpenEntry::new(&record.request)));
-        if open.payload.is_none() {
-            open.payload = Some(payload.clone());
-            audit.payload_bytes += payload.len();
+        if !open.has_message() {
             audit.changed.push((id, GATHER));
-            // If the message was parsed just now, it was for the content of the record.
-            let known = message.is_parsed().then(|| record.content.get()).flatten();
-            let content = known.or_else(|| RequestContent::read(message));
-            open.entry.describe(message, content, audit.settings);
         }
+        audit.bytes -= open.bytes();
+        open.add(message, audit.settings);
+        audit.bytes += open.bytes();
         open.entry.messages += 1;
-        if let Target::Directed { identities } = message.message.target {
-            let room = AUDITED_NODES_MAX.saturating_sub(open.entry.nodes.len());
-            open.entry.nodes.extend(identities.iter().take(room).cloned());
-        }
     }
 
     /// Adds a message that is not a valid request to the next entry about such messages.
     pub(crate) fn audit_unreadable(&mut self, subject: &str, reason: DropReason, now: Duration) {
-        let Some(audit) = &mut self.audit else { return };
-        let (_, entry) = audit.unreadable.get_or_insert_with(|| {
-            let subject = subject.chars().take(TARGET_MAX).collect();
-            (due(now, GATHER), AuditedRequest { subject, ..AuditedRequest::default() })
-        });
-        entry.messages += 1;
-        *entry.refused.entry(reason).or_default() += 1;
+        if let Some(audit) = &mut self.audit {
+            audit.junk.add_unreadable(subject, reason, now);
+        }
     }
 
     /// Returns when the next entry is due.
     pub(crate) fn next_audit(&self) -> Option<Duration> {
         let audit = self.audit.as_ref()?;
-        let unreadable = audit.unreadable.as_ref().map(|(due, _)| *due);
-        audit.due.first().map(|(due, _)| *due).into_iter().chain(unreadable).min()
+        let of_records = audit.due.first().map(|(due, _)| *due);
+        [of_records, audit.foreign.next_due(), audit.junk.next_due()].into_iter().flatten().min()
     }
 
     /// Removes and returns the entries that are due by the time `due_by`.
@@ -226,9 +213,16 @@ impl Records {
                 audit.due.insert((due, id));
             }
         }
-        let all = audit.payload_bytes > PAYLOAD_BYTES_MAX;
+        audit.junk.take(now, due_by, &mut audit.finished);
+        let is_full = audit.bytes > BYTES_MAX;
+        while let Some(open) = audit.foreign.take_due(if is_full { Duration::MAX } else { due_by })
+        {
+            audit.finish(open);
+        }
+        // Entries that only gather outcomes are due later, and need little memory.
+        let due_by = if is_full { due_by.max(due(now, GATHER)) } else { due_by };
         while let Some((due, id)) = audit.due.first().copied()
-            && (all || due <= due_by)
+            && due <= due_by
         {
             audit.due.remove(&(due, id));
             let record = self.records.get_mut(&id);
@@ -236,77 +230,8 @@ impl Records {
                 audit.close(id, *open);
             }
         }
-        let unreadable = audit.unreadable.take_if(|(due, _)| all || *due <= due_by);
-        audit.finished.extend(unreadable.map(|(_, entry)| entry));
         std::mem::take(&mut audit.finished)
     }
-}
-
-impl OpenEntry {
-    fn new(request: &str) -> Self {
-        let entry = AuditedRequest { request: request.to_owned(), ..AuditedRequest::default() };
-        Self { entry, ..Self::default() }
-    }
-}
-
-impl AuditedRequest {
-    /// Adds the content of a message.
-    fn describe(
-        &mut self,
-        message: &ParsedMessage<'_>,
-        content: Option<RequestContent>,
-        settings: AuditSettings,
-    ) {
-        let RequestMessage { target, payload, proof, .. } = message.message;
-        let signature = Some(proof).filter(|proof| *proof != CallerProof::Unasked);
-        let Some((request, content)) = message.request().zip(content) else {
-            self.content = AuditedContent::of_head(payload, signature);
-            return;
-        };
-        let RequestContent { action, task, nodes, conditions, .. } = content;
-        let target = match (nodes, target) {
-            (RequestedNodes::All, _) => AuditedTarget::All,
-            (RequestedNodes::Service, _) => AuditedTarget::Service,
-            (RequestedNodes::Named { .. }, Target::Directed { .. }) => AuditedTarget::Named,
-            (RequestedNodes::Named { .. }, Target::Broadcast { .. } | Target::Service { .. }) => {
-                let names = request.filter.identity.iter();
-                self.nodes.extend(names.take(AUDITED_NODES_MAX).cloned());
-                AuditedTarget::Named
-            }
-        };
-        self.content = Some(AuditedContent {
-            signature,
-            sender: Some(request.sender.clone()),
-            action,
-            task,
-            target,
-            conditions,
-            inputs: settings.inputs.then(|| inputs(request)).flatten(),
-            ..AuditedContent::of(&request.head)
-        });
-    }
-}
-
-impl AuditedContent {
-    fn of(head: &RequestHead) -> Self {
-        Self {
-            caller: head.caller.to_string(),
-            request_time: head.time.as_secs(),
-            collective: head.collective.to_string(),
-            agent: head.agent.to_string(),
-            ..Self::default()
-        }
-    }
-
-    /// Returns what the head of a request states, for requests that are too large to be read whole.
-    fn of_head(payload: &Bytes, signature: Option<CallerProof>) -> Option<Self> {
-        let head = Transport::decode(payload.clone()).ok()?.request_head().ok()?;
-        Some(Self { signature, ..Self::of(&head) })
-    }
-}
-
-fn inputs(request: &Request) -> Option<serde_json::Value> {
-    serde_json::from_str(&request.inputs()?).ok()
 }
 
 /// Returns when an entry is due that may stay open for this time.

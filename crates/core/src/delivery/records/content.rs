@@ -20,16 +20,16 @@ impl<'a> ParsedMessage<'a> {
         Self { message, request: OnceCell::new() }
     }
 
-    /// Returns true if the message has been parsed already.
-    pub(super) fn is_parsed(&self) -> bool {
-        self.request.get().is_some()
+    /// Returns true if the message is too large to be parsed.
+    pub(super) fn is_too_large(&self) -> bool {
+        self.message.payload.len() > PAYLOAD_MAX
     }
 
     /// Returns the request, or `None` if the message is not a valid request, or too large.
     pub(super) fn request(&self) -> Option<&Request> {
         let payload = self.message.payload;
         let parse = || Transport::decode(payload.clone()).ok()?.request().ok();
-        let request = || (payload.len() <= PAYLOAD_MAX).then(parse).flatten();
+        let request = || (!self.is_too_large()).then(parse).flatten();
         self.request.get_or_init(request).as_ref()
     }
 }
@@ -104,6 +104,11 @@ impl RequestContent {
             nodes: nodes(target, request),
             conditions: conditions(request),
         })
+    }
+
+    /// Returns true if the request is for the agent that runs Puppet tasks.
+    pub(super) fn is_for_tasks(&self) -> bool {
+        self.agent == TASKS
     }
 
     /// Returns the estimated size in bytes.

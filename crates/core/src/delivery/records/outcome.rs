@@ -5,7 +5,7 @@ use std::{borrow::Borrow, collections::BTreeMap};
 use antiphon_wire::{CallerId, Collective, RequestHead};
 
 use super::{
-    ENTRY_BYTES, Handled, ParsedMessage, Question, Record, RecordId, Records, RequestMessage,
+    ENTRY_BYTES, Handled, Kind, ParsedMessage, Question, Record, RecordId, Records, RequestMessage,
     TARGET_MAX, VouchedView, count, entry,
 };
 use crate::{
@@ -58,7 +58,9 @@ impl Records {
         outcome: MessageOutcome<'_>,
         now: Now,
     ) -> (RecordId, ObservedNews) {
-        let (id, record) = self.open(request, now);
+        let is_answer = matches!(outcome, MessageOutcome::Answered | MessageOutcome::Returned(..));
+        let (id, record) =
+            self.open(request, if is_answer { Kind::Stray } else { Kind::Known }, now);
         let mut news = ObservedNews::default();
         let grown = match outcome {
             MessageOutcome::Decided { head, message, candidates } => {
@@ -98,7 +100,6 @@ impl Records {
             self.describe(id, message);
             self.audit_message(id, message);
         } else if let MessageOutcome::Arrived(message, _) = outcome {
-            // Only the gateway where a request enters the fabric audits it.
             self.describe(id, &ParsedMessage::new(message));
         }
         self.audit_outcome(id, outcome);

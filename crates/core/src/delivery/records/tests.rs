@@ -44,10 +44,22 @@ fn the_oldest_records_are_forgotten_beyond_the_limits() {
         records.add(request, MessageOutcome::Rejected(DropReason::NoRegion), at(0));
     }
     assert_eq!(ids(&records, 0), ["d", "c"], "there is room for two records");
-    records.add("b", MessageOutcome::Returned(&us(), Units::Published(1)), at(1));
+    records.add("b", MessageOutcome::Rejected(DropReason::NoRegion), at(1));
     assert_eq!(ids(&records, 1), ["b", "d"], "a forgotten record is created again");
-    assert!(records.bytes <= BOUND);
+    assert!(records.known.bytes <= BOUND);
     assert_eq!(records.by_request.len(), records.records.len());
+}
+
+#[test]
+fn answers_to_unknown_requests_displace_only_each_other() {
+    let mut records = records(8, 1 << 20);
+    answered(&mut records, "real", 0);
+    records.add("real", MessageOutcome::Rejected(DropReason::NoRegion), at(0));
+    for number in 0..100 {
+        let outcome = MessageOutcome::Returned(&us(), Units::Published(1));
+        records.add(&number.to_string(), outcome, at(1));
+    }
+    assert_eq!(ids(&records, 1), ["99", "98", "real"]);
 }
 
 #[test]
@@ -61,7 +73,7 @@ fn a_record_expires_and_later_outcomes_are_ignored() {
     assert_eq!(ids(&records, 60), ["b"]);
     assert_eq!(answered(&mut records, "b", 61), answered(&mut records, "b", 62));
     records.expire(at(200).mono);
-    assert_eq!((records.bytes, records.by_request.len()), (0, 0));
+    assert_eq!((records.strays.bytes, records.by_request.len()), (0, 0));
 }
 
 #[test]

@@ -86,7 +86,7 @@ impl FirstMessage {
 
 impl Records {
     /// Notes the message of a request, unless its record has one already. With an audit log, the
-    /// message is read at once, because its entry needs the content too.
+    /// message is read at once, because its entry needs it parsed too.
     pub(super) fn describe(&mut self, id: RecordId, message: &ParsedMessage<'_>) {
         let Some(record) = self.records.get_mut(&id) else { return };
         if !matches!(record.content, Content::Unknown) {

@@ -61,6 +61,7 @@ impl Gateway {
         if message.mark.is_some() {
             // A gateway published it. Forwarding it again would double it, or make a loop.
             self.traffic.drops.marked += 1;
+            self.record_claim(&message);
             return;
         }
         let event = self.event_to_send(&message);

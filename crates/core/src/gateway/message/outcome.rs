@@ -7,8 +7,8 @@ use antiphon_wire::Subject;
 use bytes::Bytes;
 
 use crate::{
-    Action, Body, DropReason, EndToEnd, Gateway, Now, ObservedView, RequestsQuery, RequestsView,
-    Target,
+    Action, Body, DropReason, EndToEnd, FromBroker, Gateway, Now, ObservedView, RequestsQuery,
+    RequestsView, Target,
     delivery::{
         observations::{Observed, ObservedNews},
         records::{MessageOutcome, RecordId, RequestMessage, Units},
@@ -51,6 +51,28 @@ impl Gateway {
         self.traffic.account.records_mut().audit_unreadable(subject, reason, self.now.mono);
     }
 
+    /// Records a request that has the mark of the fabric. A sibling publishes such requests, but so
+    /// can any client or node, and our nodes run them all. Only the audit log shows it.
+    pub(crate) fn record_claim(&mut self, message: &FromBroker) {
+        let FromBroker { subject, mark, payload, .. } = message;
+        let Some(mark) = mark.as_ref().filter(|_| self.config.audit.is_some()) else { return };
+        let parsed = Subject::parse(subject).ok();
+        let Some(target) = parsed.and_then(|parsed| Some(addressed(&parsed).ok()?.1)) else {
+            return;
+        };
+        let message = RequestMessage {
+            from: &self.me.region,
+            target: &target,
+            payload,
+            is_federated: false,
+            proof: CallerProof::Unasked,
+        };
+        let records = self.traffic.account.records_mut();
+        if let Err(reason) = records.audit_claim(mark, message, self.now.mono) {
+            self.record_unreadable(subject, reason);
+        }
+    }
+
     /// Records what would have happened to a message. `id` is its request's, if it could be read.
     pub(crate) fn record_observed(&mut self, subject: &str, id: Option<&str>, what: Observed<'_>) {
         let collective = subject.split('.').next().unwrap_or_default();
@@ -87,6 +109,10 @@ impl Gateway {
                 };
                 let outcome = MessageOutcome::Arrived(message, units);
                 self.traffic.record(request.request.as_str(), outcome, self.now);
+                if end.to == self.me.region {
+                    let records = self.traffic.account.records_mut();
+                    records.audit_received(&request.request, message, units, self.now.mono);
+                }
             }
         }
     }

@@ -12,7 +12,7 @@ use crate::{
     AdvertContent, AdvertDraft, AdvertKind, Body, DropReason, EndToEnd, Gateway, ORDER_TEXT_MAX,
     ORDERS_FIRST_MAX, ORDERS_MAX, Order, OrderError, OrderGiven, OrderView, Orders, RegionId,
     Rejection, Stop, StoredOrder,
-    model::policy::Policy,
+    model::{policy::Policy, steady_clock::SteadyClock},
     rules::orders::{ActiveOrders, OrderOrigin, OrderStore},
 };
 
@@ -30,6 +30,10 @@ pub(crate) struct OrderState {
     due: Option<Duration>,
     /// See [`Gateway::order_reviews`].
     reviews: u64,
+    /// The clock by which orders expire, so that a moment of wrong time lifts no halt.
+    clock: SteadyClock,
+    /// The orders of the store that the audit log has: matter, region and time.
+    pub(super) audited: BTreeSet<(Stop, RegionId, Duration)>,
 }
 
 impl OrderState {
@@ -149,17 +153,19 @@ impl Gateway {
     /// here are dropped, and frames that wait for a link that is out of use get another route.
     pub(crate) fn update_orders(&mut self) {
         let due = self.rules.orders.due.is_some_and(|due| due <= self.now.mono);
-        if !std::mem::take(&mut self.rules.orders.stale) && !due {
+        let (unix, has_jumped) = self.rules.orders.clock.read(self.now);
+        if !std::mem::take(&mut self.rules.orders.stale) && !due && !has_jumped {
             return;
         }
         let me = self.me.region.clone();
         let before = self.rules.orders.store.alarms(&me);
         let follow = &self.rules.policing.policy.follow_halts;
-        let changed = self.rules.orders.store.review(&me, follow, self.now.unix);
+        let changed = self.rules.orders.store.review(&me, follow, unix);
         let ends = self.rules.orders.store.ends(&me);
-        let left = ends.map(|ends| ends.saturating_sub(self.now.unix).min(REVIEW_MAX));
+        let left = ends.map(|ends| ends.saturating_sub(unix).min(REVIEW_MAX));
         self.rules.orders.due = left.map(|left| self.now.mono + left);
         self.rules.orders.reviews += 1;
+        self.audit_orders();
         self.fabric.adverts.task.wake();
         if changed {
             self.carry_out(before);

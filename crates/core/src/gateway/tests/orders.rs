@@ -86,6 +86,33 @@ fn a_halt_stops_requests_both_ways_at_once_and_is_lifted() {
 }
 
 #[test]
+fn orders_of_other_regions_are_in_the_audit_log_once() {
+    let audit = Some(crate::AuditSettings::default());
+    let mut bench = Bench::with(Config { audit, ..config("eu", "eu-1") });
+    let mut actions = bench.handle(advert_of("us-1", "us", collective()));
+    actions.extend(bench.handle(order(pair(), true)));
+    let logged = actions.iter().filter_map(|action| match action {
+        Action::AuditOrder(view) => Some((view.region.as_str(), view.order.stop.clone())),
+        _ => None,
+    });
+    assert_eq!(logged.collect::<Vec<_>>(), [("us", collective())]);
+}
+
+#[test]
+fn halt_survives_a_clock_that_is_ahead_for_a_moment() {
+    let ahead = |second| Now { unix: at(second + 400 * 86_400).unix, ..at(second) };
+    let mut bench = Bench::new();
+    bench.handle(order(collective(), true));
+    bench.gateway.handle(Event::PolicyApplied { policy: Box::default() }, ahead(1));
+    bench.wait(3);
+    assert_eq!(holds(&bench), 1);
+
+    bench.gateway.handle(Event::Tick, ahead(4));
+    bench.gateway.handle(Event::Tick, ahead(4 + 15 * 60));
+    assert_eq!(holds(&bench), 0, "the clock stays ahead, so it was wrong before");
+}
+
+#[test]
 fn an_order_that_would_remove_a_halt_is_refused() {
     let mut bench = Bench::new();
     let caller = |number| Stop::Caller { caller: format!("choria=c{number}").parse().unwrap() };

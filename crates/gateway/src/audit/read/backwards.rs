@@ -1,21 +1,13 @@
 //! Reads the lines of several files from the last to the first.
 
-use std::{
-    fs::File,
-    io,
-    os::unix::fs::{FileExt as _, MetadataExt as _},
-    path::Path,
-    time::{Duration, UNIX_EPOCH},
-};
+use std::{io, os::unix::fs::FileExt as _};
 
 use antiphon_admin::audit::AuditPosition;
 
-use crate::audit::files::list;
+use super::parts::Part;
 
 /// The unit in which files are read, in bytes.
 const BLOCK: u64 = 256 << 10;
-/// Time within which most of a request's outcome is known.
-const OUTCOME: Duration = Duration::from_secs(60);
 
 /// The files of a log, read from the end.
 pub(super) struct Backwards {
@@ -29,37 +21,12 @@ pub(super) struct Backwards {
     start: u64,
 }
 
-struct Part {
-    file: File,
-    inode: u64,
-    bytes: u64,
-    /// The time of its last line.
-    modified: Duration,
-}
-
 impl Backwards {
-    /// Opens the files that may contain lines of this time.
-    pub(super) fn open(path: &Path, since: Duration, until: Option<Duration>) -> io::Result<Self> {
-        let mut files = Vec::new();
-        for path in list(path)?.iter().rev() {
-            let part = match File::open(path) {
-                Ok(file) => Part::new(file)?,
-                // It was renamed or deleted just now.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(error) => return Err(error),
-            };
-            if part.modified < since {
-                break;
-            }
-            files.push(part);
-        }
-        // A file begins when the one before it ends.
-        let is_later =
-            |part: &Part| until.is_some_and(|until| part.modified > until.saturating_add(OUTCOME));
-        let later = files.iter().skip(1).take_while(|part| is_later(part)).count();
-        files.drain(..later);
+    /// Begins at the end of the last of these files.
+    pub(super) fn new(mut files: Vec<Part>) -> Self {
+        files.reverse();
         let start = files.first().map_or(0, |part| part.bytes);
-        Ok(Self { files, index: 0, block: Vec::new(), start })
+        Self { files, index: 0, block: Vec::new(), start }
     }
 
     /// Continues `behind` bytes behind a position. Returns false if its file does not exist
@@ -67,6 +34,9 @@ impl Backwards {
     pub(super) fn go_to(&mut self, position: AuditPosition, behind: u64) -> bool {
         let is_it = |part: &Part| part.inode == position.file;
         let Some(mut index) = self.files.iter().position(is_it) else { return false };
+        if self.files.get(index).is_some_and(|part| part.bytes < position.offset) {
+            return false; // Another program has emptied it.
+        }
         let (mut offset, mut left) = (position.offset, behind);
         while let Some(part) = self.files.get(index) {
             let room = part.bytes.saturating_sub(offset);
@@ -115,14 +85,6 @@ impl Backwards {
 }
 
 impl Part {
-    fn new(file: File) -> io::Result<Self> {
-        let about = file.metadata()?;
-        let modified = about.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        // A pipe has no lines that could be read again.
-        let bytes = if about.is_file() { about.len() } else { 0 };
-        Ok(Self { file, inode: about.ino(), bytes, modified })
-    }
-
     /// Puts the bytes before this offset in front of the block. Returns their offset.
     fn read_before(&self, offset: u64, block: &mut Vec<u8>) -> io::Result<u64> {
         let start = offset.saturating_sub(BLOCK);

@@ -1,15 +1,18 @@
 //! Reads the audit logs of several gateways, page by page, as one.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use antiphon_admin::{
     Report,
-    audit::{AuditLine, AuditPage, AuditQuery},
+    audit::{AuditLine, AuditQuery, id_end},
 };
 use antiphon_core::RegionId;
 use tokio::time::Instant;
 
-use super::quota::Quota;
+use super::{log::Log, quota::Quota};
 use crate::{
     Failure,
     output::{human, screen::message},
@@ -17,10 +20,14 @@ use crate::{
     source::{admin::AdminConnection, archive::Silent, ask_all, gateways, target::Target},
 };
 
-/// The most pages in a row that bring no event. A gateway searches up to 16 MiB for each.
-const IDLE_PAGES_MAX: u32 = 1000;
 /// Time after which the user learns which logs are still searched.
 const SLOW: Duration = Duration::from_secs(10);
+/// Time before and after a request in which its further batches are searched.
+const BATCHES: Duration = Duration::from_secs(24 * 3600);
+/// The same for a gateway of 0.1.0, which sends all lines of that time instead of selecting ids.
+const BATCHES_OLD: Duration = Duration::from_secs(60);
+/// Limit on the ids in one query, in bytes. A question has room for 16 KiB.
+const ID_BYTES_MAX: usize = 12 << 10;
 
 /// The audit logs of several gateways.
 pub(super) struct Logs {
@@ -28,22 +35,21 @@ pub(super) struct Logs {
     /// The region of the asked gateway.
     own_region: RegionId,
     timeout: Duration,
-    logs: Vec<Log>,
+    /// The gateways that have always answered.
+    targets: Vec<Target>,
     /// Gateways that did not answer.
     pub(super) silent: Vec<Silent>,
     /// When the search began; `None` after the message that it takes long.
     begun: Option<Instant>,
 }
 
-/// The audit log of one gateway.
-struct Log {
-    target: Target,
-    /// Lines that are not used yet, the newest first.
-    lines: VecDeque<AuditLine>,
-    /// The query for the next page; `None` after the last.
-    next: Option<AuditQuery>,
-    /// Number of pages since the last event.
-    idle_pages: u32,
+/// The result of a search.
+pub(super) struct Found {
+    pub(super) events: Events,
+    /// The time before which there are more events, if there are any.
+    pub(super) cut: Option<String>,
+    /// The logs that were read.
+    pub(super) logs: Vec<Log>,
 }
 
 impl Logs {
@@ -54,51 +60,93 @@ impl Logs {
         region: Option<&RegionId>,
         timeout: Duration,
     ) -> Self {
-        let logs = gateways(report, region).into_iter().map(Log::new).collect();
-        let own_region = report.core.region.clone();
-        Self { asked, own_region, timeout, logs, silent: Vec::new(), begun: Some(Instant::now()) }
+        let (targets, own_region) = (gateways(report, region), report.core.region.clone());
+        let (silent, begun) = (Vec::new(), Some(Instant::now()));
+        Self { asked, own_region, timeout, targets, silent, begun }
     }
 
-    /// Returns true if any gateway answered.
-    pub(super) fn has_answers(&self) -> bool {
-        !self.logs.is_empty()
-    }
-
-    /// Returns the latest events, and whether there are no older ones.
-    pub(super) async fn latest(
-        &mut self,
-        query: AuditQuery,
-        limit: usize,
-    ) -> Result<(Events, bool), Failure> {
-        for log in &mut self.logs {
-            log.next = Some(query.clone());
-        }
-        let mut events = Events::default();
-        let mut quota = Quota::new(self.own_region.clone(), limit);
-        while events.count() < limit {
-            self.fill(&mut quota).await?;
-            let newest = self.logs.iter_mut().filter(|log| !log.lines.is_empty());
-            let newest = newest.max_by(|log, other| log.time().cmp(&other.time()));
-            let Some(log) = newest else { break };
-            let Some(line) = log.lines.pop_front() else { break };
-            let before = events.count();
-            events.add(line);
-            if events.count() > before {
+    /// Returns the latest events. There are more than the query's limit if the last of them have
+    /// the same time, because the next search can only continue before that time.
+    pub(super) async fn latest(&mut self, query: &AuditQuery) -> Result<Found, Failure> {
+        let logs = self.targets.iter().map(|target| Log::new(target.clone(), query.clone()));
+        let mut logs: Vec<Log> = logs.collect();
+        let mut quota = Quota::new(self.own_region.clone(), query.limit);
+        let (mut events, mut last) = (Events::default(), None);
+        let cut = loop {
+            let Some((log, line)) = self.next(&mut logs, &mut quota).await? else { break None };
+            let is_new = events.is_new(&line);
+            let is_earlier = last.as_ref().is_some_and(|last| line.timestamp < *last);
+            if is_new && is_earlier && events.count() >= query.limit {
+                break last;
+            }
+            if is_new {
                 log.idle_pages = 0;
             }
-        }
-        let is_complete = self.logs.iter().all(|log| log.lines.is_empty() && log.next.is_none());
-        for Log { target, .. } in &self.logs {
+            last = Some(line.timestamp.clone());
+            events.add(line);
+        };
+        let whole = self.all_lines(&events, query, &logs).await?;
+        events.complete(whole);
+        for Log { target, .. } in &logs {
             events.read(target.region.clone(), target.gateway.clone());
         }
-        Ok((events, is_complete))
+        Ok(Found { events, cut, logs })
     }
 
-    /// Fetches pages until each log has a line, or has ended.
-    async fn fill(&mut self, quota: &mut Quota) -> Result<(), Failure> {
+    /// Returns all lines of the requests among these events. The limit, the times and the node of a
+    /// query select only some of the lines of a request.
+    async fn all_lines(
+        &mut self,
+        events: &Events,
+        first: &AuditQuery,
+        read: &[Log],
+    ) -> Result<Events, Failure> {
+        let is_old =
+            |target: &Target| read.iter().any(|log| log.target == *target && log.state.is_none());
+        let mut whole = Events::default();
+        for query in queries(events) {
+            let log = |target: &Target| {
+                let margin = if is_old(target) { BATCHES_OLD } else { BATCHES };
+                let query = AuditQuery {
+                    since: query.since.saturating_sub(margin),
+                    until: query.until.map(|until| until + margin),
+                    id_ends: query.id_ends.clone(),
+                    limit: usize::MAX,
+                    // Only an old gateway applies the other parts.
+                    ..first.clone()
+                };
+                Log::new(target.clone(), query)
+            };
+            let mut logs = self.targets.iter().map(log).collect();
+            let mut quota = Quota::new(self.own_region.clone(), first.limit);
+            while let Some((_, line)) = self.next(&mut logs, &mut quota).await? {
+                if events.is_about_request(&line) {
+                    whole.add(line);
+                }
+            }
+        }
+        Ok(whole)
+    }
+
+    /// Takes the newest line of all logs.
+    async fn next<'a>(
+        &mut self,
+        logs: &'a mut Vec<Log>,
+        quota: &mut Quota,
+    ) -> Result<Option<(&'a mut Log, AuditLine)>, Failure> {
+        self.fill(logs, quota).await?;
+        let newest = logs.iter_mut().max_by(|log, other| log.time().cmp(&other.time()));
+        Ok(newest.and_then(|log| log.take().map(|line| (log, line))))
+    }
+
+    /// Fetches pages until each log has its newest line, or has ended.
+    async fn fill(&mut self, logs: &mut Vec<Log>, quota: &mut Quota) -> Result<(), Failure> {
         loop {
-            let empty = self.logs.iter().filter(|log| log.lines.is_empty() && log.next.is_some());
-            let empty: Vec<Target> = empty.map(|log| log.target.clone()).collect();
+            // A gateway is asked for its main files and for its overflow in turn.
+            let mut seen = BTreeSet::new();
+            let empty = logs.iter().filter(|log| log.wanted().is_some()).map(|log| &log.target);
+            let empty: Vec<Target> =
+                empty.filter(|target| seen.insert(&target.gateway)).cloned().collect();
             if empty.is_empty() {
                 return Ok(());
             }
@@ -109,9 +157,8 @@ impl Logs {
                 ));
             }
             let (pages, mut silent) = ask_all(&self.asked, empty, |asked, target| {
-                let log = self.logs.iter().find(|log| log.target == target);
-                let query = log.and_then(|log| log.next.clone()).unwrap_or_default();
-                let timeout = self.timeout;
+                let wanted = logs.iter().filter(|log| log.target == target).find_map(Log::wanted);
+                let (query, timeout) = (wanted.cloned().unwrap_or_default(), self.timeout);
                 async move {
                     let page = asked.ask(&target, &query, timeout).await?;
                     Ok(page.map(|page| (target, page)))
@@ -119,114 +166,45 @@ impl Logs {
             })
             .await?;
             for (target, page) in pages {
-                let log = self.logs.iter_mut().find(|log| log.target == target);
-                if let Some(Err(reason)) = log.map(|log| log.add(page, quota)) {
-                    silent.push(Silent::new(target, reason));
+                let log =
+                    logs.iter_mut().find(|log| log.target == target && log.wanted().is_some());
+                match log.map(|log| log.add(page, quota)) {
+                    Some(Err(reason)) => silent.push(Silent::new(target, reason)),
+                    Some(Ok(overflow)) => logs.extend(overflow),
+                    None => {}
                 }
             }
-            self.logs
-                .retain(|log| !silent.iter().any(|silent| silent.gateway == log.target.gateway));
+            let answers = |target: &Target| silent.iter().all(|all| all.gateway != target.gateway);
+            logs.retain(|log| answers(&log.target));
+            self.targets.retain(answers);
             self.silent.extend(silent);
         }
     }
 }
 
-impl Log {
-    fn new(target: Target) -> Self {
-        Self { target, lines: VecDeque::new(), next: None, idle_pages: 0 }
-    }
-
-    /// Adds the next page. Its lines count as lines of this gateway, whatever they contain.
-    ///
-    /// # Errors
-    /// Fails if the log would never end, or if its region has used up its quota.
-    fn add(&mut self, page: AuditPage, quota: &mut Quota) -> Result<(), &'static str> {
-        quota.charge(&self.target.region, &page)?;
-        let query = self.next.take().unwrap_or_default();
-        self.idle_pages += 1;
-        if page.next.is_some() {
-            if page.next == query.at {
-                return Err("it repeats a page of its log");
+/// Returns the ids and times of the requests among these events, in as few queries as possible.
+fn queries(events: &Events) -> Vec<AuditQuery> {
+    let mut queries: Vec<AuditQuery> = Vec::new();
+    let (mut bytes, mut seen) = (ID_BYTES_MAX, BTreeSet::new());
+    for (id, time) in events.requests() {
+        let at = humantime::parse_rfc3339(time).ok();
+        let Some(at) = at.and_then(|at| at.duration_since(UNIX_EPOCH).ok()) else { continue };
+        let end = id_end(id);
+        // Each line must be found by one query only.
+        if seen.insert(end) {
+            if bytes >= ID_BYTES_MAX {
+                queries.push(AuditQuery { since: at, ..AuditQuery::default() });
+                bytes = 0;
             }
-            if self.idle_pages >= IDLE_PAGES_MAX {
-                // An endless log, or a real one of many gigabytes.
-                return Err("too many pages without such an event: add --since or --until");
+            bytes += serde_json::Value::from(end).to_string().len() + 1;
+            if let Some(query) = queries.last_mut() {
+                query.id_ends.insert(end.to_owned());
             }
         }
-        let Target { gateway, region } = &self.target;
-        self.lines.extend(page.lines.into_iter().map(|line| AuditLine {
-            gateway: gateway.clone(),
-            region: region.clone(),
-            ..line
-        }));
-        self.next = page.next.map(|at| AuditQuery { at: Some(at), ..query });
-        Ok(())
+        if let Some(query) = queries.iter_mut().rfind(|query| query.id_ends.contains(end)) {
+            query.since = query.since.min(at);
+            query.until = query.until.max(Some(at));
+        }
     }
-
-    /// Returns the time of the next line.
-    fn time(&self) -> Option<&str> {
-        self.lines.front().map(|line| line.timestamp.as_str())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    fn log() -> Log {
-        let (gateway, region) = ("us-1".parse().unwrap(), "us".parse().unwrap());
-        Log::new(Target { gateway, region })
-    }
-
-    fn quota() -> Quota {
-        Quota::new("eu".parse().unwrap(), 50)
-    }
-
-    /// Returns a page with one line, which continues at this offset of a file.
-    fn page(next: Option<u32>) -> AuditPage {
-        let next = next.map(|offset| json!({ "file": 1, "offset": offset }));
-        let line = json!({
-            "format": 1, "timestamp": "2026-12-24T07:00:00.000Z", "region": "eu", "gateway": "eu-1",
-            "event": "listening",
-        });
-        serde_json::from_value(json!({ "lines": [line], "next": next })).unwrap()
-    }
-
-    #[test]
-    fn the_lines_of_a_log_are_those_of_its_gateway() {
-        let mut log = log();
-        log.add(page(None), &mut quota()).unwrap();
-        let line = log.lines.pop_front().unwrap();
-        assert_eq!((line.region.as_str(), line.gateway.as_str()), ("us", "us-1"));
-        assert!(log.next.is_none());
-    }
-
-    #[test]
-    fn a_log_ends_even_if_its_gateway_does_not_end_it() {
-        let mut repeating = log();
-        repeating.add(page(Some(7)), &mut quota()).unwrap();
-        assert!(repeating.add(page(Some(7)), &mut quota()).is_err());
-
-        let mut endless = log();
-        let ended = (0..=IDLE_PAGES_MAX)
-            .find(|offset| endless.add(page(Some(*offset)), &mut quota()).is_err());
-        assert!(ended.is_some());
-    }
-
-    #[test]
-    fn another_region_cannot_fill_the_memory_with_large_lines() {
-        let (mut log, mut quota) = (log(), quota());
-        let large = |offset| {
-            let mut page = page(Some(offset));
-            page.lines.iter_mut().for_each(|line| line.timestamp = "x".repeat(8 << 20));
-            page
-        };
-
-        let reason = (0..20).find_map(|offset| log.add(large(offset), &mut quota).err());
-
-        assert!(reason.unwrap().contains("too much data"));
-        assert_eq!(log.lines.len(), 8, "64 MiB");
-    }
+    queries
 }

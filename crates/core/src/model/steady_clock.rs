@@ -1,0 +1,34 @@
+//! The wall clock for decisions that cannot be undone.
+
+use std::time::Duration;
+
+use crate::Now;
+
+/// Time for which the wall clock has to stay ahead until it is trusted.
+const SETTLED: Duration = Duration::from_secs(15 * 60);
+/// The largest step that is not a jump.
+const STEP_MAX: Duration = Duration::from_secs(60);
+
+/// A wall clock that follows a jump back at once, and a jump ahead only when it has lasted.
+#[derive(Debug, Default)]
+pub(crate) struct SteadyClock {
+    /// The last reading that was trusted.
+    trusted: Option<Now>,
+    /// The monotonic time since which the wall clock is ahead.
+    ahead_since: Option<Duration>,
+}
+
+impl SteadyClock {
+    /// Takes a reading. Returns the time since 1970-01-01 UTC, and true if that time has jumped.
+    pub(crate) fn read(&mut self, now: Now) -> (Duration, bool) {
+        let expected = |then: Now| then.unix.saturating_add(now.mono.saturating_sub(then.mono));
+        let expected = self.trusted.map_or(now.unix, expected);
+        if now.unix > expected.saturating_add(STEP_MAX)
+            && now.mono < *self.ahead_since.get_or_insert(now.mono) + SETTLED
+        {
+            return (expected, false);
+        }
+        *self = Self { trusted: Some(now), ahead_since: None };
+        (now.unix, now.unix.abs_diff(expected) > STEP_MAX)
+    }
+}
