@@ -67,6 +67,9 @@ impl Shell {
         if let Some(policy) = policy {
             self.on_policy_order(policy);
         }
+        if let Some(audit) = &config.audit {
+            self.audit.set_limits(audit.bytes_max, audit.keep);
+        }
         self.member.reach = config.reach;
         self.replace_trust(loaded.credentials.clone(), names, TrustChange::Reload);
         self.watch_link_files(&loaded);
