@@ -1,12 +1,7 @@
 //! The files that a search reads, and the files that are missing between them.
 
 use std::{
-    collections::BTreeSet,
-    fs::File,
-    io,
-    os::unix::fs::MetadataExt as _,
-    path::{Path, PathBuf},
-    time::Duration,
+    collections::BTreeSet, fs::File, io, os::unix::fs::MetadataExt as _, path::Path, time::Duration,
 };
 
 use antiphon_admin::audit::{Hole, timestamp};
@@ -35,11 +30,11 @@ pub(super) struct Part {
 
 /// Opens the files of a series, the oldest first.
 pub(super) fn open(path: &Path, listing: &Listing, gateway: &GatewayId) -> io::Result<Vec<Part>> {
-    let open = |paths: &[PathBuf]| -> io::Result<Vec<Part>> {
-        paths.iter().filter_map(|path| Part::open(path).transpose()).collect()
-    };
-    let (mut parts, current) = (open(&listing.own)?, Part::open(path)?);
-    let mut renamed = open(&listing.renamed)?;
+    let own = listing.own.iter().filter_map(|path| Part::open(path).transpose());
+    let (mut parts, current) = (own.collect::<io::Result<Vec<Part>>>()?, Part::open(path)?);
+    // A copy that root has made may be unreadable. If its lines are needed, they count as a hole.
+    let mut renamed: Vec<Part> =
+        listing.renamed.iter().filter_map(|path| Part::open(path).ok().flatten()).collect();
     // Another gateway's log may have a similar name.
     renamed.retain(|part| part.field(Key::Gateway) == Some(gateway.as_str()));
     // Of several copies of a file, the largest is read.
