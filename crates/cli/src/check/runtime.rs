@@ -192,6 +192,10 @@ fn audit_logs(evidence: &Evidence) -> Outcome {
         fault
             .map(|fault| Finding::problem(format!("{name}: {}", Finding::of(&fault).text)))
             .or_else(lost)
+            .or_else(|| {
+                let full = Finding::of(&Fault::AuditDisplaced(audit.displaced?));
+                Some(Finding::warning(format!("{name}: {}", full.text)))
+            })
     });
     Outcome::of(findings, format!("kept in {}", human::count(regions.len() as u64, "region")))
 }

@@ -707,6 +707,10 @@ fn runtime() -> Vec<(&'static str, Break)> {
         ("RUNT-010", |evidence| {
             first(evidence).daemon.audit = Some(AuditFacts { lost: 3, ..AuditFacts::default() });
         }),
+        ("RUNT-010", |evidence| {
+            let displaced = Some(Duration::from_secs(3600));
+            first(evidence).daemon.audit = Some(AuditFacts { displaced, ..AuditFacts::default() });
+        }),
         ("RUNT-020", |evidence| first(evidence).daemon.files.policy_changed = true),
         ("RUNT-020", |evidence| {
             let changes = first(evidence).daemon.files.config.insert(Default::default());
