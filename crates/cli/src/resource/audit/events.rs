@@ -110,7 +110,10 @@ impl Events {
 
     /// Returns all events and the gaps between them, the newest first.
     #[must_use]
-    pub fn entries(self) -> Vec<Entry> {
+    pub fn entries(mut self) -> Vec<Entry> {
+        for line in &self.lines {
+            self.journeys.add_sent(line);
+        }
         let gaps = gaps(&self.listening, &self.gateways).into_iter().map(Entry::Gap);
         let entry = |line: AuditLine| match Stage::of(&line.event) {
             Some(Stage::Received | Stage::Claimed) if self.journeys.is_explained(&line) => None,

@@ -66,17 +66,24 @@ impl Journeys {
         let here = journey.gateways.entry((line.region.clone(), line.gateway.clone())).or_default();
         let add = |sum: &mut u64, count: u64| *sum = sum.saturating_add(count);
         match stage {
-            Stage::Sent => {
-                for (to, count) in &entry.sent {
-                    add(journey.sent.entry(to.clone()).or_default(), *count);
-                }
-            }
+            Stage::Sent => {}
             Stage::Received => {
                 add(&mut here.received, entry.messages);
                 let refused = entry.refused.values().total();
                 add(&mut here.published, entry.messages.saturating_sub(refused));
             }
             Stage::Claimed => add(&mut here.claimed, entry.messages),
+        }
+    }
+
+    /// Adds the messages that a request's region has sent. The line must include its outcomes,
+    /// because a gateway may send a request to further regions later.
+    pub(super) fn add_sent(&mut self, line: &AuditLine) {
+        let AuditEvent::Request(entry) = &line.event else { return };
+        let Some(journey) = key(line).and_then(|(key, _)| self.0.get_mut(&key)) else { return };
+        for (to, count) in &entry.sent {
+            let sum = journey.sent.entry(to.clone()).or_default();
+            *sum = sum.saturating_add(*count);
         }
     }
 

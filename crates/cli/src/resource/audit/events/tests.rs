@@ -64,6 +64,8 @@ fn a_received_request_is_shown_unless_its_region_logged_sending_it() {
     let sent = line("us-1", "request", json!({ "sent": { "eu": 1 } }));
     let received = line("eu-1", "received", json!({ "from": "us" }));
     assert_eq!(kinds(events(&[&received, &sent])), ["request null"]);
+    let later = line("us-1", "outcome", json!({ "messages": 0, "sent": { "eu": 1 } }));
+    assert_eq!(kinds(events(&[&later, &received, &received, &sent])), ["request null"]);
     assert_eq!(kinds(events(&[&received, &received, &sent])), ["received null", "request null"]);
 }
 
