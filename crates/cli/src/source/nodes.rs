@@ -95,17 +95,32 @@ impl FabricNodes {
     /// Removes the entries that nodes have left behind when they moved to another region. `others`
     /// has the lists of further regions.
     fn remove_moved(&mut self, others: &Self) {
-        let recency = |node: &NodeView| if is_absent(node) { node.seen_secs } else { u64::MAX };
-        let absent = self.all().filter(|node| is_absent(node));
-        let mut latest: BTreeMap<_, _> = absent.map(|node| (node.name.clone(), 0)).collect();
-        for node in self.all().chain(others.all()) {
-            if let Some(latest) = latest.get_mut(&node.name) {
-                *latest = recency(node).max(*latest);
+        let behind = self.recencies().filter(|(_, recency)| *recency < u64::MAX);
+        let mut latest: BTreeMap<String, u64> =
+            behind.map(|(name, _)| (name.to_owned(), 0)).collect();
+        for (name, recency) in self.recencies().chain(others.recencies()) {
+            if let Some(latest) = latest.get_mut(name) {
+                *latest = recency.max(*latest);
             }
         }
-        let is_latest = |node: &NodeView| latest.get(&node.name) <= Some(&recency(node));
-        self.regions.iter_mut().for_each(|region| region.nodes.retain(is_latest));
+        for region in &mut self.regions {
+            let read = region.read;
+            region.nodes.retain(|node| latest.get(&node.name) <= Some(&recency(node, read)));
+        }
     }
+
+    /// Returns the name and the [`recency`] of each node.
+    fn recencies(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.regions.iter().flat_map(|region| {
+            region.nodes.iter().map(move |node| (node.name.as_str(), recency(node, region.read)))
+        })
+    }
+}
+
+/// Returns when a node was last seen, or the largest number if its region's reading at `read` showed
+/// it. A node that was killed counts as connected for a while after a reading has missed it.
+fn recency(node: &NodeView, read: Duration) -> u64 {
+    if is_absent(node) || node.seen_secs < read.as_secs() { node.seen_secs } else { u64::MAX }
 }
 
 fn is_absent(node: &NodeView) -> bool {
@@ -322,6 +337,14 @@ mod tests {
         assert_eq!(listed(&[("ap", Some(5)), ("us", Some(9))], &[]), ["us"]);
         assert_eq!(listed(&[("us", Some(9))], &[("ap", None)]), [""; 0]);
         assert_eq!(listed(&[("ap", None), ("us", None)], &[]), ["ap", "us"], "two machines");
+    }
+
+    #[test]
+    fn a_node_that_the_last_reading_missed_has_moved_if_another_region_has_it() {
+        let mut found = fabric(&[("ap", None), ("us", None)]);
+        found.regions[1].read = Duration::from_secs(9);
+        found.remove_moved(&FabricNodes::default());
+        assert_eq!((found.regions[0].nodes.len(), found.regions[1].nodes.len()), (1, 0));
     }
 
     #[test]

@@ -101,7 +101,7 @@ fn random_filters_and_facts_select_the_same_nodes_by_broadcast_inventory_and_pup
         assert_eq!(by_puppetdb(&fleet, &words), answered, "{words:?} {fleet:?}");
         some += usize::from(!answered.is_empty() && answered.len() < fleet.len());
     }
-    assert!(some >= 30, "only {some} filters told nodes apart");
+    assert!(some >= 30, "only {some} filters selected a part of the nodes");
 }
 
 #[test]
