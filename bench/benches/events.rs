@@ -196,6 +196,7 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
         silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
+        carriers: Default::default(),
         adjacencies: [("eu-1".parse().unwrap(), 1)].into(),
         native: [].into(),
     };

@@ -96,6 +96,7 @@ impl Fabric {
             silent: Default::default(),
             origin_key: None,
             grouped_replies: true,
+            carriers: Default::default(),
             adjacencies: linked.iter().map(|(to, cost)| (name(*to), *cost)).collect(),
             native: BTreeSet::new(),
         };

@@ -255,6 +255,7 @@ fn topology(region: usize, regions: usize, cost: u32) -> AdvertContent {
         silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
+        carriers: Default::default(),
         adjacencies: others.map(adjacency).collect(),
         native: [].into(),
     };

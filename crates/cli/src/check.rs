@@ -35,6 +35,7 @@ mod runtime;
 mod selectors;
 mod shared_roots;
 pub mod show;
+mod teams;
 mod versions;
 
 use self::preflight::PreflightEvidence;
@@ -102,6 +103,7 @@ pub const CATEGORIES: &[Category] = &[
             selectors::CHECKS,
             neighbours::CHECKS,
             events::CHECKS,
+            teams::CHECKS,
         ],
     },
     Category { name: "runtime", checks: &[runtime::CHECKS, files::CHECKS] },

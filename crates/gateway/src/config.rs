@@ -151,9 +151,31 @@ pub struct NamingRules {
     pub common_name: bool,
 }
 
+/// The teams that run the regions of the fabric: `separate_teams`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Teams {
+    /// One team runs all regions.
+    #[default]
+    One,
+    /// Other teams run the other regions, which may therefore do less by default.
+    Separate,
+}
+
+impl Teams {
+    /// Returns the policy that applies without a file, with the defaults for one.
+    fn default_policy(self) -> Policy {
+        match self {
+            Self::One => Policy::default(),
+            Self::Separate => Policy::for_separate_teams(),
+        }
+    }
+}
+
 /// The policy, its file, and the settings for verifying callers.
 #[derive(Clone, Debug, Default)]
 pub struct PolicySource {
+    /// The teams that run the fabric. They decide the defaults of the policy.
+    pub teams: Teams,
     /// The policy file, which is read again at a reload and by `antiphon policy apply`; `None`: the
     /// default policy applies.
     pub file: Option<PathBuf>,

@@ -9,6 +9,7 @@ use std::{
 
 use antiphon_core::{
     AdvertContent, AdvertDraft, GatewayId, Incarnation, Offer, OriginKey, Stamp, Topology,
+    policy::Carriers,
 };
 
 use crate::{
@@ -86,7 +87,28 @@ impl From<&Topology> for v1::Topology {
             native: topology.native.iter().map(ToString::to_string).collect(),
             origin_key: topology.origin_key.map(|key| key.0.to_vec().into()).unwrap_or_default(),
             grouped_replies: topology.grouped_replies,
+            carriers: (!topology.carriers.is_all()).then(|| (&topology.carriers).into()),
         }
+    }
+}
+
+impl From<&Carriers> for v1::Carriers {
+    fn from(Carriers { only, never }: &Carriers) -> Self {
+        Self {
+            is_listed: only.is_some(),
+            only: only.iter().flatten().map(ToString::to_string).collect(),
+            never: never.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::Carriers> for Carriers {
+    type Error = FieldError;
+
+    fn try_from(carriers: v1::Carriers) -> Result<Self, FieldError> {
+        let only = set("carriers.only", &carriers.only, ADJACENCIES_MAX)?;
+        let never = set("carriers.never", &carriers.never, ADJACENCIES_MAX)?;
+        Ok(Self { only: carriers.is_listed.then_some(only), never })
     }
 }
 
@@ -103,6 +125,7 @@ impl TryFrom<v1::Topology> for Topology {
             silent: set("silent", &topology.silent, ADJACENCIES_MAX)?,
             native: set("native", &topology.native, ADJACENCIES_MAX)?,
             grouped_replies: topology.grouped_replies,
+            carriers: topology.carriers.unwrap_or_default().try_into()?,
             // An invalid key becomes a key of zeros. No signature matches it, so the gateway's
             // frames are rejected.
             origin_key: match topology.origin_key.len() {

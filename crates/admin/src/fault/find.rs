@@ -114,7 +114,9 @@ fn region_faults(core: &Snapshot) -> Vec<Fault<'_>> {
     for member in usable_gateways(core) {
         *usable.entry(&member.region).or_default() += 1;
     }
-    let faults = core.regions.iter().filter(|view| !view.ours).filter_map(|view| {
+    let shut_out = &core.policy.policy.shut_out;
+    let wanted = core.regions.iter().filter(|view| !view.ours && !shut_out.contains(&view.region));
+    let faults = wanted.filter_map(|view| {
         if view.route.is_none() {
             return Some(Fault::NoRoute(view));
         }

@@ -43,6 +43,9 @@ pub struct Settings {
     pub costs: BTreeMap<RegionId, u32>,
     /// Regions that DNS names represent.
     pub named_regions: BTreeSet<RegionId>,
+    /// True if other teams run the other regions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub separate_teams: bool,
     /// True if a Common Name counts as a DNS name.
     pub common_name: bool,
     /// True if this gateway carries traffic between other regions.

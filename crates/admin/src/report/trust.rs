@@ -30,6 +30,9 @@ pub struct TrustFacts {
     /// The callers of other regions whose requests our region signs: `[[vouch.callers]]`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub vouched: Vec<VouchedFacts>,
+    /// True if `[identity] cas` binds CAs to regions.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_region_cas: bool,
     /// The CAs, by subject, that `[identity] cas` binds to more than one region, with these regions.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shared_cas: BTreeMap<String, BTreeSet<String>>,

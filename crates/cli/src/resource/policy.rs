@@ -6,7 +6,7 @@ mod document;
 use antiphon_admin::Report;
 use antiphon_core::{
     PolicyTrial, PolicyView,
-    policy::{Change, Direction, Effect, Judged, Rate, Rule},
+    policy::{Change, Direction, Effect, Halts, Judged, Policy, Rate, Rule},
 };
 
 pub use self::document::{Applied, Document, applied, document};
@@ -35,6 +35,7 @@ fn origin(report: &Report) -> Table {
         ("source", Cell::from(format!("{source}{since}{by}"))),
         ("limits", limits(view).into()),
     ];
+    pairs.extend(other_regions(&view.policy));
     if let Some(refused) = &facts.refused {
         let first = refused.problems.first().map_or("", String::as_str);
         let ago = human::span(report.at.saturating_sub(refused.at));
@@ -44,6 +45,30 @@ fn origin(report: &Report) -> Table {
     Table::pairs(pairs)
 }
 
+/// Returns what other regions may do, as far as that differs from the default.
+fn other_regions(policy: &Policy) -> Vec<(&'static str, Cell)> {
+    let mut pairs = Vec::new();
+    if !policy.shut_out.is_empty() {
+        pairs.push(("shut out", Cell::from(human::list(&policy.shut_out)).tone(Tone::Warning)));
+    }
+    if let Some(carriers) = &policy.carriers {
+        let none = || "none: messages use only direct links".to_owned();
+        pairs.push((
+            "carriers",
+            if carriers.is_empty() { none() } else { human::list(carriers) }.into(),
+        ));
+    }
+    if policy.halts == Halts::Separate {
+        pairs.push(("halts", "only the region that gave a halt can lift it".into()));
+    }
+    if !policy.nodes.is_empty() {
+        let of_region = |(region, patterns)| format!("{region}: {}", human::list(patterns));
+        let all: Vec<String> = policy.nodes.0.iter().map(of_region).collect();
+        pairs.push(("nodes", all.join("; ").into()));
+    }
+    pairs
+}
+
 fn limits(view: &PolicyView) -> String {
     let limits = &view.policy.limits;
     let rate =
@@ -51,7 +76,10 @@ fn limits(view: &PolicyView) -> String {
     let caller = limits.caller.map(|limit| rate("a caller", limit));
     let region = limits.region.map(|limit| rate("a region", limit));
     let each = limits.regions.iter().map(|(name, limit)| rate(name.as_str(), *limit));
-    let all: Vec<String> = caller.into_iter().chain(region).chain(each).collect();
+    let answers = limits.answers.map(|limit| rate("answers of a region", limit));
+    let events = limits.events.map(|limit| rate("events of a region", limit));
+    let requests = caller.into_iter().chain(region).chain(each);
+    let all: Vec<String> = requests.chain(answers).chain(events).collect();
     if all.is_empty() { "none".to_owned() } else { all.join("; ") }
 }
 

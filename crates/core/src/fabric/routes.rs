@@ -107,7 +107,14 @@ impl Routes {
 
     /// Returns the paths through each peer to every other region, for frames created in `origin`.
     pub(crate) fn paths(&self, me: &GatewayId, origin: &RegionId) -> Vec<RegionPaths> {
-        paths::paths(&self.graph, me, self.graph.origin(origin))
+        let origin = self.graph.origin(origin);
+        let mut all = Vec::new();
+        for (graph, destinations) in self.graph.by_carriers(origin) {
+            let paths = paths::paths(&graph, me, origin).into_iter();
+            all.extend(paths.filter(|paths| destinations.contains(&paths.region)));
+        }
+        all.sort_by(|paths, other| paths.region.cmp(&other.region));
+        all
     }
 
     /// Returns the same routes as [`Self::table`], if they have been computed.
@@ -126,6 +133,9 @@ impl Routes {
 
 impl KeptTable {
     fn new(graph: &Graph, me: &GatewayId, origin: graph::Origin, room: bool) -> Self {
+        if graph.has_carriers() {
+            return Self { table: Table::new(graph, me, origin), distances: None };
+        }
         let distances = PeerDistances::new(graph, me, origin);
         let table =
             distances.as_ref().map_or_else(Table::default, |distances| distances.table(graph));

@@ -3,6 +3,7 @@
 
 pub(crate) mod explain;
 pub(crate) mod hint_views;
+mod involved;
 pub(crate) mod node_changes;
 pub(crate) mod probes;
 pub(crate) mod questions;

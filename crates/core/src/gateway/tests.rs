@@ -53,6 +53,7 @@ mod request_batches;
 mod services;
 mod settling;
 mod siblings;
+mod teams;
 mod undrain;
 mod updated_routes;
 
@@ -249,6 +250,7 @@ fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
         silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
+        carriers: Default::default(),
         adjacencies: [(adjacent.parse().unwrap(), 1)].into(),
         native: [].into(),
     };

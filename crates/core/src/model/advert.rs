@@ -17,6 +17,7 @@ use crate::model::{
     id::{GatewayId, Incarnation, RegionId},
     node_event::WantedEvents,
     order::Orders,
+    policy::Carriers,
     route::SUSPECT_COST,
 };
 
@@ -120,6 +121,9 @@ pub struct Topology {
     /// Regions whose brokers are joined with its own: messages pass between them without the
     /// fabric.
     pub native: BTreeSet<RegionId>,
+    /// The regions that may carry messages from and to its region.
+    #[serde(default, skip_serializing_if = "Carriers::is_all")]
+    pub carriers: Carriers,
 }
 
 impl Topology {

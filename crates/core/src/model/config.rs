@@ -103,6 +103,9 @@ pub struct Config {
     /// All other questions are answered for every gateway of the fabric.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub answer: BTreeMap<String, BTreeSet<RegionId>>,
+    /// True if other regions see only the requests that came from them or went to them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shows_only_involved: bool,
     /// Settings for the audit log; `None`: the driver keeps none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit: Option<AuditSettings>,
@@ -158,6 +161,7 @@ impl Config {
             vouch_rate: VOUCH_RATE_DEFAULT,
             transit_trust: Some(BTreeSet::new()),
             answer: BTreeMap::new(),
+            shows_only_involved: false,
             audit: None,
             events: NodeEventsConfig::default(),
             limits: Limits::default(),

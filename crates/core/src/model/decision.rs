@@ -91,6 +91,10 @@ pub enum Rejection {
         /// The reason that the operator gave.
         reason: String,
     },
+    /// Our policy shuts the region out.
+    ShutOut,
+    /// Our policy assigns the node to another region.
+    ForeignNode,
     /// The request is for a service, and a service in our own region took it.
     ServiceLocal,
     /// The configuration keeps service requests in our region.
@@ -125,6 +129,8 @@ impl Rejection {
             Self::CallerUnproved => "caller-unproved",
             Self::RateLimited => "rate-limited",
             Self::Halted { .. } => "halted",
+            Self::ShutOut => "shut-out",
+            Self::ForeignNode => "foreign-node",
             Self::ServiceLocal => "service-local",
             Self::ServiceStays => "service-stays",
             Self::ServiceNotOffered { .. } => "service-not-offered",
@@ -136,9 +142,10 @@ impl Rejection {
     #[must_use]
     pub const fn reason(&self) -> DropReason {
         match self {
-            Self::OwnRegion | Self::CollectiveNotHeld | Self::EventNotWanted => {
-                DropReason::NoRegion
-            }
+            Self::OwnRegion
+            | Self::CollectiveNotHeld
+            | Self::EventNotWanted
+            | Self::ForeignNode => DropReason::NoRegion,
             Self::NativelyJoined | Self::HeardThrough { .. } => DropReason::NativelyJoined,
             Self::NotThere { .. } => DropReason::LocalNode,
             Self::ServiceInterestUnknown => DropReason::ServiceInterestUnknown,
@@ -146,6 +153,7 @@ impl Rejection {
             Self::CallerUnproved => DropReason::CallerUnproved,
             Self::RateLimited => DropReason::RateLimited,
             Self::Halted { .. } => DropReason::Halted,
+            Self::ShutOut => DropReason::ShutOut,
             Self::ServiceLocal => DropReason::ServiceLocal,
             Self::ServiceStays => DropReason::ServiceStays,
             Self::ServiceNotOffered { is_unreachable: true } => DropReason::NoRoute,
@@ -165,8 +173,11 @@ impl Rejection {
     /// rejection with the greatest depth explains best why the request goes nowhere.
     pub(crate) const fn depth(&self) -> u8 {
         match self {
-            Self::OwnRegion | Self::CollectiveNotHeld | Self::EventNotWanted => 0,
-            Self::NativelyJoined | Self::Halted { .. } => 1,
+            Self::OwnRegion
+            | Self::CollectiveNotHeld
+            | Self::EventNotWanted
+            | Self::ForeignNode => 0,
+            Self::NativelyJoined | Self::Halted { .. } | Self::ShutOut => 1,
             Self::PolicyExport { .. } | Self::ActionUnknown | Self::CallerUnproved => 2,
             Self::HeardThrough { .. } | Self::RateLimited => 3,
             Self::NotThere { .. }
@@ -214,6 +225,8 @@ impl std::fmt::Display for Rejection {
             Self::RateLimited => f.write_str("the caller exceeds its rate limit"),
             // The age of the hints depends on when this text is shown, so it is not part of it.
             Self::NotThere { .. } => f.write_str("its hints are complete and do not list the node"),
+            Self::ShutOut => f.write_str("our policy shuts it out"),
+            Self::ForeignNode => f.write_str("our policy assigns the node to another region"),
             Self::ServiceLocal => f.write_str("a service of our own region took the request"),
             Self::ServiceStays => f.write_str("service requests are not to leave our region"),
             Self::ServiceNotOffered { is_unreachable: false } => {

@@ -165,6 +165,11 @@ drop_reasons! {
     RateLimited = "rate-limited",
     /// A halt is in force for the collective, the caller, or requests between the two regions.
     Halted = "halted",
+    /// The policy shuts out the region that the message comes from or is for.
+    ShutOut = "shut-out",
+    /// The answer or event names a node that the policy assigns to another region, or its node cannot
+    /// be read.
+    ForeignNode = "foreign-node",
     /// The account of this gateway is full: too many of its frames are in transit.
     AccountFull = "account-full",
     /// A receipt contains a reason that only a newer release knows.

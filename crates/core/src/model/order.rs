@@ -3,7 +3,8 @@
 //! An operator gives an order in one region. The adverts of that region's gateways carry it to all
 //! other gateways, which keep it until it expires. A halt is in force in the region that gave it,
 //! and where the policy follows that region. If several regions have given orders about the same
-//! matter, the newest halt or resumption counts. A link that is taken out of use is not used by
+//! matter, the newest halt or resumption counts, unless the policy keeps halts separate.
+//! A link that is taken out of use is not used by
 //! either of its two regions until the region that gave the order lifts it. Whether gateways
 //! forward the requests of a collective, or only observe them, is decided by each region for itself.
 //!
@@ -145,6 +146,11 @@ pub enum OrderError {
     /// Another region gave the order, and only that region can lift it.
     #[error("{0} were taken out of use by region {1}: only its operators can lift that")]
     TheirsToLift(Stop, RegionId),
+    /// Another region gave the halt, and our policy lets only that region lift it.
+    #[error(
+        "{0}: halted by region {1}: only its operators can lift that, or remove {1} from follow_halts"
+    )]
+    TheirHalt(Stop, RegionId),
     /// The region does not export the collective.
     #[error("this region does not export the collective {0}")]
     NotExported(Collective),

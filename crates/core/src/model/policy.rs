@@ -12,8 +12,11 @@
 mod follow;
 mod pattern;
 mod rate;
+mod regions;
 mod rule;
 mod trial;
+
+use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -24,12 +27,17 @@ pub use self::{
     follow::Follow,
     pattern::{Pattern, PatternError},
     rate::{Rate, RateLimits},
+    regions::{Carriers, Halts, NodeNames},
     rule::{Action, CallerProof, PolicyRequest, Rule},
     trial::{Change, Judged},
 };
 
 /// Limit on the rules in one list. A longer list is rejected when the policy is read.
 pub const RULES_MAX: usize = 1000;
+/// The rate for the answers of another team's region: 50,000 nodes may answer twenty requests at once.
+const SEPARATE_ANSWERS: Rate = Rate { per_second: 50_000, burst: 1_000_000 };
+/// The rate for its events: several times what two gateways send with their default rate.
+const SEPARATE_EVENTS: Rate = Rate { per_second: 20_000, burst: 500_000 };
 
 /// The rules of a region for requests that leave it, enter it or pass through it.
 ///
@@ -48,6 +56,18 @@ pub struct Policy {
     /// The other regions whose halts are in force here.
     #[serde(default)]
     pub follow_halts: Follow,
+    /// The way in which these halts and ours work together.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub halts: Halts,
+    /// The regions that may carry messages from and to ours; `None` for all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub carriers: Option<BTreeSet<RegionId>>,
+    /// The regions with which ours exchanges no messages, orders or answers.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub shut_out: BTreeSet<RegionId>,
+    /// The names of each region's nodes.
+    #[serde(default, skip_serializing_if = "NodeNames::is_empty")]
+    pub nodes: NodeNames,
 }
 
 /// The rules of one direction.
@@ -111,6 +131,28 @@ pub enum Verdict<'p> {
 }
 
 impl Policy {
+    /// Returns the default policy of a region that belongs to another team than the others.
+    #[must_use]
+    pub fn for_separate_teams() -> Self {
+        Self {
+            limits: RateLimits {
+                answers: Some(SEPARATE_ANSWERS),
+                events: Some(SEPARATE_EVENTS),
+                ..RateLimits::default()
+            },
+            follow_halts: Follow::Regions(BTreeSet::new()),
+            halts: Halts::Separate,
+            carriers: Some(BTreeSet::new()),
+            ..Self::default()
+        }
+    }
+
+    /// Returns true if a region is shut out. Ours never is, so that regions can share a policy file.
+    #[must_use]
+    pub fn shuts_out(&self, region: &RegionId, ours: &RegionId) -> bool {
+        self.shut_out.contains(region) && region != ours
+    }
+
     /// Decides about a request.
     #[must_use]
     pub fn judge(&self, asked: &PolicyRequest<'_>) -> Verdict<'_> {
@@ -199,6 +241,10 @@ impl Effect {
             Self::Deny => "deny",
         }
     }
+}
+
+fn is_default(halts: &Halts) -> bool {
+    *halts == Halts::default()
 }
 
 #[cfg(test)]

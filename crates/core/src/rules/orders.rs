@@ -12,7 +12,7 @@ use crate::{
         expiring_map::ExpiringMap,
         id::RegionId,
         order::{ORDER_LASTS_MAX, ORDERS_MAX, Order, OrderView, Stop},
-        policy::{Follow, Pattern},
+        policy::{Halts, Pattern, Policy},
     },
 };
 
@@ -135,11 +135,11 @@ impl OrderStore {
     }
 
     /// Updates the orders in force. Returns true if they have changed.
-    pub(crate) fn review(&mut self, me: &RegionId, follow: &Follow, unix: Duration) -> bool {
+    pub(crate) fn review(&mut self, me: &RegionId, policy: &Policy, unix: Duration) -> bool {
         self.renew(me, unix);
         self.renew_endless(me, unix);
         self.orders.expire(unix);
-        let next = self.following(me, follow);
+        let next = self.following(me, policy);
         let changed = next != self.force;
         self.force = next;
         changed
@@ -150,10 +150,13 @@ impl OrderStore {
         &self.force
     }
 
-    /// Returns the known orders that would be in force if these regions were followed.
-    pub(crate) fn following(&self, me: &RegionId, follow: &Follow) -> ActiveOrders {
+    /// Returns the known orders that would be in force under this policy.
+    pub(crate) fn following(&self, me: &RegionId, policy: &Policy) -> ActiveOrders {
         let mut force = ActiveOrders::default();
-        for ((stop, region), order) in self.newest(me, follow) {
+        let mut newest = self.newest(me, policy);
+        // Ours come last and replace the others, so that our operators can see and lift them.
+        newest.sort_by_key(|((_, region), _)| region == me);
+        for ((stop, region), order) in newest {
             if order.is_stop || self.turns_on(order) {
                 force.add(stop, region, order, me);
             }
@@ -188,11 +191,12 @@ impl OrderStore {
     }
 
     /// Returns the newest order about each matter, among the regions that are followed.
-    fn newest<'a>(&'a self, me: &'a RegionId, follow: &'a Follow) -> Vec<(&'a Key, &'a Order)> {
+    fn newest<'a>(&'a self, me: &'a RegionId, policy: &'a Policy) -> Vec<(&'a Key, &'a Order)> {
         let mut newest: BTreeMap<(&Stop, Option<&RegionId>), (&Key, &Order)> = BTreeMap::new();
-        for (key, order) in self.orders.iter().filter(|(key, _)| follows(me, follow, key)) {
-            // The orders of both ends of a link count separately.
-            let end = (!key.0.is_halt()).then_some(&key.1);
+        for (key, order) in self.orders.iter().filter(|(key, _)| follows(me, policy, key)) {
+            // The orders of both ends of a link always count separately.
+            let is_shared = key.0.is_halt() && policy.halts == Halts::Shared;
+            let end = (!is_shared).then_some(&key.1);
             let latest = newest.entry((&key.0, end)).or_insert((key, order));
             if order.made > latest.1.made {
                 *latest = (key, order);
@@ -238,12 +242,12 @@ impl OrderStore {
     }
 
     /// Returns all orders, and which of them are in force here.
-    pub(crate) fn views(&self, me: &RegionId, follow: &Follow) -> Vec<OrderView> {
-        let newest = self.newest(me, follow);
+    pub(crate) fn views(&self, me: &RegionId, policy: &Policy) -> Vec<OrderView> {
+        let newest = self.newest(me, policy);
         let view = |(key, order): (&Key, &Order)| OrderView {
             order: order.clone(),
             region: key.1.clone(),
-            followed: follows(me, follow, key),
+            followed: follows(me, policy, key),
             holds: order.is_stop && newest.iter().any(|(known, _)| *known == key),
         };
         self.orders.iter().map(view).collect()
@@ -312,13 +316,7 @@ impl ActiveOrders {
             Stop::Caller { caller } => drop(self.callers.insert(caller, origin)),
             Stop::Pair { one, other } => drop(self.pairs.insert((one, other), origin)),
             Stop::Link { with: other } => {
-                let other = if region == me { other } else { region.clone() };
-                // If both ends have given the order, ours is shown.
-                if region == me {
-                    self.links.insert(other, origin);
-                } else {
-                    self.links.entry(other).or_insert(origin);
-                }
+                self.links.insert(if region == me { other } else { region.clone() }, origin);
             }
             Stop::Forwarding { collective } => {
                 self.observed.insert(collective, order.is_stop);
@@ -335,13 +333,14 @@ fn is_needed(order: &Order) -> bool {
 
 /// Returns true if an order counts here. An order about links counts at both of its ends, and a
 /// halt counts where its region is followed. Each region decides itself what it forwards.
-fn follows(me: &RegionId, follow: &Follow, (stop, region): &Key) -> bool {
+fn follows(me: &RegionId, policy: &Policy, (stop, region): &Key) -> bool {
     match stop {
         _ if region == me => true,
+        _ if policy.shut_out.contains(region) => false,
         Stop::Link { with: other } => other == me,
         Stop::Forwarding { .. } => false,
         Stop::Collective { .. } | Stop::Caller { .. } | Stop::Pair { .. } => {
-            follow.includes(region)
+            policy.follow_halts.includes(region)
         }
     }
 }

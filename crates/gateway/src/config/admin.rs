@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{Audience, Right, Rights, Topic};
 use antiphon_config::Table;
-use antiphon_core::{GatewayId, RegionId};
+use antiphon_core::{Config as Core, GatewayId};
 use serde::Deserialize;
 
-use super::{ADMIN_FOLDER_DEFAULT, Admin, files::Files, link::address};
+use super::{ADMIN_FOLDER_DEFAULT, Admin, Teams, files::Files, link::address};
 use crate::users;
 
 /// Longest path of a Unix socket, in bytes. The limit in `unix(7)` is 108 with the terminating
@@ -21,11 +21,12 @@ enum RawAudience {
     Regions(Vec<String>),
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum AudienceWord {
     All,
     Own,
+    Involved,
 }
 
 pub(super) fn admin(
@@ -85,24 +86,40 @@ fn warn_of_unknown_users(operators: &BTreeMap<String, Rights>, table: &Table<'_>
     }
 }
 
-/// Returns the regions besides ours that get answers, by topic. Topics without an entry are
-/// answered to all regions. Only the audit log is kept from other regions by default, because it
-/// shows everything that the callers of our region do.
-pub(super) fn answer(table: &Table<'_>) -> BTreeMap<String, BTreeSet<RegionId>> {
-    let audience = |key, default| match table.get(key).or(RawAudience::Word(default)) {
-        RawAudience::Word(AudienceWord::All) => None,
-        RawAudience::Word(AudienceWord::Own) => Some(BTreeSet::new()),
-        RawAudience::Regions(regions) => Some(table.parse_all(key, &regions)),
+/// Reads the regions besides ours that get answers, by topic. Topics without an entry are answered
+/// to all regions. The audit log is kept from other regions by default, because it shows everything
+/// that the callers of our region do.
+pub(super) fn answer(table: &Table<'_>, teams: Teams, core: &mut Core) {
+    let (requests, nodes) = match teams {
+        Teams::One => (AudienceWord::All, AudienceWord::All),
+        Teams::Separate => (AudienceWord::Involved, AudienceWord::Own),
     };
-    let regions = |topic: Topic| match topic.audience() {
-        Audience::Report => audience("report", AudienceWord::All),
-        Audience::Requests => audience("requests", AudienceWord::All),
-        Audience::Explain => audience("explain", AudienceWord::All),
-        Audience::Nodes => audience("nodes", AudienceWord::All),
-        Audience::Audit => audience("audit", AudienceWord::Own),
-        Audience::Siblings => Some(BTreeSet::new()),
-        Audience::Fabric => None,
-    };
-    let answered = |topic: Topic| Some((topic.as_str().to_owned(), regions(topic)?));
-    Topic::ALL.iter().copied().filter_map(answered).collect()
+    for topic in Topic::ALL {
+        let (key, default) = match topic.audience() {
+            Audience::Report => ("report", AudienceWord::All),
+            Audience::Requests => ("requests", requests),
+            Audience::Explain => ("explain", AudienceWord::All),
+            Audience::Nodes => ("nodes", nodes),
+            Audience::Audit => ("audit", AudienceWord::Own),
+            Audience::Siblings => {
+                core.answer.insert(topic.as_str().to_owned(), BTreeSet::new());
+                continue;
+            }
+            Audience::Fabric => continue,
+        };
+        let regions = match table.get(key).or(RawAudience::Word(default)) {
+            RawAudience::Word(AudienceWord::All) => continue,
+            RawAudience::Word(AudienceWord::Involved) if key == "requests" => {
+                core.shows_only_involved = true;
+                continue;
+            }
+            RawAudience::Word(AudienceWord::Involved) => {
+                table.problem(key, "must be \"all\", \"own\" or a list of regions");
+                continue;
+            }
+            RawAudience::Word(AudienceWord::Own) => BTreeSet::new(),
+            RawAudience::Regions(regions) => table.parse_all(key, &regions),
+        };
+        core.answer.insert(topic.as_str().to_owned(), regions);
+    }
 }

@@ -7,7 +7,7 @@ use antiphon_core::{Config as Core, Limits, RegionId, WantedEvents};
 use antiphon_wire::{Cluster, Collective};
 use serde::Deserialize;
 
-use super::{HINTS_POLL_MIN, admin};
+use super::{HINTS_POLL_MIN, Teams, admin};
 
 /// Most bytes that identities and headers add to the size of a frame.
 const FRAME_OVERHEAD_MAX: u64 = 2 << 20;
@@ -33,10 +33,13 @@ enum All {
 }
 
 /// Changes the defaults in `core` to the values that the file sets.
-pub(super) fn read(root: &Table<'_>, core: &mut Core) {
+pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     let broker = root.section("broker");
     broker.text("reply_subject").try_map(template).assign(&mut core.reply_template);
     core.joinable = regions(&broker, "joined");
+    if teams == Teams::Separate && !broker.has("joined") {
+        core.joinable = Some(BTreeSet::new());
+    }
 
     let export = root.section("export");
     core.export = export.each("collectives").required().unwrap_or_default();
@@ -50,7 +53,7 @@ pub(super) fn read(root: &Table<'_>, core: &mut Core) {
     let names = root.section("federation").texts_by_name("names").parse_keys::<Cluster>();
     let names = names.parse_values().or_default().into_iter();
     core.federation = names.map(|(name, region)| (name.to_string(), region)).collect();
-    core.answer = admin::answer(&root.section("admin").section("answer"));
+    admin::answer(&root.section("admin").section("answer"), teams, core);
 
     link(&root.section("link"), core);
     hints(&root.section("hints"), core);
@@ -124,7 +127,7 @@ fn observe(root: &Table<'_>, export: &BTreeSet<Collective>) -> Option<BTreeSet<C
 }
 
 /// Returns a list of regions, or `None` for all regions, which is the default.
-fn regions(table: &Table<'_>, name: &str) -> Option<BTreeSet<RegionId>> {
+pub(super) fn regions(table: &Table<'_>, name: &str) -> Option<BTreeSet<RegionId>> {
     match table.get(name).optional()? {
         Regions::All(All::All) => None,
         Regions::Listed(regions) => Some(table.parse_all(name, &regions)),

@@ -11,7 +11,7 @@ use antiphon_errors::with_sources;
 use antiphon_identity::OtherCas;
 
 pub(super) use self::rules::{rate, read};
-use super::{PolicySource, files::Files, selectors::CallerIds};
+use super::{PolicySource, Teams, files::Files, selectors::CallerIds};
 use crate::credentials::callers::{CallerTrust, Callers, CallersError};
 
 /// Reads a policy file.
@@ -27,7 +27,7 @@ pub fn policy(path: &Path) -> Result<Policy, Problems> {
 /// # Errors
 /// Returns the same problems as [`policy`]. A pattern that no request can match is one of them.
 pub fn policy_text(file: &Path, text: &str) -> Result<Policy, Problems> {
-    Ok(read_policy(file, text, &CallerIds::Any)?.with_known(&[])?.policy)
+    Ok(read_policy(file, text, &CallerIds::Any, Teams::One)?.with_known(&[])?.policy)
 }
 
 /// Reads a policy file that is to replace the file `old`. Returns warnings about patterns that no
@@ -36,7 +36,7 @@ pub fn policy_text(file: &Path, text: &str) -> Result<Policy, Problems> {
 /// # Errors
 /// Returns the same problems as [`policy`], without these patterns.
 pub fn policy_replacing(path: &Path, old: &Path) -> Result<Vec<Problem>, Problems> {
-    let read = |path: &Path| read_policy(path, &read_text(path)?, &CallerIds::Any);
+    let read = |path: &Path| read_policy(path, &read_text(path)?, &CallerIds::Any, Teams::One);
     let new = read(path)?;
     if !old.exists() {
         return Ok(new.unmatched);
@@ -65,9 +65,14 @@ impl ReadPolicy {
 
 /// Reads the text of a policy. Patterns that no request can match are only errors if there are
 /// others.
-fn read_policy(path: &Path, text: &str, ids: &CallerIds) -> Result<ReadPolicy, Problems> {
+fn read_policy(
+    path: &Path,
+    text: &str,
+    ids: &CallerIds,
+    teams: Teams,
+) -> Result<ReadPolicy, Problems> {
     let file = File::parse(path, text, Program::Gateway)?;
-    let policy = read(&file.root(), ids);
+    let policy = read(&file.root(), ids, teams);
     let Findings { problems, warnings } = file.findings();
     if problems.is_empty() {
         return Ok(ReadPolicy { policy, unmatched: warnings });
@@ -78,13 +83,19 @@ fn read_policy(path: &Path, text: &str, ids: &CallerIds) -> Result<ReadPolicy, P
 }
 
 /// Reads the `[policy]` section of the configuration, and the policy file that it names.
-pub(super) fn source(table: &Table<'_>, files: &Files) -> PolicySource {
+pub(super) fn source(table: &Table<'_>, teams: Teams, files: &Files) -> PolicySource {
     let callers = table.table("callers").optional().and_then(|table| callers(&table, files));
     let file = table.file("file").optional();
-    let source = PolicySource { file, callers: callers.map(Arc::new), ..PolicySource::default() };
+    let source = PolicySource {
+        teams,
+        file,
+        policy: teams.default_policy(),
+        callers: callers.map(Arc::new),
+        unmatched: Vec::new(),
+    };
     let read = |file: &Path| -> Result<_, Problems> {
         let ids = caller_ids(source.callers.as_deref());
-        let ReadPolicy { policy, unmatched } = read_policy(file, &read_text(file)?, &ids)?;
+        let ReadPolicy { policy, unmatched } = read_policy(file, &read_text(file)?, &ids, teams)?;
         Ok((check(file, policy, table.has("callers"))?, unmatched))
     };
     match source.file.as_deref().map(read) {
@@ -132,7 +143,7 @@ impl PolicySource {
     pub fn read_text(&self, file: &Path, text: &str) -> Result<ReadPolicy, Problems> {
         let ids = caller_ids(self.callers.as_deref());
         let ReadPolicy { policy, unmatched } =
-            read_policy(file, text, &ids)?.with_known(&self.unmatched)?;
+            read_policy(file, text, &ids, self.teams)?.with_known(&self.unmatched)?;
         Ok(ReadPolicy { policy: check(file, policy, self.callers.is_some())?, unmatched })
     }
 }

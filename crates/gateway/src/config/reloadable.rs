@@ -12,6 +12,7 @@ use toml::{Table, Value};
 /// are names, or if the reload replaces all that was read from it.
 const RELOADABLE: &[&str] = &[
     "observe",
+    "separate_teams",
     "admin.allow",
     "admin.answer",
     "admin.rights",

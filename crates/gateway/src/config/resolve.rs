@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use super::{
     AUDIT_BYTES_DEFAULT, AUDIT_KEEP_DEFAULT, AuditFile, Broker, Config, DRAIN_GRACE_DEFAULT,
-    INTAKE_BYTES_DEFAULT, LOG_FILTER_DEFAULT, Log,
+    INTAKE_BYTES_DEFAULT, LOG_FILTER_DEFAULT, Log, Teams,
     admin::admin,
     core_keys,
     files::Files,
@@ -46,8 +46,13 @@ pub(super) fn config(path: &Path, text: &str) -> Result<Config, Problems> {
 pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let root = file.root();
     let policy_file = "the policy file, which [policy] file names";
-    root.misplaced(&["default", "accept", "follow_halts"], policy_file);
-    root.section("limits").misplaced(&["caller", "region", "regions"], policy_file);
+    root.misplaced(
+        &["default", "accept", "follow_halts", "halts", "carriers", "shut_out", "nodes"],
+        policy_file,
+    );
+    root.section("limits")
+        .misplaced(&["caller", "region", "regions", "answers", "events"], policy_file);
+    let teams = if root.flag("separate_teams").or(false) { Teams::Separate } else { Teams::One };
     let files = Files::new(&root);
     let link = link(&root, &files);
     let identity = identity(&root, link.as_ref(), &files);
@@ -55,7 +60,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let broker = broker(&root.section("broker"), &files);
     let nodes_ca = broker.tls.as_ref().map(|tls| tls.files.ca.as_path());
     let vouch = vouch(&root, identity.region.as_ref(), nodes_ca, &files);
-    let policy = policy::source(&root.section("policy"), &files);
+    let policy = policy::source(&root.section("policy"), teams, &files);
     let admin = admin(&root.section("admin"), gateway, &files);
     let audit = audit(&root.section("audit"), gateway);
     let record = record(&root.section("record"));
@@ -73,7 +78,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         Incarnation(0),
     );
     core.hints.monitors = !broker.monitors.is_empty();
-    core_keys::read(&root, &mut core);
+    core_keys::read(&root, teams, &mut core);
     let config = Config {
         file: path.into(),
         text: String::new(),

@@ -1,4 +1,5 @@
 mod manual;
+mod teams;
 mod warnings;
 
 use std::fs;

@@ -322,9 +322,10 @@ fn not_taken(error: OrderError) -> Status {
         OrderError::SameRegion(_) | OrderError::NotExported(_) => {
             Status::invalid_argument(error.to_string())
         }
-        OrderError::Full(_) | OrderError::NothingHolds(_) | OrderError::TheirsToLift(..) => {
-            Status::failed_precondition(error.to_string())
-        }
+        OrderError::Full(_)
+        | OrderError::NothingHolds(_)
+        | OrderError::TheirsToLift(..)
+        | OrderError::TheirHalt(..) => Status::failed_precondition(error.to_string()),
     }
 }
 

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_admin::{
     Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
-    ReloadQuery, Topic, TraceQuery, UNKNOWN_TOPIC, audit::AuditQuery, nodes::NodesQuery,
+    ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC, audit::AuditQuery, nodes::NodesQuery,
 };
 use antiphon_core::{
     AdvertKey, AdvertKind, AskFailure, Event, ExplainQuery, Explanation, GatewayId, QuestionKey,
@@ -134,7 +134,7 @@ impl Shell {
                 ready(&query, *self.report())
             }
             AnyQuestion::Report(_) => without_folders(
-                self.report(),
+                self.report_for(&asker),
                 self.answers.folders.borrow().with_policies(&self.state.policy),
             ),
             AnyQuestion::Advert(query) => {
@@ -145,12 +145,7 @@ impl Shell {
                 let timeout = timeout.min(TRACE_TIMEOUT_MAX);
                 return Ok(Some(Event::Trace { asked: asked.clone(), to, timeout }));
             }
-            AnyQuestion::Requests(mut query) => {
-                if asker != Asker::OwnRegion {
-                    query.limit = query.limit.min(RECORDS_MAX);
-                }
-                ready(&query, self.requests(&query))
-            }
+            AnyQuestion::Requests(query) => ready(&query, self.requests_for(&asker, &query)),
             AnyQuestion::Explain(query) => ready(&query, self.explain(&query)?),
             AnyQuestion::Nodes(query) => {
                 let nodes = Arc::clone(&self.nodes);
@@ -191,6 +186,31 @@ impl Shell {
         let reloads = self.reloadable.orders.clone();
         let reload = async move { reloads.reload(query).await.map_err(|gone| gone.to_string()) };
         Ok(awaited::<ReloadQuery>(reload))
+    }
+
+    /// Returns the report, without requests that the asker may not see.
+    fn report_for(&mut self, asker: &Asker) -> Box<Report> {
+        let mut report = self.report();
+        if let Asker::Other(region) = asker
+            && self.config.shows_only_involved
+        {
+            report.core.keep_involving(region.as_ref());
+            report.daemon.troubles.refusals.retain(|refusal| refusal.place != "caller");
+        }
+        report
+    }
+
+    /// Returns the records of requests that the asker may see.
+    fn requests_for(&self, asker: &Asker, query: &RequestsQuery) -> Answer<RequestsView> {
+        let Asker::Other(region) = asker else { return self.requests(query) };
+        let limit = query.limit.min(RECORDS_MAX);
+        if !self.config.shows_only_involved {
+            return self.requests(&RequestsQuery { limit, ..query.clone() });
+        }
+        let mut answer = self.requests(&RequestsQuery { limit: RECORDS_MAX, ..query.clone() });
+        answer.content.keep_involving(region.as_ref());
+        answer.content.requests.truncate(limit);
+        answer
     }
 
     /// Returns the records of requests.

@@ -16,7 +16,7 @@ use antiphon_identity::{
 };
 
 use crate::{
-    config::Config,
+    config::{Config, Teams},
     credentials::{callers::Callers, vouch::VouchedCallers},
 };
 
@@ -35,6 +35,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
         common_name: config.naming.common_name,
         intake_bytes_max: config.intake_bytes,
         drain_grace: config.drain_grace,
+        separate_teams: config.policy.teams == Teams::Separate,
         ..Settings::from(config.core.clone())
     }
 }
@@ -64,7 +65,12 @@ pub(super) fn trust(
             .map(vouched)
             .collect(),
         shared_cas: credentials.trust().shared_cas(),
+        has_region_cas: has_region_cas(credentials.trust()),
     }
+}
+
+fn has_region_cas(trust: &TrustBundle) -> bool {
+    trust.authorities().any(|authority| trust.regions_of(&authority).next().is_some())
 }
 
 fn vouched(callers: &VouchedCallers) -> VouchedFacts {

@@ -7,7 +7,7 @@ use antiphon_core::{Event, PolicyTrial};
 
 use super::{Shell, facts};
 use crate::{
-    config::{Problem, ReadPolicy},
+    config::{Problem, ReadPolicy, Teams},
     credentials::callers::Callers,
 };
 
@@ -31,7 +31,7 @@ impl Shell {
         let unmatched = texts(&source.unmatched);
         self.state.policy =
             PolicyFacts { source: file.clone(), file, unmatched, ..PolicyFacts::default() };
-        if source.file.is_some() {
+        if source.file.is_some() || source.teams == Teams::Separate {
             let policy = Box::new(source.policy.clone());
             self.drive(Event::PolicyApplied { policy });
         }

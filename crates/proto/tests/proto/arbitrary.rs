@@ -362,8 +362,10 @@ fn topology() -> impl Strategy<Value = Topology> {
     let adjacencies = btree_map(gateway(), any::<u32>(), 0..5);
     let key = proptest::option::of(any::<[u8; 32]>().prop_map(OriginKey));
     let silent = btree_set(gateway(), 0..3);
-    (state(), any::<[bool; 4]>(), key, adjacencies, silent, btree_set(region(), 0..3)).prop_map(
-        |(state, said, origin_key, adjacencies, silent, native)| {
+    let regions = || btree_set(region(), 0..3);
+    let carriers = (proptest::option::of(regions()), regions());
+    (state(), any::<[bool; 4]>(), key, adjacencies, silent, regions(), carriers).prop_map(
+        |(state, said, origin_key, adjacencies, silent, native, (only, never))| {
             let [broker, transit, transit_ruled, grouped_replies] = said;
             Topology {
                 state,
@@ -375,6 +377,7 @@ fn topology() -> impl Strategy<Value = Topology> {
                 adjacencies,
                 silent,
                 native,
+                carriers: antiphon_core::policy::Carriers { only, never },
             }
         },
     )

@@ -264,6 +264,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
         silent: Default::default(),
         origin_key: None,
         grouped_replies: false,
+        carriers: Default::default(),
         adjacencies: BTreeMap::from([("us-1".parse().unwrap(), 80)]),
         native: ["ap".parse().unwrap()].into(),
     };

@@ -77,6 +77,9 @@ pub struct Args {
     /// Only observe: forward nothing, and record what would be forwarded, for `antiphon observe`
     #[arg(long)]
     observe: bool,
+    /// Other teams run the other regions: they may not lift our halts, read our requests or carry our messages
+    #[arg(long)]
+    separate_teams: bool,
     /// Replace an existing file
     #[arg(long)]
     force: bool,

@@ -35,6 +35,14 @@ pub struct Document<'a> {
     rules: Vec<Rule<'a>>,
     /// The rate limits.
     limits: Vec<Limit<'a>>,
+    /// The regions with which this one exchanges nothing; absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    shut_out: Option<Vec<&'a RegionId>>,
+    /// The regions that may carry messages from and to this one; absent if all may.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    carriers: Option<Vec<&'a RegionId>>,
     /// The number of messages in the last ten minutes or so, with which a new policy can be tried.
     recent_messages: u64,
 }
@@ -170,6 +178,8 @@ pub fn document(report: &Report) -> Document<'_> {
         }),
         rules: Direction::ALL.into_iter().flat_map(|direction| rules(view, direction)).collect(),
         limits: limits(view),
+        shut_out: (!view.policy.shut_out.is_empty()).then(|| view.policy.shut_out.iter().collect()),
+        carriers: view.policy.carriers.as_ref().map(|carriers| carriers.iter().collect()),
         recent_messages: view.recent,
     }
 }

@@ -631,6 +631,7 @@ fn policy() -> Vec<(&'static str, Break)> {
             let events = first(evidence).daemon.settings.events.as_mut();
             events.unwrap().receive.kinds.clear();
         }),
+        ("POLI-027", |evidence| first(evidence).daemon.settings.separate_teams = true),
         ("POLI-024", |evidence| {
             settings(evidence, |one| {
                 one.events.as_mut().unwrap().receive.from.insert("uss".parse().unwrap());

@@ -1,6 +1,7 @@
 //! The topology as a graph. Gateways and regions have numbers here, so that searches do not compare
 //! names.
 
+mod carriers;
 mod change;
 
 use std::{
@@ -12,6 +13,7 @@ pub(super) use self::change::{Delta, Shift};
 use crate::model::{
     advert::Topology,
     id::{GatewayId, RegionId},
+    policy::Carriers,
 };
 
 /// The distance of a gateway that cannot be reached.
@@ -27,6 +29,8 @@ pub(crate) struct Graph {
     vertices: Vec<Vertex>,
     /// True for each region whose gateways all carry transit traffic, by region number.
     transit: Vec<bool>,
+    /// The carriers that gateways name, by gateway number. Gateways that accept all are left out.
+    carriers: BTreeMap<usize, Carriers>,
 }
 
 /// One gateway.
@@ -57,7 +61,8 @@ pub(super) struct Edge {
 }
 
 /// The origin of frames, as far as it affects their routes: the number of a region that carries no
-/// transit traffic, or `None` for all other regions.
+/// transit traffic, or `None` for all other regions. While any region names its carriers, each origin
+/// has its number.
 pub(super) type Origin = Option<usize>;
 
 impl Graph {
@@ -72,7 +77,10 @@ impl Graph {
         let regions: Vec<RegionId> = regions.into_iter().cloned().collect();
         let mut transit = vec![true; regions.len()];
         let mut vertices = Vec::with_capacity(gateways.len());
+        let mut carriers = BTreeMap::new();
         for (region, topology) in by_gateway.into_values() {
+            carriers
+                .extend(carriers::named_by(topology).map(|named| (vertices.len(), named.clone())));
             let region = regions.binary_search(region).unwrap_or_default();
             if let Some(transit) = transit.get_mut(region) {
                 *transit &= topology.transit;
@@ -88,7 +96,7 @@ impl Graph {
             });
         }
         keep_mutual(&mut vertices);
-        Self { gateways, regions, vertices, transit }
+        Self { gateways, regions, vertices, transit, carriers }
     }
 
     /// Returns true if every gateway of the region carries transit traffic. One such gateway is not
@@ -101,7 +109,8 @@ impl Graph {
 
     pub(super) fn origin(&self, region: &RegionId) -> Origin {
         let number = self.regions.binary_search(region).ok()?;
-        self.transit.get(number).is_some_and(|transit| !transit).then_some(number)
+        let is_like_others = self.transit.get(number) == Some(&true) && !self.has_carriers();
+        (!is_like_others).then_some(number)
     }
 
     pub(super) fn number(&self, gateway: &GatewayId) -> Option<usize> {

@@ -16,8 +16,17 @@ pub(crate) struct Table {
 impl Table {
     /// Computes the routes of `me`. The table is empty if the graph does not contain `me`.
     pub(super) fn new(graph: &Graph, me: &GatewayId, origin: Origin) -> Self {
-        PeerDistances::new(graph, me, origin)
-            .map_or_else(Self::default, |distances| distances.table(graph))
+        let mut table = Self::default();
+        for (graph, destinations) in graph.by_carriers(origin) {
+            let Some(distances) = PeerDistances::new(&graph, me, origin) else { continue };
+            let Self { gateways, regions } = distances.table(&graph);
+            let is_there = |gateway: &GatewayId| {
+                graph.region_of(gateway).is_some_and(|region| destinations.contains(region))
+            };
+            table.gateways.extend(gateways.into_iter().filter(|(gateway, _)| is_there(gateway)));
+            table.regions.extend(regions.into_iter().filter(|(to, _)| destinations.contains(to)));
+        }
+        table
     }
 
     /// Updates the routes that may have changed.

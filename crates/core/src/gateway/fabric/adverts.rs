@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Alarm, Control,
-    DropReason, Gateway, GatewayId, Incarnation, LinkId, Stamp,
+    DropReason, Gateway, GatewayId, Incarnation, LinkId, RegionId, Stamp,
     fabric::database::Taken,
     gateway::{
         fabric::{links::send, names::NameUse},
@@ -277,12 +277,22 @@ impl Gateway {
     /// Returns the link over which a message for this gateway goes, or `None` without a route. A
     /// suspect link with the gateway itself is used only if no route avoids it.
     pub(crate) fn link_towards(&mut self, gateway: &GatewayId) -> Option<LinkId> {
+        self.link_between(None, gateway)
+    }
+
+    /// Returns the same link for a message of another region, which has its own carriers.
+    pub(crate) fn link_between(
+        &mut self,
+        from: Option<&RegionId>,
+        gateway: &GatewayId,
+    ) -> Option<LinkId> {
         let direct =
             self.peers.get(gateway).and_then(|peer| peer.link.as_ref()).map(|link| link.id);
         if direct.is_some() && !self.is_suspect(gateway) {
             return direct;
         }
-        let table = self.fabric.routes.table(&self.me.gateway, &self.me.region);
+        let from = from.filter(|_| self.fabric.routes.graph().has_carriers());
+        let table = self.fabric.routes.table(&self.me.gateway, from.unwrap_or(&self.me.region));
         let Some(route) = table.gateway(gateway) else { return direct };
         let link_of = |peer: &GatewayId| self.peers.get(peer).and_then(|peer| peer.open_link());
         let backup = route.backup.iter().map(|backup| &backup.next_hop);

@@ -95,8 +95,13 @@ impl Gateway {
         &self,
         to: &GatewayId,
         collective: &Collective,
-        nodes: Vec<QueriedNode>,
+        mut nodes: Vec<QueriedNode>,
     ) -> NodeQuery {
+        // A filter that matches everything would otherwise get the names of our nodes. A region that
+        // really has a node knows its name.
+        if !self.shows_nodes_to(to) {
+            nodes.iter_mut().for_each(|node| node.name.clear());
+        }
         NodeQuery {
             from: self.me.gateway.clone(),
             to: to.clone(),

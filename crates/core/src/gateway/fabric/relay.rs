@@ -59,7 +59,8 @@ impl Gateway {
         if ours.contains(&Some(self.region())) {
             return self.send_towards(to, message);
         }
-        let Some(link) = self.link_towards(to) else { return false };
+        let from = maker.and_then(|maker| self.region_of(maker)).cloned();
+        let Some(link) = self.link_between(from.as_ref(), to) else { return false };
         self.actions.push(send(link, message));
         true
     }
@@ -91,7 +92,12 @@ impl Gateway {
         }
         let Some(message) = relayed.message else { return };
         match self.proven_origin(&message, relayed.origin) {
-            Some(region) => self.on_message_from(*message, Sender::Region(region)),
+            Some(region) => {
+                let sender = Sender::Region(region);
+                if !self.turns_away(&message, &sender) {
+                    self.on_message_from(*message, sender);
+                }
+            }
             None => self.drop_control(&message),
         }
     }
@@ -113,7 +119,11 @@ impl Gateway {
 
     fn pass_on_relayed(&mut self, relayed: Relayed) {
         let Some(limit) = relayed.limit.checked_sub(1) else { return };
-        let Some(link) = self.link_towards(&relayed.to) else { return };
+        let from = relayed
+            .message
+            .as_ref()
+            .and_then(|message| self.proven_origin(message, relayed.origin));
+        let Some(link) = self.link_between(from.as_ref(), &relayed.to) else { return };
         let reads = self.peers.at(link).is_some_and(|peer| self.signs(&peer.hello.gateway));
         let message = match relayed.message {
             // The next gateway cannot read the signature, so this one checks it.
@@ -165,6 +175,9 @@ impl Gateway {
                 Sender::Unverified
             }
         };
+        if self.turns_away(&message, &sender) {
+            return;
+        }
         if let Control::Receipts(receipts) = message {
             if receipts.to == self.me.gateway {
                 self.on_receipts(receipts, &sender);

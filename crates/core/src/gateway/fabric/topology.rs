@@ -127,6 +127,7 @@ impl Gateway {
             adjacencies: open.map(|(name, peer)| (name.clone(), cost(name, peer))).collect(),
             silent: silent.map(|(name, _)| name.clone()).collect(),
             native: self.native_regions(),
+            carriers: self.carriers(),
         }
     }
 

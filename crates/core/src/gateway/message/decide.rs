@@ -31,6 +31,7 @@ use crate::{
     gateway::rules::{
         facts::RequestFacts,
         orders::{check_halted_pair, check_halts},
+        regions::check_region,
     },
     model::policy::Policy,
     rules::orders::ActiveOrders,
@@ -219,6 +220,7 @@ impl Gateway {
         if !ours {
             return Ok(());
         }
+        check_region(asked, region)?;
         check_halted_pair(asked.intent.orders, self.region(), region)?;
         self.check_export(asked, region)
     }

@@ -57,6 +57,10 @@ impl Gateway {
         if queued.expires <= self.now.mono {
             return self.drop_message(Undelivered::Frame(frame), DropReason::Expired);
         }
+        let admitted = self.check_shut_out(&end.creator.region, &end.to);
+        if let Err(reason) = admitted.and_then(|()| self.charge_inflow(end)) {
+            return self.drop_message(Undelivered::Frame(frame), reason);
+        }
         let request = match &end.body {
             Body::Request(request) => request,
             Body::Reply(reply) => return self.publish_replies(frame, reply),
@@ -101,7 +105,9 @@ impl Gateway {
         };
         let mark = self.local.broker.mark(&frame.end.creator);
         let publication = |payload| {
-            let edited = self.edit_reply(payload, reply.federated.as_deref())?;
+            let transport = read_transport(Bytes::clone(payload))?;
+            self.check_reply_node(&frame.end.creator.region, &transport)?;
+            let edited = self.edit_reply(transport, reply.federated.as_deref());
             Ok((subject.clone(), self.check_size(edited, &mark)?))
         };
         let units = reply.payloads().map(publication).collect();
@@ -243,15 +249,14 @@ impl Gateway {
 
     /// Returns a reply in the form that its client expects. A client of Choria Federation also gets
     /// the brokers that carried the reply, in `seen-by`.
-    fn edit_reply(&self, payload: &Bytes, federated: Option<&str>) -> Result<Bytes, DropReason> {
-        let transport = read_transport(payload.clone())?;
-        Ok(match federated {
+    fn edit_reply(&self, transport: Transport, federated: Option<&str>) -> Bytes {
+        match federated {
             Some(url) => transport
                 .edit()
                 .append_seen_by([url, self.me.gateway.as_str(), self.local.broker.url()])
                 .finish(),
             None => transport.into_payload(),
-        })
+        }
     }
 
     /// Checks that a payload, with its NATS headers, is not too large for our broker.

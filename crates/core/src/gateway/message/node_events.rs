@@ -154,7 +154,10 @@ impl Gateway {
     ) -> Vec<RegionId> {
         let (ours, joins) = (self.region(), self.native_joins());
         let wants = |(region, offer): &(&RegionId, &Offer)| {
-            *region != ours && offer.wants(event, ours) && !self.is_native(region)
+            *region != ours
+                && offer.wants(event, ours)
+                && !self.is_native(region)
+                && !routing.policy.shut_out.contains(*region)
         };
         let wanting = self.fabric.database.offers().filter(wants);
         let mut wanting: Vec<&RegionId> = wanting.map(|(region, _)| region).collect();
@@ -251,7 +254,8 @@ impl Gateway {
             return Err(DropReason::NotAccepted);
         }
         self.check_event(Direction::Accept, from, &end.to, subject)?;
-        check_event_content(event)
+        check_event_content(event)?;
+        self.check_event_node(from, event)
     }
 
     /// Returns true if our region wants an event of another one.

@@ -198,7 +198,11 @@ impl Gateway {
             let region = self.region_of(&key.to).unwrap_or(&self.me.region);
             let may_wait = batch.since + self.hold_for(region) > self.now.mono;
             // Receipts are lost with their link, and a suspect link may be replaced soon.
-            let link = self.link_towards(&key.to).filter(|link| {
+            let from = match &key.reporter {
+                Reporter::OurRegion { .. } => None,
+                Reporter::Other(region) => region.as_ref(),
+            };
+            let link = self.link_between(from, &key.to).filter(|link| {
                 !may_wait || self.peers.at(*link).is_none_or(|peer| !peer.is_suspect())
             });
             let Some(link) = link else {

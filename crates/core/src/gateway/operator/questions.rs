@@ -17,6 +17,8 @@ use crate::{
     model::expiring_map::ExpiringMap, rules::share,
 };
 
+/// The topic of questions for the list of nodes.
+const NODES_TOPIC: &str = "nodes";
 /// Limit on open questions of this gateway.
 const OPEN_MAX: usize = 64;
 /// Longest time that such a question waits.
@@ -102,6 +104,10 @@ impl Gateway {
         if self.questions.open.len() >= OPEN_MAX {
             return self.actions.push(ended(ticket, Err(AskFailure::Busy)));
         }
+        if let Some(region) = self.region_of(&to).filter(|region| self.shuts_out(region)) {
+            let why = format!("not asked, because our policy shuts out region {region}");
+            return self.actions.push(ended(ticket, Err(AskFailure::Refused(why))));
+        }
         self.questions.last_number += 1;
         let number = self.questions.last_number;
         let from = self.me.gateway.clone();
@@ -147,6 +153,12 @@ impl Gateway {
             Sender::Region(region) => *region == self.me.region || regions.contains(region),
             Sender::Unverified => false,
         }
+    }
+
+    /// Returns true if the region of a gateway may learn the names of our nodes.
+    pub(crate) fn shows_nodes_to(&self, gateway: &GatewayId) -> bool {
+        let region = self.region_of(gateway).filter(|region| !self.shuts_out(region));
+        region.is_some_and(|region| self.answers(NODES_TOPIC, &Sender::Region(region.clone())))
     }
 
     fn on_question_for_us(&mut self, question: Question) {
@@ -210,7 +222,7 @@ impl Gateway {
         self.send_answer(asked, AnswerPart::Part { part, parts, body });
     }
 
-    fn refuse_question(&mut self, asked: QuestionKey, why: &str) {
+    pub(crate) fn refuse_question(&mut self, asked: QuestionKey, why: &str) {
         self.questions.answers.remove(&asked);
         let why = why.char_indices().take_while(|(at, c)| at + c.len_utf8() <= TOPIC_BYTES_MAX);
         self.send_answer(asked, AnswerPart::Refused(why.map(|(_, c)| c).collect()));

@@ -12,7 +12,10 @@ use crate::{
     AdvertContent, AdvertDraft, AdvertKind, Body, DropReason, EndToEnd, Gateway, ORDER_TEXT_MAX,
     ORDERS_FIRST_MAX, ORDERS_MAX, Order, OrderError, OrderGiven, OrderView, Orders, RegionId,
     Rejection, Stop, StoredOrder,
-    model::{policy::Policy, steady_clock::SteadyClock},
+    model::{
+        policy::{Halts, Policy},
+        steady_clock::SteadyClock,
+    },
     rules::orders::{ActiveOrders, OrderOrigin, OrderStore},
 };
 
@@ -58,7 +61,7 @@ impl OrderState {
 
     /// Returns the orders that would be in force here under this policy.
     pub(crate) fn under(&self, policy: &Policy, me: &RegionId) -> ActiveOrders {
-        self.store.following(me, &policy.follow_halts)
+        self.store.following(me, policy)
     }
 }
 
@@ -99,6 +102,9 @@ impl Gateway {
             Some(region) if !stop.is_halt() && region != me => {
                 Err(OrderError::TheirsToLift(stop.clone(), region.clone()))
             }
+            Some(region) if self.policy().halts == Halts::Separate && region != me => {
+                Err(OrderError::TheirHalt(stop.clone(), region.clone()))
+            }
             Some(_) => Ok(()),
         }
     }
@@ -106,7 +112,7 @@ impl Gateway {
     /// Returns all known orders, and which of them are in force here.
     #[must_use]
     pub fn orders(&self) -> Vec<OrderView> {
-        self.rules.orders.store.views(&self.me.region, &self.policy().follow_halts)
+        self.rules.orders.store.views(&self.me.region, self.policy())
     }
 
     /// Returns the orders that the driver has to keep for the next start.
@@ -159,8 +165,8 @@ impl Gateway {
         }
         let me = self.me.region.clone();
         let before = self.rules.orders.store.alarms(&me);
-        let follow = &self.rules.policing.policy.follow_halts;
-        let changed = self.rules.orders.store.review(&me, follow, unix);
+        let policy = &self.rules.policing.policy;
+        let changed = self.rules.orders.store.review(&me, policy, unix);
         let ends = self.rules.orders.store.ends(&me);
         let left = ends.map(|ends| ends.saturating_sub(unix).min(REVIEW_MAX));
         self.rules.orders.due = left.map(|left| self.now.mono + left);
@@ -182,11 +188,7 @@ impl Gateway {
         for alarm in after {
             self.raise_alarm(alarm);
         }
-        for peer in self.peers.values_mut() {
-            peer.disabled = self.rules.orders.has_disabled_links(&peer.hello.region);
-        }
-        self.fabric.stale.ours = true;
-        self.reroute();
+        self.review_avoided_links();
     }
 
     /// Returns the advert with the orders of our region, or `None` if there have never been any.
@@ -201,10 +203,19 @@ impl Gateway {
         (advertised || !orders.is_empty()).then_some(AdvertContent::Orders(Orders { orders }))
     }
 
+    /// Returns true if the halts in force here apply to requests between these regions.
+    pub(crate) fn halts_apply_between(&self, from: &RegionId, to: &RegionId) -> bool {
+        self.policy().halts == Halts::Shared || [from, to].contains(&self.region())
+    }
+
     /// Checks whether the halts in force let a frame pass, as far as possible without parsing its
-    /// request.
+    /// request, and that neither of its regions is shut out.
     pub(crate) fn check_halts_of_frame(&self, end: &EndToEnd) -> Result<(), DropReason> {
+        self.check_shut_out(&end.creator.region, &end.to)?;
         let Body::Request(request) = &end.body else { return Ok(()) };
+        if !self.halts_apply_between(&end.creator.region, &end.to) {
+            return Ok(());
+        }
         let force = self.rules.orders.in_force();
         let pair = force.stops_pair(&end.creator.region, &end.to);
         let stopped = pair.or_else(|| force.stops_collective(&request.collective));

@@ -52,11 +52,15 @@ impl Gateway {
         policing
             .hits
             .retain(|(direction, name), _| name.as_ref().is_none_or(|name| kept(*direction, name)));
+        let shuts_out_others = policing.policy.shut_out != policy.shut_out;
         policing.policy = policy;
         policing.since = Some(self.now.unix);
         self.rules.orders.stale = true;
         // Our topology advert states whether we carry traffic for others.
         self.fabric.stale.ours = true;
+        if shuts_out_others {
+            self.review_avoided_links();
+        }
     }
 
     /// Returns true if this gateway carries traffic between other regions. If its rules allow no

@@ -40,6 +40,7 @@ fn steps() -> impl Strategy<Value = Step> {
         silent: Default::default(),
         origin_key: None,
         grouped_replies: true,
+        carriers: Default::default(),
         adjacencies: links.into_iter().map(|(to, cost)| (name(to), cost)).collect(),
         native: [].into(),
     });

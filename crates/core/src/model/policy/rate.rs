@@ -15,7 +15,7 @@ pub struct Rate {
     pub burst: u32,
 }
 
-/// The rate limits for requests. They count messages to publish: a request for 500 nodes counts as
+/// The rate limits. They count messages to publish: a request for 500 nodes counts as
 /// 500. Each gateway counts separately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RateLimits {
@@ -27,6 +27,12 @@ pub struct RateLimits {
     /// The limits for certain regions, used instead of `region`.
     #[serde(default)]
     pub regions: BTreeMap<RegionId, Rate>,
+    /// The limit for the answers of one other region. Large ones count several times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answers: Option<Rate>,
+    /// The limit for the events of one other region. Large ones count several times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub events: Option<Rate>,
 }
 
 impl Rate {
@@ -53,8 +59,11 @@ mod tests {
         let us: RegionId = "us".parse().unwrap();
         let rate = Rate { per_second: 10, burst: 3 };
         let other = Rate { per_second: 1, burst: 1 };
-        let limits =
-            RateLimits { caller: None, region: Some(rate), regions: [(us.clone(), other)].into() };
+        let limits = RateLimits {
+            region: Some(rate),
+            regions: [(us.clone(), other)].into(),
+            ..RateLimits::default()
+        };
         assert_eq!(limits.of_region(&us), Some(other));
         assert_eq!(limits.of_region(&"ap".parse().unwrap()), Some(rate));
     }

@@ -1,4 +1,9 @@
 use super::*;
+use crate::policy::Follow;
+
+fn following(follow: &Follow) -> Policy {
+    Policy { follow_halts: follow.clone(), ..Policy::default() }
+}
 
 fn region(name: &str) -> RegionId {
     name.parse().unwrap()
@@ -21,7 +26,7 @@ fn order(is_stop: bool, made: u64) -> Order {
 
 /// Returns true if requests between `eu` and `us` are halted at a gateway of `eu`.
 fn stopped(store: &mut OrderStore, follow: &Follow, seconds: u64) -> bool {
-    store.review(&region("eu"), follow, at(seconds));
+    store.review(&region("eu"), &following(follow), at(seconds));
     store.in_force().stops_pair(&region("eu"), &region("us")).is_some()
 }
 
@@ -44,9 +49,9 @@ fn orders_of_regions_that_are_not_followed_are_only_shown() {
     store.take(order(true, 10), &region("us"), at(10));
     let nobody = Follow::Regions([].into());
     assert!(!stopped(&mut store, &nobody, 10));
-    let [view] = store.views(&region("eu"), &nobody).try_into().unwrap();
+    let [view] = store.views(&region("eu"), &following(&nobody)).try_into().unwrap();
     assert!(!view.followed && !view.holds && view.order.is_stop);
-    assert!(store.views(&region("us"), &nobody)[0].holds, "our own region is followed");
+    assert!(store.views(&region("us"), &following(&nobody))[0].holds, "our own region is followed");
 }
 
 #[test]
@@ -82,7 +87,7 @@ fn the_number_of_orders_of_a_region_is_limited() {
         assert!(store.take(order, &region("eu"), at(1)));
     }
     assert_eq!(store.of_region(&region("eu")).count(), ORDERS_MAX);
-    store.review(&region("eu"), &Follow::Any, at(1));
+    store.review(&region("eu"), &following(&Follow::Any), at(1));
     assert!(
         store.in_force().stops_caller("choria=c0").is_none(),
         "the lifting order is removed first, then the oldest halt"
@@ -97,7 +102,7 @@ fn only_the_two_ends_can_take_a_link_out_of_use() {
         |to: &str, made| Order { stop: Stop::Link { with: region(to) }, ..order(true, made) };
     let mut store = OrderStore::default();
     store.take(link("us", 1), &region("ap"), at(1));
-    store.review(&region("eu"), &Follow::Any, at(1));
+    store.review(&region("eu"), &following(&Follow::Any), at(1));
     assert!(
         !store.in_force().has_disabled_links(&region("us"))
             && !store.in_force().has_disabled_links(&region("ap")),
@@ -106,10 +111,10 @@ fn only_the_two_ends_can_take_a_link_out_of_use() {
     store.take(link("eu", 1), &region("us"), at(1));
     store.take(link("us", 2), &region("eu"), at(2));
     let nobody = Follow::Regions([].into());
-    store.review(&region("eu"), &nobody, at(2));
+    store.review(&region("eu"), &following(&nobody), at(2));
     assert!(store.in_force().has_disabled_links(&region("us")));
     store.take(Order { is_stop: false, ..link("us", 3) }, &region("eu"), at(3));
-    store.review(&region("eu"), &nobody, at(3));
+    store.review(&region("eu"), &following(&nobody), at(3));
     assert!(store.in_force().has_disabled_links(&region("us")), "the other end has not lifted it");
     let ours = Stop::Link { with: region("us") };
     assert_eq!(store.holding(&ours, &region("eu")), Some(&region("us")));
@@ -120,7 +125,7 @@ fn a_halt_applies_to_callers_with_and_without_a_kind() {
     let mut store = OrderStore::default();
     let stop = Stop::Caller { caller: "choria=alice".parse().unwrap() };
     store.take(Order { stop, ..order(true, 10) }, &region("eu"), at(10));
-    store.review(&region("eu"), &Follow::Any, at(10));
+    store.review(&region("eu"), &following(&Follow::Any), at(10));
     let halted = |caller| store.in_force().stops_caller(caller).is_some();
     assert!(halted("choria=alice") && halted("alice"));
     assert!(!halted("up=alice") && !halted("bob"));

@@ -7,12 +7,22 @@ use std::{
 };
 
 use antiphon_config::Table;
-use antiphon_core::policy::{
-    Direction, Effect, Follow, Policy, RULES_MAX, Rate, RateLimits, Rule, Rules,
+use antiphon_core::{
+    RegionId,
+    policy::{
+        Direction, Effect, Follow, NodeNames, Policy, RULES_MAX, Rate, RateLimits, Rule, Rules,
+    },
 };
+use antiphon_proto::ADJACENCIES_MAX;
 use serde::Deserialize;
 
-use crate::config::selectors::{self, CallerIds};
+use crate::config::{
+    Teams,
+    core_keys::regions,
+    selectors::{self, CallerIds},
+};
+
+const OF_GATEWAY: &str = "the gateway's configuration, gateway.toml";
 
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "must be \"any\", \"none\" or a list of regions")]
@@ -29,7 +39,10 @@ pub(in crate::config) struct RawRate {
 }
 
 /// Reads a whole file. Patterns that no request can match are reported as warnings.
-pub(in crate::config) fn read(root: &Table<'_>, ids: &CallerIds) -> Policy {
+pub(in crate::config) fn read(root: &Table<'_>, ids: &CallerIds, teams: Teams) -> Policy {
+    root.misplaced(&["separate_teams"], OF_GATEWAY);
+    let defaults = teams.default_policy();
+    let carriers = regions(root, "carriers");
     let list = |direction: Direction| Rules {
         rules: rules(root, direction, ids),
         otherwise: root.section("default").get(direction.label()).or(Effect::Allow),
@@ -38,8 +51,16 @@ pub(in crate::config) fn read(root: &Table<'_>, ids: &CallerIds) -> Policy {
         export: list(Direction::Export),
         accept: list(Direction::Accept),
         transit: list(Direction::Transit),
-        limits: rates(&root.section("limits")),
-        follow_halts: follow(root),
+        limits: rates(&root.section("limits"), &defaults.limits),
+        follow_halts: follow(root).unwrap_or(defaults.follow_halts),
+        halts: root.get("halts").or(defaults.halts),
+        carriers: limited(
+            root,
+            "carriers",
+            if root.has("carriers") { carriers } else { defaults.carriers },
+        ),
+        shut_out: limited(root, "shut_out", root.each("shut_out").optional()).unwrap_or_default(),
+        nodes: nodes(root),
     }
 }
 
@@ -104,9 +125,29 @@ where
     table.parse_all(key, &table.texts(key).check(|texts| !texts.is_empty(), empty).or_default())
 }
 
-/// Returns the regions whose halts are in force here. If the key is absent, the halts of all
-/// regions are.
-fn follow(root: &Table<'_>) -> Follow {
+/// Checks that a list of regions fits into an advert.
+fn limited(
+    root: &Table<'_>,
+    key: &str,
+    regions: Option<BTreeSet<RegionId>>,
+) -> Option<BTreeSet<RegionId>> {
+    if regions.as_ref().is_some_and(|regions| regions.len() > ADJACENCIES_MAX) {
+        root.problem(key, format_args!("has more than {ADJACENCIES_MAX} regions"));
+    }
+    regions
+}
+
+fn nodes(root: &Table<'_>) -> NodeNames {
+    let names = root.get::<BTreeMap<String, Vec<String>>>("nodes").parse_keys::<RegionId>();
+    let patterns = |(region, texts): (RegionId, Vec<String>)| {
+        let patterns = root.parse_all(&format!("nodes.{region}"), &texts);
+        (region, patterns)
+    };
+    NodeNames(names.or_default().into_iter().map(patterns).collect())
+}
+
+/// Returns the regions whose halts are in force here, or `None` if the key is absent.
+fn follow(root: &Table<'_>) -> Option<Follow> {
     const KEY: &str = "follow_halts";
     let follow = root.get(KEY).try_map(|raw| match raw {
         RawFollow::Word(word) if word == "any" => Ok(Follow::Any),
@@ -116,10 +157,10 @@ fn follow(root: &Table<'_>) -> Follow {
         }
         RawFollow::Regions(names) => Ok(Follow::Regions(root.parse_all(KEY, &names))),
     });
-    follow.or_default()
+    follow.optional()
 }
 
-fn rates(table: &Table<'_>) -> RateLimits {
+fn rates(table: &Table<'_>, defaults: &RateLimits) -> RateLimits {
     let of_gateway = [
         "hops",
         "frame_bytes",
@@ -129,7 +170,7 @@ fn rates(table: &Table<'_>) -> RateLimits {
         "intake_bytes",
         "gateways",
     ];
-    table.misplaced(&of_gateway, "the gateway's configuration, gateway.toml");
+    table.misplaced(&of_gateway, OF_GATEWAY);
     let regions: BTreeMap<String, RawRate> = table.get("regions").or_default();
     let regions = regions.into_iter().filter_map(|(name, raw)| {
         let key = format!("regions.{name}");
@@ -139,6 +180,8 @@ fn rates(table: &Table<'_>) -> RateLimits {
         caller: table.get("caller").try_map(rate).optional(),
         region: table.get("region").try_map(rate).optional(),
         regions: regions.collect(),
+        answers: table.get("answers").try_map(rate).optional().or(defaults.answers),
+        events: table.get("events").try_map(rate).optional().or(defaults.events),
     }
 }
 

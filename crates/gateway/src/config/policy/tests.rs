@@ -162,7 +162,7 @@ fn an_unmatched_pattern_of_the_replaced_file_is_only_a_warning() {
 #[test]
 fn patterns_that_the_gateway_accepted_at_its_start_are_accepted_again() {
     let file = Path::new("policy.toml");
-    let unmatched = read_policy(file, UNMATCHED, &CallerIds::Any).unwrap().unmatched;
+    let unmatched = read_policy(file, UNMATCHED, &CallerIds::Any, Teams::One).unwrap().unmatched;
     let source = PolicySource { unmatched, ..PolicySource::default() };
     assert_eq!(source.read_text(file, &format!("\n{UNMATCHED}")).unwrap().unmatched.len(), 1);
     let added = UNMATCHED.replace("shell.run", "shell.stop");

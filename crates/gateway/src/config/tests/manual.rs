@@ -6,7 +6,9 @@ use std::{collections::BTreeSet, fs, path::Path};
 use antiphon_config::{File, Program};
 
 use crate::{
-    config::{CallerIds, Config, check, policy, policy_text, reloadable::is_reloadable, resolve},
+    config::{
+        CallerIds, Config, Teams, check, policy, policy_text, reloadable::is_reloadable, resolve,
+    },
     testing::Authority,
 };
 
@@ -126,7 +128,7 @@ fn the_manual_lists_exactly_the_keys_that_need_a_restart() {
 #[test]
 fn every_key_of_a_policy_is_documented() {
     let rules = "[[export]]\n[[accept]]\n[[transit]]\n";
-    let keys = keys_of(rules, |file| drop(policy::read(&file.root(), &CallerIds::Any)));
+    let keys = keys_of(rules, |file| drop(policy::read(&file.root(), &CallerIds::Any, Teams::One)));
     assert_eq!(names(&documented("policy.md")), keys);
 }
 

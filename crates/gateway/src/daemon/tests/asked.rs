@@ -21,16 +21,18 @@ impl Fabric {
              [export]\ncollectives = ['mcollective']\n[admin.answer]\n{keys}"
         );
         let file = self.authority.folder().join("gateway.toml");
-        let config::Config { core: antiphon_core::Config { answer, .. }, folders, .. } =
-            config::check_text(&file, &text).unwrap();
-        config.answer = answer;
+        let config::Config { core, folders, .. } = config::check_text(&file, &text).unwrap();
+        config.answer = core.answer;
+        config.shows_only_involved = core.shows_only_involved;
         config.folders = folders;
         Box::pin(self.start_with(config)).await;
     }
 
     async fn ask(&self, from: &str, to: &str, topic: Topic) -> Result<Value, AskFailure> {
         let body = match topic {
-            Topic::Requests => serde_json::to_vec(&RequestsQuery::default()),
+            Topic::Requests => {
+                serde_json::to_vec(&RequestsQuery { limit: 9, ..RequestsQuery::default() })
+            }
             Topic::Nodes => serde_json::to_vec(&NodesQuery::default()),
             Topic::Audit => serde_json::to_vec(&AuditQuery::default()),
             Topic::NodeChanges => serde_json::to_vec(&NodeChangesQuery::default()),
@@ -117,4 +119,27 @@ async fn only_a_gateway_of_the_same_region_may_request_a_reload() {
     assert!(refused.contains("only a gateway of its region"), "{refused}");
     let outcome = fabric.ask("eu-2", "eu-1", Topic::Reload).await.unwrap();
     assert_eq!(outcome["file"], "gateway.toml");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_region_sees_no_request_that_does_not_involve_it() {
+    let mut fabric = Fabric::of(&["us-1"]).await;
+    fabric.start_answering("eu-1", vec!["us-1"], "requests = 'involved'").await;
+    fabric.until_meshed().await;
+    let request = recorded_ping().0.to_string();
+    publish(&fabric.bus("eu"), PING, request.clone());
+    published(&fabric.bus("us"), PING).await;
+    // The request is dropped, so that it is an example in the report.
+    publish(&fabric.bus("eu"), "mcollective.broadcast.agent.secret", request);
+    fabric.start("ap-1", vec!["us-1"]).await;
+    fabric.until_meshed().await;
+    for (asker, topic, text, is_shown) in [
+        ("us-1", Topic::Requests, "alice", true),
+        ("ap-1", Topic::Requests, "alice", false),
+        ("eu-1", Topic::Report, "agent.secret", true),
+        ("ap-1", Topic::Report, "agent.secret", false),
+    ] {
+        let answer = fabric.ask(asker, "eu-1", topic).await.unwrap().to_string();
+        assert_eq!(answer.contains(text), is_shown, "{asker} {topic:?}: {answer}");
+    }
 }

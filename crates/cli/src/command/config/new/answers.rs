@@ -57,6 +57,8 @@ pub(super) struct Answers {
     pub(super) socket: PathBuf,
     /// True if the gateway only observes.
     pub(super) observe: bool,
+    /// True if other teams run the other regions.
+    pub(super) separate_teams: bool,
 }
 
 impl Answers {
@@ -132,6 +134,7 @@ impl Answers {
             seeds,
             collectives: args.collective,
             observe: args.observe,
+            separate_teams: args.separate_teams,
             folder,
         })
     }

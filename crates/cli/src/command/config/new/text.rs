@@ -36,6 +36,8 @@ impl Answers {
              gateway = {gateway_quoted}\n\
              # Forward nothing, and record what would be forwarded: antiphon observe shows it.\n\
              {observe}\n\
+             # Other teams run the other regions, so these may do less here.\n\
+             {teams}separate_teams = true\n\
              \n\
              [broker]\n\
              # All servers of this region's broker cluster, and their monitoring ports.\n\
@@ -75,6 +77,7 @@ impl Answers {
             region_quoted = quoted(region),
             gateway_quoted = quoted(gateway),
             observe = if self.observe { "observe = true" } else { "# observe = true" },
+            teams = if self.separate_teams { "" } else { "# " },
             servers = list(&self.broker),
             monitors = list(&self.monitors),
             broker_tls = if speaks_tls { tls.clone() } else { format!("# {tls}") },

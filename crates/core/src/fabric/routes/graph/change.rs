@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Edge, Graph, edges, mutual};
+use super::{Edge, Graph, carriers, edges, mutual};
 use crate::{RegionId, fabric::routes::Place};
 
 /// The difference between two versions of a graph.
@@ -41,6 +41,9 @@ impl Graph {
     ) -> bool {
         let (gateway, region, topology) = place;
         let Some(number) = self.number(gateway) else { return false };
+        if self.carriers.get(&number) != carriers::named_by(topology) {
+            return false;
+        }
         let here = topology.state.takes_frames();
         let same = |home: &RegionId| home == region;
         let Some(vertex) = self.vertices.get_mut(number) else { return false };

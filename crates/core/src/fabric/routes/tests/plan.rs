@@ -52,6 +52,7 @@ impl Plan {
                 silent: Default::default(),
                 origin_key: None,
                 grouped_replies: true,
+                carriers: Default::default(),
                 adjacencies,
                 native: BTreeSet::new(),
             };

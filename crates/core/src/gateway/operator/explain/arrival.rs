@@ -29,6 +29,9 @@ impl Gateway {
             let detail = format!("it does not accept the collective {}", head.collective);
             return refuse(DropReason::NotAccepted, detail);
         }
+        if self.intent_in(asking).policy.shuts_out(from, self.region()) {
+            return refuse(DropReason::ShutOut, format!("its policy shuts out {from}"));
+        }
         let orders = self.intent_in(asking).orders;
         let halted =
             check_halts(orders, head).and_then(|()| check_halted_pair(orders, from, self.region()));

@@ -98,6 +98,9 @@ impl Gateway {
         if !self.fabric.database.offers().any(wants) {
             return Some(Rejection::EventNotWanted);
         }
+        if routing.policy.shut_out.contains(region) {
+            return Some(Rejection::ShutOut);
+        }
         if self.is_native(region) {
             return Some(Rejection::NativelyJoined);
         }
@@ -125,7 +128,9 @@ impl Gateway {
         explanation: &Explanation,
     ) -> CandidateView {
         let (from, ours) = (&explanation.from, self.region());
-        let (accepted, detail) = if self.wants_event(subject, from) {
+        let (accepted, detail) = if self.shuts_out(from) {
+            (Err(DropReason::ShutOut), format!("its policy shuts out {from}"))
+        } else if self.wants_event(subject, from) {
             self.judge_accepted(&as_request(Direction::Accept, from, ours, subject))
         } else {
             (Err(DropReason::NotAccepted), "it does not want such events".to_owned())
