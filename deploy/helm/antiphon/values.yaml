@@ -20,6 +20,7 @@ image:
 
 collectives: [mcollective]
 transit: false
+separateTeams: false
 federation: {}
 policy: ""
 drainGrace: 25s

@@ -52,6 +52,8 @@ function antiphon::settings(String[1] $host, Enum['', '.new'] $suffix) >> Hash {
     true    => {},
     default => { 'cas' => Hash($files) },
   }
+  # Earlier releases do not know the key.
+  $teams = $antiphon::gateway::separate_teams ? { true => { 'separate_teams' => true }, default => {} }
   $defaults = {
     'fabric'   => $antiphon::gateway::fabric,
     'region'   => $region,
@@ -75,5 +77,5 @@ function antiphon::settings(String[1] $host, Enum['', '.new'] $suffix) >> Hash {
     'http'     => { 'listen' => $antiphon::gateway::http },
   }
   # At the first run, the other names do not exist before the check.
-  antiphon::merge($defaults + $policy, antiphon::with_suffix($antiphon::gateway::settings, $suffix))
+  antiphon::merge($defaults + $teams + $policy, antiphon::with_suffix($antiphon::gateway::settings, $suffix))
 }

@@ -32,6 +32,9 @@
 # @param transit
 #   Carries traffic between two other regions. Set it at all gateways of a region.
 #
+# @param separate_teams
+#   Other teams run the other regions, so these may not lift halts, read requests or carry messages.
+#
 # @param policy
 #   Which requests may leave this region, enter it and pass through it. Without a policy, all may.
 #
@@ -71,6 +74,7 @@ class antiphon::gateway (
   Optional[Antiphon::Name]                $gateway        = undef,
   Array[String[1]]                        $collectives    = ['mcollective'],
   Boolean                                 $transit        = false,
+  Boolean                                 $separate_teams = false,
   Optional[Antiphon::Policy]              $policy         = undef,
   Integer[1, 65535]                       $port           = 7440,
   String[1]                               $http           = '127.0.0.1:7442',

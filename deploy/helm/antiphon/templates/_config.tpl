@@ -45,6 +45,9 @@
   "drain" (dict "grace" $values.drainGrace)
   "http" (dict "listen" (printf "%s:%d" $values.http.listen (int $values.http.port)))
   "log" (dict "format" $values.log.format "filter" $values.log.filter) -}}
+{{- if $values.separateTeams -}}
+{{- $_ := set $config "separate_teams" true -}}
+{{- end -}}
 {{- with $values.federation -}}
 {{- $_ := set $config "federation" (dict "names" .) -}}
 {{- end -}}
