@@ -183,6 +183,8 @@ pub struct Watch {
     /// The malicious regions. Invariants do not cover their own adverts, their requests, and the
     /// requests to them.
     malicious: BTreeSet<RegionId>,
+    /// The compromised node. While there is one, no node may get a request that is for others.
+    pub(crate) bad_node: Option<Identity>,
 }
 
 impl Watch {

@@ -1,5 +1,6 @@
 //! The simulated world. It processes all events in the order of their times.
 
+mod bad_node;
 mod brokers;
 mod deliveries;
 mod dials;

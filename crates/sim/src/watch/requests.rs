@@ -44,6 +44,15 @@ pub enum Recipients {
 }
 
 impl Recipients {
+    /// Returns true if this node may get the request.
+    fn includes(&self, node: &Identity) -> bool {
+        match self {
+            Self::AllNodes | Self::Service(_) => true,
+            Self::Node(only) => only == node,
+            Self::Nodes(nodes) | Self::Federated(_, nodes) => nodes.contains(node),
+        }
+    }
+
     /// Returns the name of the agent that handles the request.
     #[must_use]
     pub fn agent(&self) -> &str {
@@ -193,6 +202,8 @@ impl Watch {
         let caller = head.caller.as_str();
         let misnamed = !self.trust.is_common()
             && self.trust.seen_as(asked.client(), region).as_deref() != Some(caller);
+        let is_stranger = |node: &&Identity| self.bad_node.is_some() && !asked.whom.includes(node);
+        let stranger = nodes.iter().find(is_stranger).cloned();
         let mut twice = Vec::new();
         for node in nodes {
             let before = if one_of_all { asked.heard.values().sum() } else { 0 };
@@ -208,6 +219,13 @@ impl Watch {
         if misnamed && !lied {
             let what = format!("{region} executed request {number} for the wrong caller, {caller}");
             self.violated(at, Invariant::Policy, what);
+        }
+        if let Some(node) = stranger {
+            self.violated(
+                at,
+                Invariant::Policy,
+                format!("{node} got request {number} of other nodes"),
+            );
         }
         if let Some(node) = twice.first() {
             let more = twice.len() - 1;

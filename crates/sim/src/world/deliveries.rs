@@ -114,6 +114,9 @@ impl World {
             return;
         }
         for node in nodes {
+            if self.watch.bad_node.as_ref() == Some(&node) {
+                self.misuse(region, &node, payload);
+            }
             let after = delay * 2 + self.chance.nodes.between(min, max);
             let (region, request) = (region.clone(), payload.clone());
             let answer = Box::new(NodeAnswer { region, node, request });
@@ -121,7 +124,7 @@ impl World {
         }
     }
 
-    fn hand_to_gateways(&mut self, gateways: Vec<Receiver>, message: Message<'_>) {
+    pub(super) fn hand_to_gateways(&mut self, gateways: Vec<Receiver>, message: Message<'_>) {
         let Message { subject, mark, payload, .. } = message;
         for (slot, connection, subscription) in gateways {
             let message = FromBroker {

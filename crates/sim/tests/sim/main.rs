@@ -4,6 +4,7 @@
 
 mod expected;
 mod folding;
+mod hostile;
 mod mixed_releases;
 mod registrations;
 mod scenarios;
