@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::{CALM, Draw, FAULTS, unspanned};
 use crate::scenario::{Scenario, Span, StepSpec, TrafficSpec};
 
-/// The longest time for which a node is disconnected. Its region misses it in several readings.
-const AWAY_MAX: Duration = Duration::from_secs(45);
+/// The time between the node's return and the end of faults, after which answers may be expected.
+const MARGIN: Duration = Duration::from_secs(1);
 
 impl Draw {
     /// Gives all regions small filters, and disconnects a node for a while. Clients of another
@@ -21,8 +21,10 @@ impl Draw {
         if let Some(region) = scenario.regions.get_mut(&to) {
             region.get_mut().monitored = None;
         }
-        let at = Span(self.chance.between(FAULTS.0, FAULTS.0 * 2));
-        let lasts = Some(Span(self.chance.between(Duration::from_secs(1), AWAY_MAX)));
+        // The node is often away for long enough that its region misses it in several readings.
+        let at = self.chance.between(FAULTS.0, FAULTS.0 + FAULTS.0 / 2);
+        let lasts = self.chance.between(MARGIN, FAULTS.1 - MARGIN - at);
+        let (at, lasts) = (Span(at), Some(Span(lasts)));
         let disconnect = Some(vec![format!("n1.{to}.example.net")]);
         scenario.step.push(unspanned(StepSpec { at, lasts, disconnect, ..StepSpec::default() }));
         let (to, every, until) = (Some(to), Span(Duration::from_secs(1)), Some(Span(CALM)));
