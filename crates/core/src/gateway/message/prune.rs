@@ -106,6 +106,8 @@ impl Gateway {
                 }
             }
             Verdict::Rejected(Rejection::OwnRegion) => true,
+            // A region that is shut out must have no influence on where requests go.
+            Verdict::Rejected(Rejection::ShutOut) => false,
             // A region that a rule or a halt refuses is named in the request's record. Other regions
             // that get no frame send no receipt.
             Verdict::Rejected(rejection) => !rejection.reason().is_local(),

@@ -4,7 +4,7 @@ use super::{
     hinted::{bench, hear, hints_of, reading},
     *,
 };
-use crate::{NodeQuery, OrderGiven, RequestView, RequestsQuery, Stop};
+use crate::{NodeQuery, OrderGiven, RequestView, RequestsQuery, Stop, model::policy::Policy};
 
 const NODE: &str = "n1.example.net";
 const SIBLING: LinkId = LinkId(2);
@@ -226,4 +226,15 @@ fn a_halt_is_recorded_if_the_filter_of_a_sibling_matched_by_chance() {
     assert_eq!(dropped(&request(&mut bench)), []);
     assert_eq!(dropped(&answer_lookup(&mut bench, false)), [DropReason::Halted]);
     assert_eq!(record(&bench).refused[0].reason, DropReason::Halted);
+}
+
+#[test]
+fn the_filter_of_a_region_that_is_shut_out_leaves_no_region_out() {
+    let mut bench = misled();
+    hear(&mut bench, hints_of(("us-1", "us"), 3, true, &[], &[]));
+    hear(&mut bench, hints_of(("ap-1", "ap"), 3, true, &[NODE], &[]));
+    let policy = Policy { shut_out: ["ap".parse().unwrap()].into(), ..Policy::default() };
+    bench.handle(Event::PolicyApplied { policy: Box::new(policy) });
+    request(&mut bench);
+    assert_eq!(sent(&bench), ["us"]);
 }
