@@ -21,6 +21,10 @@ use crate::{Lab, Options, ReadyCheck, Relayed, UpError, progress::Terminal, wait
 const NODES: usize = 10;
 /// Longest time in which the fabric must find another route after a fault.
 const PATIENCE: Duration = Duration::from_secs(15);
+/// The file in the lab's folder with the whole output of the last command that failed.
+const FAILED_OUTPUT: &str = "failed-command.log";
+/// The most lines of a command's messages in an error.
+const REASON_LINES: usize = 3;
 
 /// The error when the demonstration fails.
 #[derive(Debug, thiserror::Error)]
@@ -42,22 +46,33 @@ pub enum DemoError {
         source: std::io::Error,
     },
     /// A command failed.
-    #[error("`antiphon {command}` failed ({status}): {output}")]
+    #[error("`antiphon {command}` failed ({status}): {reason}")]
     Unexpected {
         /// The arguments of the command.
         command: String,
         /// The exit status of the command.
         status: ExitStatus,
-        /// The output of the command.
-        output: String,
+        /// The last lines of its messages.
+        reason: String,
+    },
+    /// A step failed. The files of the lab were kept.
+    #[error("the step \"{step}\" failed (the logs are in {})", folder.display())]
+    Step {
+        /// The title of the step.
+        step: &'static str,
+        /// The folder with the logs, and with the output of a command that failed.
+        folder: PathBuf,
+        /// The reason.
+        #[source]
+        source: Box<DemoError>,
     },
     /// The fabric did not behave as the demonstration expects.
     #[error("{0}")]
     Failed(String),
 }
 
-/// Runs the demonstration with this `antiphon` binary, then stops all processes and deletes the
-/// files.
+/// Runs the demonstration with this `antiphon` binary, then stops all processes. Deletes the files
+/// unless a step failed.
 ///
 /// # Errors
 /// Returns [`DemoError`] after all processes have ended.
@@ -68,25 +83,37 @@ pub async fn run(program: &Path, ready: ReadyCheck) -> Result<(), DemoError> {
         shown = show(&folder, program, ready) => shown,
         () = wait::interrupted() => Err(DemoError::Failed("interrupted".to_owned())),
     };
-    // The files are no longer needed, so an error is ignored.
-    std::fs::remove_dir_all(&folder).ok();
+    if !matches!(shown, Err(DemoError::Step { .. })) {
+        // The files are no longer needed, so an error is ignored.
+        std::fs::remove_dir_all(&folder).ok();
+    }
     shown
 }
 
 async fn show(folder: &Path, program: &Path, ready: ReadyCheck) -> Result<(), DemoError> {
-    let mut options = Options::new(&folder.join("lab"), program);
+    let dir = folder.join("lab");
+    let mut options = Options::new(&dir, program);
     options.nodes = NODES;
     options.relayed = Relayed::Links;
     options.ready = Some(ready);
-    let lab = Lab::up(&options, Arc::new(Terminal::new())).await?;
-    let stage = Stage { lab, program: program.to_owned() };
-    story::tell(stage).await
+    let failed =
+        |step, source| DemoError::Step { step, folder: dir.clone(), source: Box::new(source) };
+    let lab = match Lab::up(&options, Arc::new(Terminal::new())).await {
+        Ok(lab) => lab,
+        // No process has written a log if the lab has no folder yet.
+        Err(error) if !dir.exists() => return Err(error.into()),
+        Err(error) => return Err(failed("Start", error.into())),
+    };
+    let mut stage = Stage { lab, program: program.to_owned(), step: "" };
+    story::tell(&mut stage).await.map_err(|error| failed(stage.step, error))
 }
 
 /// The lab, and the binary that runs the commands of clients and operators.
 struct Stage {
     lab: Lab,
     program: PathBuf,
+    /// The title of the current step.
+    step: &'static str,
 }
 
 impl Stage {
@@ -103,8 +130,11 @@ impl Stage {
         if output.status.success() {
             return Ok(text);
         }
-        let all_output = text + &String::from_utf8_lossy(&output.stderr);
-        Err(DemoError::Unexpected { command, status: output.status, output: all_output })
+        let messages = String::from_utf8_lossy(&output.stderr);
+        // The reason is enough if the whole output cannot be kept.
+        std::fs::write(self.lab.dir().join(FAILED_OUTPUT), format!("{text}{messages}")).ok();
+        let reason = reason(&text, &messages);
+        Err(DemoError::Unexpected { command, status: output.status, reason })
     }
 
     /// Runs a command and parses its output as JSON.
@@ -120,5 +150,36 @@ impl Stage {
 
     fn dir(&self) -> String {
         self.lab.dir().display().to_string()
+    }
+}
+
+/// Returns in one line why a command failed: the number of replies, if it printed any as JSON, and
+/// its last messages.
+fn reason(output: &str, messages: &str) -> String {
+    let document = serde_json::from_str::<Value>(output).ok();
+    let replies = document.as_ref().and_then(|document| document.get("replies")?.as_array());
+    let replies = replies.map(|replies| format!("{} nodes answered", replies.len()));
+    // A table ends with its verdict.
+    let text = if messages.trim().is_empty() && document.is_none() { output } else { messages };
+    let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let last = lines.iter().skip(lines.len().saturating_sub(REASON_LINES)).copied();
+    let whole = format!("its output is in {FAILED_OUTPUT}");
+    let parts: Vec<&str> = replies.as_deref().into_iter().chain(last).chain([&*whole]).collect();
+    parts.join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_command_is_explained_without_its_json() {
+        let replies = vec![serde_json::json!({"sender": "n1.eu.example.net"}); 20];
+        let output = format!("{:#}", serde_json::json!({ "replies": replies }));
+        assert_eq!(
+            reason(&output, "no node of region us answered\n"),
+            "20 nodes answered; no node of region us answered; its output is in failed-command.log"
+        );
+        assert_eq!(reason("a\nb\n\nc\nd\n", ""), "b; c; d; its output is in failed-command.log");
     }
 }

@@ -19,32 +19,40 @@ fn say(text: &str) {
     println!("{text}");
 }
 
-fn title(text: &str) {
+fn title(stage: &mut Stage, text: &'static str) {
+    stage.step = text;
     say(&format!("\n== {text}"));
 }
 
-pub(super) async fn tell(mut stage: Stage) -> Result<(), DemoError> {
+pub(super) async fn tell(stage: &mut Stage) -> Result<(), DemoError> {
     title(
+        stage,
         "A fabric of three regions, each with a nats-server and two gateways, all with mutual TLS",
     );
-    show(&stage, &["regions", "--admin", &admin(&stage)]).await?;
-    show(&stage, &["topology", "--admin", &admin(&stage)]).await?;
-    title("Antiphon's own Choria client, which knows only the broker in eu, pings all nodes");
-    show_ping(&stage).await?;
-    title("A request to one node in another region");
-    directed(&stage).await?;
-    title("The state of a package on all nodes (simulated, because this is a lab)");
-    fleet(&stage, &["package", "status", "package=bash"], "ensure").await?;
-    title("Puppet is disabled on all nodes, with a reason, and enabled again");
-    fleet(&stage, &["puppet", "disable", "message=risky change"], "enabled").await?;
-    fleet(&stage, &["puppet", "status"], "disable_message").await?;
-    fleet(&stage, &["puppet", "enable"], "enabled").await?;
-    title("The links between eu and us are cut");
-    cut(&stage).await?;
-    title("The links are restored, and gateway us-1 is killed (kill -9). Two seconds later:");
-    kill(&mut stage).await?;
-    title("The outcomes of all messages");
-    accounts(&stage).await?;
+    show(stage, &["regions", "--admin", &admin(stage)]).await?;
+    show(stage, &["topology", "--admin", &admin(stage)]).await?;
+    title(
+        stage,
+        "Antiphon's own Choria client, which knows only the broker in eu, pings all nodes",
+    );
+    show_ping(stage).await?;
+    title(stage, "A request to one node in another region");
+    directed(stage).await?;
+    title(stage, "The state of a package on all nodes (simulated, because this is a lab)");
+    fleet(stage, &["package", "status", "package=bash"], "ensure").await?;
+    title(stage, "Puppet is disabled on all nodes, with a reason, and enabled again");
+    fleet(stage, &["puppet", "disable", "message=risky change"], "enabled").await?;
+    fleet(stage, &["puppet", "status"], "disable_message").await?;
+    fleet(stage, &["puppet", "enable"], "enabled").await?;
+    title(stage, "The links between eu and us are cut");
+    cut(stage).await?;
+    title(
+        stage,
+        "The links are restored, and gateway us-1 is killed (kill -9). Two seconds later:",
+    );
+    kill(stage).await?;
+    title(stage, "The outcomes of all messages");
+    accounts(stage).await?;
     say("\nAll processes have ended. To keep a fabric running: antiphon lab up --dir DIR");
     Ok(())
 }
