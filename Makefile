@@ -186,9 +186,12 @@ fuzz: ## test: Fuzz the readers of untrusted bytes and stored files (FUZZ_TARGET
 	CARGO="$(CARGO)" tests/fuzz/run $(FUZZ_SECONDS) $(FUZZ_TARGETS)
 
 .PHONY: test-causes
-test-causes: ## test: Make 20 faults in running fabrics: `antiphon check` must name the cause of each first
+# The second part runs the tests of `antiphon check` with the nats-server of Debian, whose pages differ.
+test-causes: ## test: Make faults in running fabrics: `antiphon check` must name the cause of each first
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && $(CARGO) test --locked --workspace --test workspace -- --ignored causes:: --nocapture
+	NATS_SERVER="$$(.ci/nats-server --debian)" || { [ $$? = 77 ]; exit; }; export NATS_SERVER \
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test workspace -- real::doctor::
 
 .PHONY: test-rules test-deploy test-vault deploy-readme
 test-rules: ## package: Test the alert rules for Prometheus
