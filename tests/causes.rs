@@ -1,4 +1,4 @@
-//! Makes 20 common faults, one by one, in running fabrics. For each, `antiphon check` must name the
+//! Makes common faults, one by one, in running fabrics. For each, `antiphon check` must name the
 //! cause in its first line.
 //!
 //! Takes some minutes: `make test-causes`.
@@ -50,5 +50,14 @@ async fn the_cause_comes_first_if_each_region_has_its_own_ca() {
     .await;
     certificates::callers_without_an_entry(&mut bench).await;
     processes::all_seeds_down(&mut bench).await;
+    bench.end();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes a minute: make test-causes"]
+async fn slow_lines_and_an_expired_ca_are_not_blamed_on_gateways_or_brokers() {
+    let mut bench = Bench::up(|options| options.relayed = Relayed::Links).await;
+    processes::behind_a_slow_line(&mut bench).await;
+    certificates::ca_expires(&mut bench).await;
     bench.end();
 }

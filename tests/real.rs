@@ -38,6 +38,7 @@ mod shown;
 mod strangers;
 mod tasks;
 mod upgrade;
+mod verdicts;
 
 use antiphon_tests::Fabric;
 

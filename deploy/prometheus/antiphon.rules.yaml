@@ -261,6 +261,26 @@ groups:
         annotations:
           summary: 'The {{ $labels.certificate }} certificate of gateway {{ $labels.gateway }} expires within a day'
           description: '{{ $value | humanizeDuration }} are left, less than a twenty-fourth of its lifetime. When it expires, its connections are closed.'
+      - alert: AntiphonCaEndsSoon
+        expr: |-
+          (antiphon_ca_expiry_timestamp_seconds - time() < 30 * 86400)
+          * on (instance, job) group_left (fabric, region, gateway) antiphon_info
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The CA {{ $labels.ca }} of gateway {{ $labels.gateway }} expires within a month, or has expired'
+          description: 'Every certificate below it becomes invalid with it. antiphon identity dependents lists what still needs it.'
+      - alert: AntiphonCaEnds
+        expr: |-
+          (antiphon_ca_expiry_timestamp_seconds{needed="true"} - time() < 86400)
+          * on (instance, job) group_left (fabric, region, gateway) antiphon_info
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Gateway {{ $labels.gateway }} needs the CA {{ $labels.ca }}, which expires within a day, or has expired'
+          description: 'Without it, links, the broker connection or callers are refused. antiphon status shows what it is used for.'
       - alert: AntiphonCertificateNotRenewed
         expr: |-
           (antiphon_alarms{kind="certificate-not-renewed"} > 0)

@@ -659,6 +659,48 @@ tests:
             exp_annotations:
               summary: 'Gateway eu-1 refuses its renewed link certificate'
               description: 'The old one stays in use. antiphon status shows the file and the reason.'
+  - name: AntiphonCaEndsSoon
+    # One CA has a month and half an hour left at first, the other a year.
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="eu-1:7442", job="antiphon", fabric="acme", region="eu", gateway="eu-1", version="0.1.0", incarnation="7"}'
+        values: '1+0x60'
+      - series: 'antiphon_ca_expiry_timestamp_seconds{instance="eu-1:7442", job="antiphon", ca="CN=old", needed="false"}'
+        values: '2593800+0x60'
+      - series: 'antiphon_ca_expiry_timestamp_seconds{instance="eu-1:7442", job="antiphon", ca="CN=new", needed="true"}'
+        values: '31536000+0x60'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: AntiphonCaEndsSoon
+        exp_alerts: []
+      - eval_time: 45m
+        alertname: AntiphonCaEndsSoon
+        exp_alerts:
+          - exp_labels: {ca: CN=old, needed: 'false', fabric: acme, gateway: eu-1, instance: 'eu-1:7442', job: antiphon, region: eu, severity: warning}
+            exp_annotations:
+              summary: 'The CA CN=old of gateway eu-1 expires within a month, or has expired'
+              description: 'Every certificate below it becomes invalid with it. antiphon identity dependents lists what still needs it.'
+  - name: AntiphonCaEnds
+    # Both CAs have a day and half an hour left at first. The gateway needs only one of them.
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="eu-1:7442", job="antiphon", fabric="acme", region="eu", gateway="eu-1", version="0.1.0", incarnation="7"}'
+        values: '1+0x60'
+      - series: 'antiphon_ca_expiry_timestamp_seconds{instance="eu-1:7442", job="antiphon", ca="CN=old", needed="false"}'
+        values: '88200+0x60'
+      - series: 'antiphon_ca_expiry_timestamp_seconds{instance="eu-1:7442", job="antiphon", ca="CN=acme", needed="true"}'
+        values: '88200+0x60'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: AntiphonCaEnds
+        exp_alerts: []
+      - eval_time: 40m
+        alertname: AntiphonCaEnds
+        exp_alerts:
+          - exp_labels: {ca: CN=acme, needed: 'true', fabric: acme, gateway: eu-1, instance: 'eu-1:7442', job: antiphon, region: eu, severity: critical}
+            exp_annotations:
+              summary: 'Gateway eu-1 needs the CA CN=acme, which expires within a day, or has expired'
+              description: 'Without it, links, the broker connection or callers are refused. antiphon status shows what it is used for.'
   - name: AntiphonRevocationsOld
     # One list is due after ten minutes, that of another CA is not.
     interval: 1m

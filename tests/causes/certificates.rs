@@ -2,7 +2,8 @@
 
 use std::{fs, time::Duration};
 
-use antiphon_lab::{names::FABRIC, pki::Profile};
+use antiphon_lab::{http, names::FABRIC, pki::Profile, wait};
+use antiphon_tests::run;
 
 use crate::causes::bench::{Bench, Original};
 
@@ -87,4 +88,28 @@ pub(crate) async fn callers_without_an_entry(bench: &mut Bench) {
     bench.names("a [[vouch.callers]] entry is missing", &words).await;
     original.restore();
     bench.start_again("eu-1");
+}
+
+/// The fabric's CA expires, while all certificates are valid for another year.
+pub(crate) async fn ca_expires(bench: &mut Bench) {
+    let pki = bench.fabric.lab.pki();
+    let (ca, gateway) = (pki.ca().display().to_string(), bench.fabric.lab.gateway("eu-1").unwrap());
+    let (admin, metrics) = (gateway.admin(), gateway.http());
+    let dependents = run(&["identity", "dependents", &ca, "--admin", &admin]).await;
+    let text = String::from_utf8_lossy(&dependents.stdout);
+    assert_eq!(dependents.status.code(), Some(2), "{dependents:?}");
+    assert!(text.contains("eu-2") && text.contains("certificate for links"), "{text}");
+
+    pki.renew_ca(Duration::from_secs(15)).unwrap();
+    let shown = wait::until(Duration::from_secs(60), async || {
+        let status = run(&["status", "--admin", &admin]).await;
+        let text = String::from_utf8_lossy(&status.stdout).into_owned();
+        text.contains("problem: the CA CN=Antiphon lab CA expired at").then_some(())
+    });
+    assert!(shown.await.is_some(), "status names the CA");
+    let page = http::get(metrics, "/metrics").await.unwrap().body;
+    let row = "antiphon_ca_expiry_timestamp_seconds{ca=\"CN=Antiphon lab CA\",needed=\"true\"}";
+    assert!(page.contains(row), "{page}");
+    let words = ["IDENT-005 problem: the CA CN=Antiphon lab CA expired at"];
+    bench.names_with("the CA has expired", &["--admin", &admin, "--no-ping"], &words).await;
 }

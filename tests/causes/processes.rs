@@ -1,9 +1,9 @@
 //! Faults of gateways' processes, hosts and networks.
 
-use std::{path::PathBuf, process::Command};
+use std::{path::PathBuf, process::Command, time::Duration};
 
-use antiphon_lab::{ports, process::Process};
-use antiphon_tests::program;
+use antiphon_lab::{ports, process::Process, relay::Direction, wait};
+use antiphon_tests::{program, run};
 
 use crate::causes::bench::Bench;
 
@@ -91,4 +91,26 @@ pub(crate) async fn all_seeds_down(bench: &mut Bench) {
     let words = ["the seed", "of us-1 does not answer", "refused"];
     bench.names_with("all seeds are down", &["--admin", &admin], &words).await;
     bench.start_again("eu-1");
+}
+
+/// Every round trip between the regions takes 7 s. All gateways must still get to answer.
+pub(crate) async fn behind_a_slow_line(bench: &mut Bench) {
+    bench.settle().await;
+    let delay = |delay| {
+        for relay in bench.fabric.lab.link_relays("eu", "us") {
+            relay.set_delay(Direction::Forward, delay);
+            relay.set_delay(Direction::Backward, delay);
+        }
+    };
+    delay(Duration::from_millis(3500));
+    let admin = bench.fabric.lab.gateway("eu-1").unwrap().admin();
+    let mut last = String::new();
+    let answered = wait::until(Duration::from_secs(120), async || {
+        let output = run(&["check", "--no-ping", "-o", "short", "--admin", &admin]).await;
+        last = String::from_utf8_lossy(&output.stdout).into_owned();
+        let is_blamed = ["MEMB-016 ", "E2E-004 "].iter().any(|code| last.contains(code));
+        (last.contains("LINK-013 warning") && !is_blamed).then_some(())
+    });
+    assert!(answered.await.is_some(), "{last}");
+    delay(Duration::ZERO);
 }

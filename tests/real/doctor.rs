@@ -167,7 +167,10 @@ async fn a_configuration_is_tried_before_the_first_start() {
     // The gateways that run do not trust the CA of the new one.
     let rejected = pre_of_foreign_ca(&fabric, &config).await;
     assert!(codes(&rejected).contains("PRE-012"), "{rejected:#}");
-    assert!(rejected.to_string().contains("'CN=Foreign CA', to [link] tls.ca"), "{rejected:#}");
+    assert!(
+        rejected.to_string().contains("'CN=Foreign CA', the CA of us-2, to [link] tls.ca"),
+        "{rejected:#}"
+    );
 
     // The check also finds an expired certificate.
     let profile = Profile::gateway("lab", "us", "us-2").lasting(Duration::from_secs(1));

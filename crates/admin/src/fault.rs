@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::{find::usable_gateways, line::LineFault};
-use crate::{UnappliedConfig, Use};
+use crate::{CaInUse, UnappliedConfig, Use};
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,6 +28,8 @@ pub enum Fault<'a> {
     NotActive(GatewayState),
     /// A certificate of the gateway expires soon, or has expired.
     CertificateExpires { of: Use, left: Duration, stage: ExpiryStage },
+    /// A CA that the gateway uses expires soon, or has expired.
+    CaExpires { used: CaInUse<'a>, left: Duration, stage: ExpiryStage },
     /// The certificate of a peer is in its last day. The link closes when it expires.
     PeerCertificateExpires { peer: &'a GatewayId, left: Duration },
     /// The files of a certificate have changed, and cannot be used.
@@ -108,6 +110,7 @@ impl Fault<'_> {
             | Self::NotJoined
             | Self::NotActive(_)
             | Self::CertificateExpires { .. }
+            | Self::CaExpires { .. }
             | Self::PeerCertificateExpires { .. }
             | Self::CertificateUnused { .. }
             | Self::RevocationListExpired { .. }
@@ -131,6 +134,7 @@ impl Fault<'_> {
     pub fn severity(&self) -> Severity {
         match self {
             Self::CertificateExpires { stage, .. } => (*stage).into(),
+            Self::CaExpires { used, stage, .. } if used.needed => (*stage).into(),
             // A failing renewal becomes a problem when half of the time that was left has passed.
             Self::NotRenewed { lasted, left, .. } if lasted >= left => Severity::Problem,
             Self::BrokerDown { .. }
@@ -145,6 +149,7 @@ impl Fault<'_> {
                 | Alarm::MisplacedGateway { .. },
             ) => Severity::Problem,
             Self::NotActive(_)
+            | Self::CaExpires { .. }
             | Self::PeerCertificateExpires { .. }
             | Self::CertificateUnused { .. }
             | Self::NotRenewed { .. }

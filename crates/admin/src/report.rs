@@ -2,6 +2,7 @@
 //!
 //! Reports of other releases and of archives must stay readable, so new fields need defaults.
 
+mod authorities;
 mod certificates;
 mod files;
 mod links;
@@ -16,7 +17,8 @@ use antiphon_core::{Alarm, RegionId, RegionPaths, Snapshot};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    certificates::*, files::*, links::*, policy::*, settings::*, troubles::*, trust::*,
+    authorities::*, certificates::*, files::*, links::*, policy::*, settings::*, troubles::*,
+    trust::*,
 };
 use crate::nodes::NodeCounts;
 
@@ -63,6 +65,10 @@ pub struct Daemon {
     /// Number of certificates and statements that were rejected, by place and kind. The places are
     /// `link`, `advert`, `gossip`, `beacon`, and `caller` for requests that our region would sign.
     pub refusals: BTreeMap<String, BTreeMap<String, u64>>,
+    /// Number of connections to the port for links that ended before they presented a certificate,
+    /// such as health checks.
+    #[serde(default)]
+    pub anonymous_connections: u64,
     /// Number of requests that were signed for callers of regions with another CA, by region.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub vouched: BTreeMap<RegionId, u64>,

@@ -6,9 +6,13 @@
 //! is reported once, by the check that finds its cause. `docs/checks.md` is generated from the same
 //! values.
 
+mod addresses;
+mod authorities;
 mod broker;
 mod callers;
 mod collectives;
+mod coverage;
+mod dial_advice;
 pub mod docs;
 pub mod document;
 mod end_to_end;
@@ -20,6 +24,7 @@ mod identity;
 mod joined;
 pub mod junit;
 mod links;
+mod losses;
 mod membership;
 mod monitors;
 mod neighbours;
@@ -30,6 +35,7 @@ mod policy;
 pub mod preflight;
 mod quorum;
 mod refused;
+mod revocation;
 mod routing;
 mod runtime;
 mod selectors;
@@ -90,9 +96,12 @@ pub struct Category {
 
 /// All checks, in the order of the documentation.
 pub const CATEGORIES: &[Category] = &[
-    Category { name: "identity", checks: &[identity::CHECKS, shared_roots::CHECKS] },
+    Category {
+        name: "identity",
+        checks: &[identity::CHECKS, revocation::CHECKS, shared_roots::CHECKS],
+    },
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },
-    Category { name: "links", checks: &[links::CHECKS] },
+    Category { name: "links", checks: &[links::CHECKS, addresses::CHECKS] },
     Category { name: "routing", checks: &[routing::CHECKS] },
     Category { name: "broker", checks: &[broker::CHECKS, monitors::CHECKS] },
     Category {
@@ -139,11 +148,17 @@ pub fn all() -> impl Iterator<Item = &'static Check> {
     CATEGORIES.iter().flat_map(Category::checks)
 }
 
-/// Runs all checks for a running fabric.
+/// Runs all checks for a running fabric. A check is good only if it has seen everything: if a
+/// gateway did not answer, those that read its report have no result.
 #[must_use]
 pub fn run(evidence: &Evidence) -> Vec<Answer> {
+    let silent = coverage::silent_gateways(evidence);
     let answer = |check: &'static Check| match check.test {
-        Test::Running(test) => Some(Answer { check, outcome: test(evidence) }),
+        Test::Running(test) => {
+            let outcome = test(evidence);
+            let gap = silent.clone().filter(|_| !outcome.independent);
+            Some(Answer { check, outcome: outcome.lacking(gap) })
+        }
         Test::Preflight(_) => None,
     };
     all().filter_map(answer).collect()

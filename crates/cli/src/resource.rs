@@ -4,6 +4,7 @@
 pub mod audit;
 pub(crate) mod certificates;
 pub mod collectives;
+pub mod dependents;
 pub mod document;
 pub mod drops;
 pub mod events;

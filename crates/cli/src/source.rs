@@ -5,6 +5,7 @@ pub mod archive;
 pub(crate) mod arrivals;
 pub(crate) mod node_changes;
 pub mod nodes;
+pub(crate) mod patience;
 pub mod reach;
 pub mod target;
 pub mod view;
@@ -152,6 +153,13 @@ pub(crate) fn stopped(report: &Report, region: Option<&RegionId>) -> Vec<Silent>
         .collect()
 }
 
+/// Returns the other gateways of a report's region that have not left.
+pub(crate) fn siblings(report: &Report) -> Vec<Target> {
+    let mut siblings = others(report);
+    siblings.retain(|target| target.region == report.core.region);
+    siblings
+}
+
 /// Returns the gateway of a report and the others that have not left, or only those of one region.
 pub(crate) fn gateways(report: &Report, region: Option<&RegionId>) -> Vec<Target> {
     let mut gateways = others(report);
@@ -169,8 +177,10 @@ pub(crate) async fn query_all(
     patience: Duration,
 ) -> Result<Archive, Failure> {
     let own = asked.clone().report().await?;
-    let (mut reports, silent) = ask_others(asked, &own, |asked, target| async move {
-        asked.ask(&target, &ReportQuery, patience).await
+    let (mut reports, silent) = ask_others(asked, &own, |asked, target| {
+        let round_trip = patience::first_hop(&own.core, &target.gateway);
+        let patience = patience::with_travel(patience, round_trip);
+        async move { asked.ask(&target, &ReportQuery, patience).await }
     })
     .await?;
     let first = own.core.gateway.clone();

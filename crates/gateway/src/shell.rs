@@ -141,6 +141,8 @@ pub(crate) struct State {
     troubles: Troubles,
     one_way: OneWayPeers,
     trust: TrustFacts,
+    /// The value of [`OwnCertificates::loads`] when `trust` was collected.
+    trust_loads: u64,
     expiry: Expiry,
     rates: Rates,
     reach: Reach,

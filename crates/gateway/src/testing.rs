@@ -140,6 +140,8 @@ pub(crate) fn report() -> Report {
             life: Duration::from_secs(365 * 86_400),
             renewals: 0,
             refused: None,
+            issuers: Vec::new(),
+            trusted: Vec::new(),
         }],
         ..antiphon_admin::Daemon::default()
     };

@@ -16,7 +16,7 @@ use crate::names::Names;
 use crate::peer::PeerIdentity;
 use crate::pem;
 use crate::statement::{SignError, Signer};
-use crate::trust::{Authority, Purpose, TrustBundle, TrustError};
+use crate::trust::{Authority, IssuingCa, Purpose, TrustBundle, TrustError};
 use crate::validity::Validity;
 pub use files::{CredentialFiles, KeyAccess};
 
@@ -227,6 +227,13 @@ impl Credentials {
     pub fn issuer(&self, now: UnixTime) -> Option<Authority<'_>> {
         let intermediates = self.chain().get(1..).unwrap_or_default();
         self.trust.issuer_of(self.certificate(), intermediates, now)
+    }
+
+    /// Returns the CAs above the certificate that its file or the bundle contains, beginning with
+    /// its issuer. Includes those that have expired.
+    #[must_use]
+    pub fn issuers(&self) -> Vec<IssuingCa> {
+        self.trust.issuers(self.chain())
     }
 
     /// Returns a signer for statements that uses the certificate's key.

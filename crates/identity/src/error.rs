@@ -3,10 +3,13 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use rustls::pki_types::UnixTime;
+use rustls::pki_types::{ServerName, UnixTime};
 use rustls::{CertificateError, OtherError};
 
 use crate::date::Date;
+
+/// The expected name in the error of rustls that carries an [`IdentityError::UnknownRegion`].
+const ANY_REGION: &str = "region.invalid";
 
 /// The reason why a certificate does not prove that its holder is a member of the fabric.
 ///
@@ -23,10 +26,18 @@ pub enum IdentityError {
         /// The message of the parser.
         detail: String,
     },
-    /// The certificate, or one of its issuers, has expired.
+    /// The certificate has expired. After a TLS handshake, it may also be one of its issuers.
     #[error("certificate expired at {not_after}")]
     Expired {
         /// The last second in which it was valid.
+        not_after: Date,
+    },
+    /// A CA above the certificate has expired.
+    #[error("certificate depends on the CA {ca}, which expired at {not_after}")]
+    CaExpired {
+        /// The CA's subject.
+        ca: String,
+        /// The last second in which the CA was valid.
         not_after: Date,
     },
     /// The certificate, or one of its issuers, is not valid yet.
@@ -123,7 +134,7 @@ impl IdentityError {
         match self {
             Self::NoCertificate => "no-client-certificate",
             Self::Malformed { .. } => "malformed-certificate",
-            Self::Expired { .. } => "expired",
+            Self::Expired { .. } | Self::CaExpired { .. } => "expired",
             Self::NotYetValid { .. } => "not-yet-valid",
             Self::Untrusted { .. } => "untrusted",
             Self::Revoked => "revoked",
@@ -194,6 +205,11 @@ impl IdentityError {
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
                 Self::WrongUsage { wanted: "its use on this side of the connection" }
             }
+            CertificateError::NotValidForNameContext { expected, presented }
+                if expected.to_str() == ANY_REGION =>
+            {
+                Self::UnknownRegion { presented: presented.concat() }
+            }
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                 Self::WrongHost { detail: reason.to_string() }
             }
@@ -212,13 +228,19 @@ impl IdentityError {
     pub(crate) fn into_rustls(self, now: UnixTime) -> rustls::Error {
         let reason = match self {
             Self::NoCertificate => return rustls::Error::NoCertificatesPresented,
-            Self::Expired { not_after } => {
+            Self::Expired { not_after } | Self::CaExpired { not_after, .. } => {
                 CertificateError::ExpiredContext { time: now, not_after: not_after.0 }
             }
             Self::NotYetValid { not_before } => {
                 CertificateError::NotValidYetContext { time: now, not_before: not_before.0 }
             }
             Self::Revoked => CertificateError::Revoked,
+            // The peer gets the alert `BadCertificate`, which distinguishes a missing name from a
+            // missing CA.
+            Self::UnknownRegion { presented } => CertificateError::NotValidForNameContext {
+                expected: ServerName::try_from(ANY_REGION).expect("the constant is a DNS name"),
+                presented: vec![presented],
+            },
             other => CertificateError::Other(OtherError(Arc::new(other))),
         };
         rustls::Error::InvalidCertificate(reason)

@@ -43,5 +43,5 @@ pub use rustls::pki_types::{CertificateDer, UnixTime};
 pub use statement::{
     Context, SignError, Signature, Signer, Statement, StatementVerifier, VerifyError,
 };
-pub use trust::{Authority, OtherCas, Purpose, Revocation, TrustBundle, TrustError};
+pub use trust::{Authority, IssuingCa, OtherCas, Purpose, Revocation, TrustBundle, TrustError};
 pub use validity::Validity;

@@ -13,6 +13,7 @@ use crate::date::Date;
 use crate::pem;
 use crate::validity::Validity;
 use hierarchy::Hierarchy;
+pub use issuers::IssuingCa;
 pub use purpose::Purpose;
 use regions::{FileCas, RegionCas};
 pub use revocation::Revocation;
@@ -20,6 +21,7 @@ use revocation::RevocationLists;
 
 mod chain;
 mod hierarchy;
+mod issuers;
 mod purpose;
 mod regions;
 mod revocation;

@@ -34,6 +34,8 @@ const BACKDATE: Duration = Duration::from_secs(3600);
 
 /// A certificate authority with its key, stored in a folder.
 pub struct Pki {
+    /// The Common Name of the CA.
+    name: String,
     folder: PathBuf,
     issuer: Issuer<'static, KeyPair>,
 }
@@ -66,20 +68,26 @@ impl Pki {
     pub fn create_named(folder: &Path, name: &str) -> Result<Self, PkiError> {
         fs::create_dir_all(folder).map_err(|source| PkiError::write(folder, source))?;
         let key = key::generate()?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![
-            KeyUsagePurpose::DigitalSignature,
-            KeyUsagePurpose::KeyCertSign,
-            KeyUsagePurpose::CrlSign,
-        ];
-        set_validity(&mut params, BACKDATE, VALIDITY);
+        let params = ca_params(name, VALIDITY);
         let named = |source| PkiError::Certificate { name: "ca".to_owned(), source };
         let certificate = params.self_signed(&key).map_err(named)?;
         write_secret(&folder.join("ca-key.pem"), &key.serialize_pem())?;
         write(&folder.join("ca.pem"), &certificate.pem())?;
-        Ok(Self { folder: folder.to_owned(), issuer: Issuer::new(params, key) })
+        Ok(Self {
+            folder: folder.to_owned(),
+            name: name.to_owned(),
+            issuer: Issuer::new(params, key),
+        })
+    }
+
+    /// Replaces the CA's certificate by one with the same name and key that expires after this time.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be written.
+    pub fn renew_ca(&self, lifetime: Duration) -> Result<(), PkiError> {
+        let named = |source| PkiError::Certificate { name: "ca".to_owned(), source };
+        let certificate = ca_params(&self.name, lifetime).self_signed(self.issuer.key());
+        write(&self.ca(), &certificate.map_err(named)?.pem())
     }
 
     /// Returns the path of the CA's certificate (PEM).
@@ -144,6 +152,19 @@ impl Pki {
         write_secret(&files.key, &key.serialize_pem())?;
         write(&files.certificate, &certificate.pem())
     }
+}
+
+fn ca_params(name: &str, lifetime: Duration) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![
+        KeyUsagePurpose::DigitalSignature,
+        KeyUsagePurpose::KeyCertSign,
+        KeyUsagePurpose::CrlSign,
+    ];
+    set_validity(&mut params, BACKDATE, lifetime);
+    params
 }
 
 fn set_validity(params: &mut CertificateParams, age: Duration, left: Duration) {

@@ -113,8 +113,8 @@ pub fn list<T: ToString>(texts: impl IntoIterator<Item = T>) -> String {
 /// that repeat the text before them.
 #[must_use]
 pub fn reason(text: &str) -> String {
-    let is_address = |word: &&str| !word.starts_with("https://") && !word.starts_with("http://");
-    let words: Vec<&str> = text.split_whitespace().filter(is_address).collect();
+    let words = text.split_whitespace().filter(|word| !word.starts_with(LIBRARY_MANUALS));
+    let words: Vec<&str> = words.collect();
     let text = words.join(" ");
     let mut parts: Vec<&str> = Vec::new();
     for part in text.trim_end_matches(':').split(": ") {
@@ -125,6 +125,8 @@ pub fn reason(text: &str) -> String {
     parts.join(": ").replace(RUSTLS_EOF, "closed unexpectedly")
 }
 
+/// The start of the links in the errors of libraries.
+const LIBRARY_MANUALS: &str = "https://docs.rs/";
 /// The message of rustls if a peer closes the connection without ending the TLS session.
 const RUSTLS_EOF: &str = "peer closed connection without sending TLS close_notify";
 
@@ -141,6 +143,7 @@ mod tests {
                  https://docs.rs/rustls/latest/rustls/manual/_03_howto/index.html#unexpected-eof",
                 "data connection: closed unexpectedly",
             ),
+            ("http://nats:8222/: no answer", "http://nats:8222/: no answer"),
             ("dial: no answer: no answer", "dial: no answer"),
             ("us-1.example.net:7440: refused", "us-1.example.net:7440: refused"),
             ("", ""),

@@ -219,8 +219,18 @@ class Year:
         ap.helm("test", "antiphon")
         until(
             "the checks of the brokers succeed",
-            lambda: set(re.findall(r"^(\S+) +good", ap.antiphon(0, "check", check=False).stdout, re.M)) >= SEEN,
+            lambda: passed_in("ap", ap.antiphon(0, "check", "-o", "json", check=False).stdout) >= SEEN,
         )
+
+
+def passed_in(region: str, document: str) -> set[str]:
+    """Returns the codes of the checks that found no fault, and lack only other regions than this one."""
+    return {
+        check["code"]
+        for check in json.loads(document or "{}").get("checks", [])
+        if check["state"] == "good"
+        or ("(the rest: " in check["result"] and not re.search(rf"\b{region}\b", check["not_checked"]))
+    }
 
 
 def uids(region):

@@ -7,14 +7,15 @@ use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, Snapshot};
 use antiphon_identity::{ExpiryStage, Lifetime};
 
 use super::Fault;
-use crate::{Daemon, Report, Use};
+use crate::{CaSetting, Daemon, Report, Use};
 
 impl Report {
     /// Returns all faults, in the order in which `antiphon status` shows those of one severity.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault<'_>> {
         let Self { core, daemon, at, .. } = self;
-        let mut faults = Vec::new();
+        // An expired CA explains most other faults.
+        let mut faults: Vec<_> = self.ca_faults().collect();
         faults.extend((!core.broker.up).then_some(Fault::BrokerDown {
             lasted: core.broker.since,
             reason: daemon.troubles.broker.as_deref(),
@@ -49,13 +50,26 @@ impl Report {
         let duplicates = daemon.nodes.map_or(0, |nodes| nodes.duplicates);
         faults.extend((duplicates > 0).then_some(Fault::DuplicateNodes(duplicates)));
         faults.extend(region_faults(core));
-        faults.extend(self.alarms().map(Fault::Alarm));
+        let expired = self.rejects_beacons();
+        let is_explained = |alarm: &&Alarm| expired && matches!(alarm, Alarm::TwoClusters { .. });
+        faults.extend(self.alarms().filter(|alarm| !is_explained(alarm)).map(Fault::Alarm));
         faults
     }
 
     /// Returns the alarms of the state machine, and the subscriptions that the broker denies.
     pub fn alarms(&self) -> impl Iterator<Item = &Alarm> {
         self.core.alarms.iter().map(|view| &view.alarm).chain(&self.daemon.denied)
+    }
+
+    /// Returns true if a CA for links that the gateway needs has expired. The gateway then rejects
+    /// the beacons that this CA proves, which looks as if its broker did not receive them.
+    #[must_use]
+    pub fn rejects_beacons(&self) -> bool {
+        self.cas_in_use().iter().any(|used| {
+            let for_links = used.issued.contains(&Use::Link)
+                || used.trusted_in.contains(&CaSetting::Beside(Use::Link));
+            for_links && used.needed && used.ca.not_after < self.at
+        })
     }
 
     /// Returns the number of messages that were dropped on their way between regions in the last
@@ -75,6 +89,13 @@ impl Report {
         let policy = is_unread.then_some(Fault::PolicyNotApplied(&policy.file));
         let orders = files.orders_problem.as_deref().map(Fault::OrdersNotStored);
         [config, policy, orders].into_iter().flatten()
+    }
+
+    fn ca_faults(&self) -> impl Iterator<Item = Fault<'_>> {
+        self.cas_in_use().into_iter().filter_map(|used| {
+            let stage = used.expiry_stage(self.at)?;
+            Some(Fault::CaExpires { left: used.ca.not_after.saturating_sub(self.at), used, stage })
+        })
     }
 
     fn expiry(&self, of: Use, lifetime: Lifetime) -> Option<Fault<'_>> {

@@ -6,6 +6,8 @@ use antiphon_identity::Lifetime;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::AuthorityFacts;
+
 /// The gateway's certificate for links.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CertificateFacts {
@@ -83,6 +85,14 @@ pub struct OwnCertificate {
     /// The reason why the current content of the files is not used, with the name of the file;
     /// `None` if it is used.
     pub refused: Option<String>,
+    /// The CAs above it that the gateway's files contain, beginning with its issuer. Empty if they
+    /// contain none, and from gateways of 0.1.0.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub issuers: Vec<AuthorityFacts>,
+    /// The CAs in the `ca` file beside it. Only for the admin port and vouching: the others are in
+    /// [`TrustFacts`](super::TrustFacts).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trusted: Vec<AuthorityFacts>,
 }
 
 impl OwnCertificate {

@@ -6,6 +6,7 @@ use std::{
 };
 
 use antiphon_core::RegionId;
+use antiphon_identity::{Authority, Date, TrustBundle};
 use serde::{Deserialize, Serialize};
 
 /// The CAs and keys that this gateway trusts.
@@ -84,6 +85,10 @@ pub struct CallerFacts {
     /// proves callers too.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub open_roots: BTreeSet<String>,
+    /// The subjects of the CAs for which `crl` has a revocation list. `None`: the release does not
+    /// report them, or the files cannot be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revocation_lists: Option<BTreeSet<String>>,
 }
 
 /// A CA.
@@ -98,4 +103,25 @@ pub struct AuthorityFacts {
     pub not_after: Duration,
     /// The same as a date, RFC 3339.
     pub not_after_date: String,
+}
+
+impl AuthorityFacts {
+    /// Returns the CAs of a bundle, ordered by name.
+    #[must_use]
+    pub fn of_bundle(bundle: &TrustBundle) -> Vec<Self> {
+        let mut all: Vec<_> = bundle.authorities().map(Self::from).collect();
+        all.sort();
+        all
+    }
+}
+
+impl From<Authority<'_>> for AuthorityFacts {
+    fn from(ca: Authority<'_>) -> Self {
+        Self {
+            name: ca.name.to_owned(),
+            fingerprint: ca.fingerprint.to_string(),
+            not_after: Duration::from_secs(ca.validity.not_after.as_secs()),
+            not_after_date: Date(ca.validity.not_after).to_string(),
+        }
+    }
 }

@@ -123,6 +123,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon identity show gateway.pem", "its holder and expiry date"),
     ("antiphon identity verify --config gateway.toml", "by configured CA and names"),
     ("antiphon identity verify us-1.pem --config gateway.toml", "another gateway's"),
+    ("antiphon identity dependents old-ca.pem", "before you remove a CA"),
     ("antiphon identity enrol --config gateway.toml", "uses its [identity.vault]"),
     ("antiphon sim playbook update.yaml --nodes eu=200,us=200 --fail 3%", ""),
     ("antiphon sim run simulations/three-regions.toml", ""),

@@ -6,9 +6,9 @@ use antiphon_admin::{Fault, Report};
 use antiphon_core::{Alarm, DropReason};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test,
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage,
     evidence::{LAST_HOUR, RECENT, accepts_frames, is_recent, percent},
-    joined,
+    joined, losses,
 };
 use crate::output::human;
 
@@ -179,7 +179,10 @@ fn unsteady(evidence: &Evidence) -> Outcome {
     });
     let findings = lost.map(|report| {
         let since = human::span(report.core.broker.since);
-        Finding::warning(format!("{} was reconnected {since} ago", report.core.gateway))
+        Finding::warning(format!(
+            "{} lost its broker connection, and reconnected {since} ago",
+            report.core.gateway
+        ))
     });
     Outcome::of(findings, evidence.gateways_asked())
 }
@@ -192,9 +195,11 @@ fn payloads(evidence: &Evidence) -> Outcome {
     let findings = smaller.map(|(report, size)| {
         let (size, largest) = (human::bytes(*size), human::bytes(largest));
         let region = &report.core.region;
-        Finding::warning(format!("{size} in region {region}, {largest} elsewhere"))
+        Finding::warning(format!(
+            "max_payload of the broker is {size} in region {region}, but {largest} elsewhere"
+        ))
     });
-    Outcome::of(findings, human::bytes(largest))
+    Outcome::of(findings, human::bytes(largest)).lacking(coverage::without_broker(evidence))
 }
 
 fn may_subscribe(evidence: &Evidence) -> Outcome {
@@ -211,7 +216,7 @@ fn denied(evidence: &Evidence, wanted: &str) -> Outcome {
         let (gateway, region) = (&report.core.gateway, &report.core.region);
         (operation == wanted).then(|| {
             let next = Advice::hint("allow ").value(operation).words(" on ").value(subject);
-            Finding::problem(format!("{gateway} may not {operation} on {subject}"))
+            Finding::problem(format!("{gateway} may not {operation} on {subject} at its broker"))
                 .next(next.words(" at the broker of region ").value(region))
         })
     });
@@ -219,9 +224,14 @@ fn denied(evidence: &Evidence, wanted: &str) -> Outcome {
     let dropped = dropped.filter(|(_, dropped)| dropped.reason == DropReason::PublishDenied);
     let dropped = dropped.filter(|_| wanted == "publish").map(|(report, dropped)| {
         let (gateway, subject) = (&report.core.gateway, &dropped.subject);
-        Finding::problem(format!("{gateway} may not publish on {subject}"))
+        Finding::problem(format!("{gateway} may not publish on {subject} at its broker"))
     });
-    Outcome::of(alarms.chain(dropped), "nothing was denied")
+    let unlisted = losses::unlisted(evidence, |reason| {
+        wanted == "publish" && reason == DropReason::PublishDenied
+    });
+    let findings =
+        alarms.chain(dropped).chain(unlisted.map(|drops| Finding::problem(drops.text())));
+    Outcome::of(findings, "nothing was denied").lacking(coverage::without_broker(evidence))
 }
 
 fn slow(evidence: &Evidence) -> Outcome {
@@ -231,19 +241,22 @@ fn slow(evidence: &Evidence) -> Outcome {
     });
     let findings = cut.map(|(report, last)| {
         let ago = human::span(report.at.saturating_sub(last));
-        Finding::warning(format!("{} was cut off {ago} ago", report.core.gateway))
+        Finding::warning(format!(
+            "the broker disconnected {} {ago} ago, because it read too slowly",
+            report.core.gateway
+        ))
     });
     Outcome::of(findings, "none")
 }
 
 fn intake(evidence: &Evidence) -> Outcome {
-    shares(evidence, "of the memory for messages from the broker is in use", |report| {
+    shares(evidence, "of its memory for messages from the broker", |report| {
         (report.daemon.broker.intake_bytes, report.daemon.settings.intake_bytes_max)
     })
 }
 
 fn unconfirmed(evidence: &Evidence) -> Outcome {
-    shares(evidence, "of what may be unconfirmed is", |report| {
+    shares(evidence, "of its limit for messages that the broker has not confirmed", |report| {
         (report.core.broker.unconfirmed, report.daemon.settings.publish_messages_max)
     })
 }
@@ -255,7 +268,7 @@ fn shares(evidence: &Evidence, what: &str, of: fn(&Report) -> (u64, u64)) -> Out
     };
     let high = evidence.reports().filter(|report| share(report) > SHARE_WARNING);
     let findings = high.map(|report| {
-        Finding::warning(format!("{}: {}% {what}", report.core.gateway, share(report)))
+        Finding::warning(format!("{} uses {}% {what}", report.core.gateway, share(report)))
     });
     let most = evidence.reports().map(share).max().unwrap_or_default();
     Outcome::of(findings, format!("{most}% at most"))
@@ -264,9 +277,11 @@ fn shares(evidence: &Evidence, what: &str, of: fn(&Report) -> (u64, u64)) -> Out
 fn beacons(evidence: &Evidence) -> Outcome {
     let mut findings = Vec::new();
     let mut pairs = 0;
+    let is_new =
+        |report: &Report| !report.core.broker.up || report.core.broker.since < BEACONS_HEARD;
     for report in evidence.reports() {
         let core = &report.core;
-        if !core.broker.up || core.broker.since < BEACONS_HEARD {
+        if is_new(report) || report.rejects_beacons() {
             continue;
         }
         let siblings = core.gateways.iter().filter(|member| member.region == core.region);
@@ -283,15 +298,24 @@ fn beacons(evidence: &Evidence) -> Outcome {
             if !core.siblings.contains(&sibling.gateway) {
                 let (gateway, other) = (&core.gateway, &sibling.gateway);
                 findings.push(Finding::problem(format!(
-                    "{gateway} does not receive the beacon of {other}"
+                    "{gateway} does not hear {other} on its broker, so the two may use separate clusters"
                 )));
             }
         }
     }
-    if pairs == 0 {
-        return Outcome::inapplicable(
-            "no two gateways of one region were connected for long enough",
-        );
-    }
-    Outcome::of(findings, "all do")
+    let outcome = match pairs {
+        0 => Outcome::inapplicable("no region has two gateways"),
+        _ => Outcome::of(findings, "all do"),
+    };
+    let has_sibling = |Report { core, .. }: &Report| {
+        core.gateways
+            .iter()
+            .any(|member| member.region == core.region && member.gateway != core.gateway)
+    };
+    let gap = |lacks: fn(&Report) -> bool, why| {
+        coverage::gateways(evidence, |report| has_sibling(report) && lacks(report), why)
+    };
+    outcome
+        .lacking(gap(is_new, "not connected to the broker for the last 30 s"))
+        .lacking(gap(Report::rejects_beacons, "beacons are rejected, because a CA has expired"))
 }

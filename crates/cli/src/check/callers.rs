@@ -6,7 +6,7 @@ use antiphon_admin::{AuthorityFacts, Report, VouchedFacts};
 use antiphon_core::RegionId;
 
 use super::{
-    Advice, Evidence, Finding, Outcome,
+    Advice, Evidence, Finding, Outcome, coverage,
     facts::{Pair, Proof},
 };
 use crate::output::human;
@@ -50,7 +50,13 @@ pub(super) fn accepted(evidence: &Evidence) -> Outcome {
         finding.next(rejected.advice())
     });
     let all: BTreeSet<&str> = cas.values().flatten().map(|ca| ca.fingerprint.as_str()).collect();
-    Outcome::of(findings, format!("{} everywhere", human::count(all.len() as u64, "CA")))
+    Outcome::of(findings, format!("{} everywhere", human::count(all.len() as u64, "CA"))).lacking(
+        coverage::gateways(
+            evidence,
+            |report| report.daemon.trust.broker.is_empty(),
+            "without TLS to the broker, the CA of nodes and callers is not known",
+        ),
+    )
 }
 
 /// Returns true if nodes of the second region reject callers of the first.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::RegionId;
 
-use super::{Advice, Evidence, Finding, Outcome, facts::Pair};
+use super::{Advice, Evidence, Finding, Outcome, coverage, facts::Pair};
 use crate::output::human;
 
 /// Returns the number of nodes in each collective, by region. Each node is given as its region,
@@ -23,7 +23,9 @@ fn count<'a>(
 /// observe.
 fn exports(evidence: &Evidence) -> BTreeMap<&str, BTreeSet<&str>> {
     let mut exports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for view in evidence.reports().flat_map(|report| &report.core.regions) {
+    let lost = coverage::lost_regions(evidence);
+    let views = evidence.reports().flat_map(|report| &report.core.regions);
+    for view in views.filter(|view| !lost.contains(&view.region)) {
         let collectives = view.collectives.iter().chain(&view.observed).map(String::as_str);
         exports.entry(view.region.as_str()).or_default().extend(collectives);
     }
@@ -56,10 +58,6 @@ fn unexported(evidence: &Evidence) -> Vec<Unexported<'_>> {
 
 /// Reports regions with nodes in a collective that other regions export and they do not.
 pub(super) fn exported(evidence: &Evidence) -> Outcome {
-    let nodes = count(evidence.nodes_of_brokers());
-    if nodes.is_empty() {
-        return Outcome::unknown("no broker listed its nodes");
-    }
     let findings =
         unexported(evidence).into_iter().map(|Unexported { region, collective, nodes }| {
             let nodes = human::count(nodes, "node");
@@ -71,21 +69,36 @@ pub(super) fn exported(evidence: &Evidence) -> Outcome {
                 .value(region);
             Finding::warning(text).next(next)
         });
-    let count = nodes.values().flat_map(BTreeMap::values).sum();
-    Outcome::of(findings, human::count(count, "node"))
+    // Only the broker knows the nodes in a collective that the gateways do not export.
+    let exports = exports(evidence);
+    let all: BTreeSet<&str> = exports.values().flatten().copied().collect();
+    let unlisted = exports.iter().filter_map(|(region, ours)| {
+        let missing = coverage::names(all.difference(ours))?;
+        (!ours.is_empty() && !coverage::is_listed(evidence, region))
+            .then(|| format!("{region} ({missing})"))
+    });
+    let unlisted = coverage::regions(unlisted).map(|regions| {
+        format!(
+            "collectives of other regions are not exported in {regions}, and it is not known \
+             whether nodes there are in them: run antiphon check there"
+        )
+    });
+    let outcome = Outcome::of(findings, human::count(exports.len() as u64, "region"));
+    outcome.lacking(unlisted).lacking(coverage::unknown_exports(evidence)).independent()
 }
 
 /// Reports regions whose nodes are all in other collectives than the tested client.
 pub(super) fn shared(evidence: &Evidence) -> Outcome {
     let collective = evidence.client.collective.as_str();
     if collective.is_empty() {
-        return Outcome::inapplicable("no client's configuration: --client FILE");
+        return Outcome::inapplicable("needs a client's configuration: --client FILE")
+            .independent();
     }
     let nodes = count(evidence.nodes());
     let (of_brokers, exports) = (count(evidence.nodes_of_brokers()), exports(evidence));
     // If only gateways list the nodes, those in collectives that are not exported are missing.
     let is_complete = |region: &str| {
-        of_brokers.contains_key(region)
+        (of_brokers.contains_key(region) && coverage::is_listed(evidence, region))
             || exports.get(region).is_some_and(|ours| ours.contains(collective))
     };
     let others = nodes.iter().filter(|(region, collectives)| {
@@ -97,7 +110,16 @@ pub(super) fn shared(evidence: &Evidence) -> Outcome {
             "all nodes of region {region} are in collective {theirs}, and the client asks {collective}"
         ))
     });
-    Outcome::of(findings, collective)
+    // A region that exports nothing only carries the traffic of others.
+    let unseen = evidence.region_names().into_iter().map(RegionId::as_str).filter(|region| {
+        let has_nodes = nodes
+            .get(region)
+            .is_some_and(|ours| ours.contains_key(collective) || is_complete(region));
+        !has_nodes && !exports.get(region).is_some_and(BTreeSet::is_empty)
+    });
+    let unseen = coverage::regions(unseen)
+        .map(|names| format!("no node of {names} is known to be in {collective}"));
+    Outcome::of(findings, collective).lacking(unseen).independent()
 }
 
 /// Returns the regions that only observe a collective.

@@ -19,17 +19,21 @@ antiphon check --pre --config gateway.toml      # before a gateway's first start
 
 | result | meaning | exit code |
 |---|---|---|
-| good | the expected state, which is the title of the check | 0 |
+| good | the expected state, which is the title of the check, holds everywhere | 0 |
 | warning | worth a look | 0; 1 with `--strict` |
 | problem | something does not work | 2 |
-| unknown | data for this check is missing; the result names it | 0 |
+| unknown | no fault was found, but the check could not look at everything; the result names what is missing | 0 |
+| skipped | the check concerns something that this fabric does not use, or needs an option | 0 |
+
+If a gateway does not answer, MEMB-016 warns, and every check that reads its report is unknown. In JSON, `complete` is
+false if any check lacks something, and a skipped check has the state `unknown`.
 
 Faults come first, the most severe at the top. Among equals, causes come before their consequences: repair the first
 one, and check again.
 
-`--all-monitors` also queries the monitoring ports in other regions, so that the checks of brokers' servers, such as
-BROK-012, cover them too. Your machine then connects to any address that the gateways of these regions name: use it only
-if you trust them.
+The checks of brokers' servers, such as BROK-012, are unknown for other regions. Run the command there too, or add
+`--all-monitors`. Your machine then connects to any address that the gateways of these regions name: use it only if you
+trust them.
 
 ## All checks
 

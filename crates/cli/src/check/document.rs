@@ -28,6 +28,10 @@ pub struct Document<'a> {
     /// The worst state of all checks. Unknown ones do not count.
     #[schemars(extend("enum" = [State::Good, State::Warning, State::Problem]))]
     verdict: State,
+    /// True if every check that applies has looked at everything. Otherwise the verdict covers only
+    /// a part of the fabric: see `not_checked` of the checks.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    complete: bool,
     /// The number of checks that are good.
     good: u64,
     /// The number of checks without a result.
@@ -98,6 +102,10 @@ struct Check<'a> {
     state: State,
     /// The result in one line, for people: what was found or checked, or why the result is unknown.
     result: String,
+    /// The part that the check could not look at, for people. Null if nothing is missing: then the state
+    /// `unknown` means that the check does not apply.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    not_checked: Option<&'a str>,
     /// The findings, the worst first; empty if there are none.
     findings: Vec<Finding<'a>>,
     /// The place in the manual that explains the check: a file, # and a heading.
@@ -131,6 +139,7 @@ pub fn document(checked: &Checked) -> Document<'_> {
         gateway: &checked.gateway,
         before_start: checked.preflight,
         verdict: states.filter(|state| *state != State::Unknown).max().unwrap_or(State::Good),
+        complete: checked.answers.iter().all(|answer| answer.outcome.gap().is_none()),
         good: checked.count(State::Good),
         unknown: checked.count(State::Unknown),
         warnings: checked.count(State::Warning),
@@ -154,6 +163,7 @@ fn check(answer: &Answer) -> Check<'_> {
         title: check.title,
         state: outcome.state(),
         result: outcome.line(),
+        not_checked: outcome.gap(),
         findings: findings.collect(),
         anchor: check.anchor(),
     }

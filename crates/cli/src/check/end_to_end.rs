@@ -1,13 +1,19 @@
 //! Checks that nodes of one region answer clients of another.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, callers, collectives,
+    Advice, Check, Evidence, Finding, Outcome, Test, callers, collectives, coverage,
     facts::{Pair, Proof},
     quorum, refused,
 };
-use crate::output::{CommandLine, human};
+use crate::{
+    output::{CommandLine, human},
+    source::patience,
+};
 
 /// Time without an answer after which Choria's discovery with a sliding window ends.
 const WINDOW: Duration = Duration::from_millis(300);
@@ -18,9 +24,9 @@ const OBSTACLES_SHOWN: usize = 3;
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "E2E-001",
-        title: "Nodes of every region answer clients of every region",
+        title: "Nodes of every other region answer the tested clients",
         meaning: "A client in one region sent a discovery ping, and none of the known nodes of \
-                  another region answered.",
+                  another region answered. (E2E-003 names the regions without a tested client.)",
         next: Advice::hint(
             "run antiphon drops at the gateways of both regions, then look at the nodes' logs \
              (trust, clock)",
@@ -29,7 +35,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "E2E-002",
-        title: "All known nodes answer",
+        title: "All known nodes answer the tested clients",
         meaning: "Only some of the known nodes of a region answered a discovery ping from another \
                   region.",
         next: Advice::hint("run antiphon ping --names in both regions, and compare the lists"),
@@ -120,7 +126,7 @@ fn unpinged(evidence: &Evidence) -> Outcome {
     let why = evidence.client.obstacles.iter().take(OBSTACLES_SHOWN).map(String::as_str);
     let why: Vec<&str> = why.collect();
     let separator = if why.is_empty() { "" } else { ": " };
-    Outcome::unknown(format!("no pair could be pinged{separator}{}", why.join("; ")))
+    Outcome::unknown(format!("no pair could be pinged{separator}{}", why.join("; "))).independent()
 }
 
 /// Returns the pairs that were pinged, without those whose silence another check explains.
@@ -140,7 +146,27 @@ fn untested(evidence: &Evidence) -> Outcome {
         1 => format!("{} only observes {collective}", human::list(observing)),
         _ => format!("{} only observe {collective}", human::list(observing)),
     };
-    Outcome::unknown(format!("no node can answer clients of other regions: {why}"))
+    Outcome::unknown(format!("no node can answer clients of other regions: {why}")).independent()
+}
+
+/// Adds to a result the regions whose nodes could not answer the clients that sent pings.
+fn of_pings(evidence: &Evidence, outcome: Outcome) -> Outcome {
+    let clients: BTreeSet<&str> = pinged(evidence).map(|(pair, ..)| pair.from.as_str()).collect();
+    let tested: BTreeSet<String> = tested(evidence).map(|(pair, ..)| way(pair)).collect();
+    let pairs = evidence.pairs.iter().filter(|pair| clients.contains(pair.from.as_str()));
+    let untested = coverage::names(pairs.map(way).filter(|way| !tested.contains(way)));
+    let gap = untested.map(|ways| format!("no ping could test the nodes for {ways}"));
+    outcome.lacking(gap).independent()
+}
+
+/// Returns the shortest round trip on the links between two regions, if they have any.
+fn round_trip(evidence: &Evidence, pair: &Pair) -> Option<Duration> {
+    let links = evidence.links().filter(|(report, link)| {
+        report.core.region.as_str() == pair.from
+            && link.region.as_str() == pair.to
+            && link.rtt.is_some()
+    });
+    links.map(|(_, link)| patience::round_trip(link)).min()
 }
 
 fn answered(evidence: &Evidence) -> Outcome {
@@ -151,9 +177,18 @@ fn answered(evidence: &Evidence) -> Outcome {
     let silent = tested.iter().filter(|(_, nodes, ..)| *nodes == 0);
     let findings = silent.map(|(pair, _, known, _)| {
         let known = human::count(known.unwrap_or_default(), "node");
-        Finding::problem(format!("{}: none of {known} answered", way(pair)))
+        let Pair { from, to, .. } = pair;
+        let text = format!("none of the {known} of region {to} answered a ping from region {from}");
+        let limit = evidence.client.discovery_timeout;
+        let Some(slow) = round_trip(evidence, pair).filter(|round_trip| *round_trip >= limit)
+        else {
+            return Finding::problem(text);
+        };
+        let (slow, limit) = (human::round_trip(slow), human::span(limit));
+        Finding::problem(format!("{text} within {limit}: a round trip there takes {slow}"))
+            .next("raise discovery_timeout in the clients' configuration, or see docs/networks.md")
     });
-    Outcome::of(findings, human::count(tested.len() as u64, "pair"))
+    of_pings(evidence, Outcome::of(findings, human::count(tested.len() as u64, "pair")))
 }
 
 /// Returns true if another check reports why the nodes did not answer.
@@ -172,39 +207,51 @@ fn complete(evidence: &Evidence) -> Outcome {
     }
     let known = tested.iter().filter_map(|(pair, nodes, known, _)| Some((pair, *nodes, (*known)?)));
     let known: Vec<_> = known.collect();
-    if known.is_empty() {
-        return Outcome::unknown("it is not known which nodes there are");
-    }
+    let unlisted =
+        tested.iter().filter(|(_, _, known, _)| known.is_none()).map(|(pair, ..)| &pair.to);
+    let unlisted = coverage::regions(unlisted.collect::<BTreeSet<_>>());
+    let unlisted =
+        unlisted.map(|names| format!("it is not known which nodes there are in {names}"));
+    // E2E-001 reports these.
+    let silent = known.iter().any(|(_, nodes, _)| *nodes == 0);
+    let silent =
+        silent.then(|| "the nodes of a region did not answer at all: see E2E-001".to_owned());
     let some = known.iter().filter(|(_, nodes, known)| *nodes > 0 && nodes < known);
     let findings = some.map(|(pair, nodes, known)| {
-        Finding::warning(format!("{}: {nodes} of {known} nodes answered", way(pair)))
+        let Pair { from, to, .. } = pair;
+        Finding::warning(format!(
+            "only {nodes} of the {known} nodes of region {to} answered a ping from region {from}"
+        ))
     });
     let answers: u64 = known.iter().map(|(_, nodes, _)| nodes).sum();
-    Outcome::of(findings, human::count(answers, "answer"))
+    let outcome = Outcome::of(findings, human::count(answers, "answer"));
+    of_pings(evidence, outcome.lacking(unlisted).lacking(silent))
 }
 
 fn proven(evidence: &Evidence) -> Outcome {
-    let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for pair in &evidence.pairs {
-        let how = match &pair.proof {
-            Proof::Ping { .. } | Proof::Silence { .. } => continue,
-            Proof::Probe { .. } | Proof::ProbeLost { .. } => {
-                "by a probe between gateways".to_owned()
-            }
-            Proof::Nothing { reason } => format!("not at all ({reason})"),
-        };
-        groups.entry(how).or_default().push(way(pair));
-    }
     if evidence.pairs.is_empty() {
         return unpinged(evidence);
     }
-    let pings = human::count(pinged(evidence).count() as u64, "pair");
-    if groups.is_empty() {
-        return Outcome::good(pings);
+    let (mut probed, mut untested) = (Vec::new(), BTreeMap::<&str, Vec<String>>::new());
+    for pair in &evidence.pairs {
+        match &pair.proof {
+            Proof::Ping { .. } | Proof::Silence { .. } => {}
+            Proof::Probe { .. } | Proof::ProbeLost { .. } => probed.push(way(pair)),
+            Proof::Nothing { reason } => untested.entry(reason).or_default().push(way(pair)),
+        }
     }
-    let others = groups.iter().map(|(how, pairs)| format!("{how}: {}", pairs.join(", ")));
-    let others = others.collect::<Vec<_>>().join("; ");
-    Outcome::unknown(format!("{pings} by a ping; {others}"))
+    let probed = coverage::names(probed).map(|ways| {
+        format!(
+            "only the route, but no node, was tested for {ways}: run antiphon check with a client \
+             in each region"
+        )
+    });
+    let untested = untested.into_iter().map(|(reason, ways)| {
+        Some(format!("nothing was tested for {} ({reason})", coverage::names(ways)?))
+    });
+    let pings = pinged(evidence).count() as u64;
+    let good = if pings == 0 { String::new() } else { human::count(pings, "pair") };
+    untested.fold(Outcome::good(good).lacking(probed), Outcome::lacking).independent()
 }
 
 fn probes(evidence: &Evidence) -> Outcome {
@@ -221,15 +268,24 @@ fn probes(evidence: &Evidence) -> Outcome {
                 tried += 1;
                 let trace = CommandLine::new("antiphon trace").value(&pair.to);
                 let next = Advice::run_line(trace, " ", "at a gateway of ").value(&pair.from);
-                Some(Finding::problem(format!("{}: {reason}", way(pair))).next(next))
+                Some(
+                    Finding::problem(format!(
+                        "a probe from region {} to region {} failed: {reason}",
+                        pair.from, pair.to
+                    ))
+                    .next(next),
+                )
             }
             Proof::Ping { .. } | Proof::Silence { .. } | Proof::Nothing { .. } => None,
         })
         .collect();
+    let untried = evidence.pairs.iter().filter(|pair| matches!(pair.proof, Proof::Nothing { .. }));
+    let untried =
+        coverage::names(untried.map(way)).map(|ways| format!("no probe could be sent for {ways}"));
     if tried == 0 {
-        return Outcome::inapplicable("no probe was sent");
+        return Outcome::inapplicable("no probe was sent").lacking(untried).independent();
     }
-    Outcome::of(findings, human::count(tried, "pair"))
+    Outcome::of(findings, human::count(tried, "pair")).lacking(untried).independent()
 }
 
 fn copies(evidence: &Evidence) -> Outcome {
@@ -237,9 +293,9 @@ fn copies(evidence: &Evidence) -> Outcome {
         return untested(evidence);
     }
     let copies = &evidence.client.copies;
-    let finding =
-        (!copies.is_empty()).then(|| Finding::problem(human::list(copies.iter().take(5))));
-    Outcome::of(finding, "none does")
+    let finding = coverage::names(copies)
+        .map(|nodes| Finding::problem(format!("{nodes} answered one ping more than once")));
+    of_pings(evidence, Outcome::of(finding, "none does"))
 }
 
 fn in_time(evidence: &Evidence) -> Outcome {
@@ -249,9 +305,12 @@ fn in_time(evidence: &Evidence) -> Outcome {
     let late = pinged(evidence).filter(|(.., slowest)| *slowest * 2 > limit);
     let findings = late.map(|(pair, _, _, slowest)| {
         let (slowest, limit) = (human::round_trip(slowest), human::span(limit));
-        Finding::warning(format!("{}: {slowest} of {limit}", way(pair)))
+        let Pair { from, to, .. } = pair;
+        Finding::warning(format!(
+            "nodes of region {to} took {slowest} to answer region {from}, and discovery waits only {limit}"
+        ))
     });
-    Outcome::of(findings, format!("{} at most", human::round_trip(slowest)))
+    of_pings(evidence, Outcome::of(findings, format!("{} at most", human::round_trip(slowest))))
 }
 
 /// Uses the answers to pings, if there are any, and the round trips of links.
@@ -268,7 +327,10 @@ fn window(evidence: &Evidence) -> Outcome {
     }
     let far = slowest.iter().filter(|(_, took)| **took > WINDOW);
     let findings = far.map(|(way, took)| {
-        let text = format!("{way} takes {}", human::round_trip(*took));
+        let text = format!(
+            "answers for {way} take {}, so discovery with a sliding window misses them",
+            human::round_trip(*took)
+        );
         match evidence.client.discovery_window {
             true => Finding::problem(text),
             false => Finding::warning(text),
@@ -280,11 +342,17 @@ fn window(evidence: &Evidence) -> Outcome {
 
 fn client(evidence: &Evidence) -> Outcome {
     let Some(origin) = &evidence.client.origin else {
-        return Outcome::inapplicable("no client's configuration: --client FILE");
+        return Outcome::inapplicable("needs a client's configuration: --client FILE")
+            .independent();
     };
     let findings = evidence.client.errors.iter().map(|(region, error)| {
-        let place = if region.is_empty() { String::new() } else { format!("in region {region}: ") };
-        Finding::problem(format!("{place}{error}"))
+        let place = if region.is_empty() { String::new() } else { format!(" in region {region}") };
+        Finding::problem(format!("the client{place} cannot send requests: {error}"))
     });
-    Outcome::of(findings, origin.as_str())
+    // No client is tried at a broker that its gateways cannot reach.
+    let away = evidence.pairs.iter().any(|pair| evidence.broker_is_away(&pair.from));
+    let untried = away && pinged(evidence).next().is_none();
+    let untried =
+        untried.then(|| "the client may not have been tried, because a broker is down".to_owned());
+    Outcome::of(findings, origin.as_str()).lacking(untried).independent()
 }

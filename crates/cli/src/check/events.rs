@@ -6,7 +6,9 @@ use antiphon_core::NodeEventsConfig;
 use antiphon_wire::EventKind;
 
 use super::{
-    Advice, Check, Evidence, Outcome, Test, neighbours::differences, policy::unknown_regions,
+    Advice, Check, Evidence, Outcome, Test,
+    neighbours::{differences, unreported},
+    policy::unknown_regions,
 };
 use crate::output::human;
 
@@ -42,6 +44,7 @@ fn exchanged(evidence: &Evidence) -> Outcome {
         Some(format!("send {} and receive {}{from}", kinds(send), kinds(&receive.kinds)))
     });
     Outcome::of(findings, "all do")
+        .lacking(unreported(evidence, |settings| settings.events.is_none()))
 }
 
 fn kinds(kinds: &BTreeSet<EventKind>) -> String {

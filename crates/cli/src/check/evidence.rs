@@ -14,7 +14,7 @@ use super::{
     Finding,
     facts::{ClientFacts, Pair, ServerFacts},
 };
-use crate::source::nodes::FabricNodes;
+use crate::source::{nodes::FabricNodes, patience};
 
 /// Age up to which drops and policy refusals count as recent.
 pub(super) const RECENT: Duration = Duration::from_secs(300);
@@ -75,6 +75,16 @@ impl Evidence {
         let is_own =
             move |asked: &&GatewayAnswer| asked.local || Some(&asked.report.core.region) == region;
         self.asked.iter().filter(is_own)
+    }
+
+    /// Returns the servers of a region's broker that were asked.
+    pub(super) fn servers_of(&self, region: &str) -> impl Iterator<Item = &ServerFacts> {
+        self.servers.iter().filter(move |server| server.region == region)
+    }
+
+    /// Returns the longest round trip that any gateway has measured on a link.
+    pub(crate) fn slowest_round_trip(&self) -> Duration {
+        self.links().map(|(_, link)| patience::round_trip(link)).max().unwrap_or_default()
     }
 
     /// Returns the region, collective and identity of each connected node, as brokers list them.

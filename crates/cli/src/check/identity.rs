@@ -5,35 +5,29 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{AuthorityFacts, CallerFacts, Fault, Report, Severity, Use};
+use antiphon_admin::{Fault, Report, Severity, Use};
 use antiphon_core::Alarm;
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, callers,
+    Advice, Check, Evidence, Finding, Outcome, Test, authorities, callers, dial_advice,
     evidence::{LAST_HOUR, is_recent},
 };
-use crate::output::human;
-
-/// Remaining lifetime below which a CA is reported. Replacing a CA takes time.
-const AUTHORITY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
+use crate::{output::human, resource::certificates};
 
 /// Time within which a refusal is repeated if its cause lasts, because gateways dial again and
 /// adverts are sent again.
 const REPEATED: Duration = Duration::from_secs(180);
 
-/// Hexadecimal digits of a key that messages show, enough to distinguish keys.
-const KEY_SHOWN: usize = 16;
-
 pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-001",
         title: "Certificates of gateways are renewed in time",
-        meaning: "A gateway's certificate expires within 30 days, and less than a sixth of its \
-                  lifetime is left. Renewal is due at a third of the lifetime or earlier, so it \
+        meaning: "A gateway's certificate for links, the broker, the admin port or vouching expires \
+                  within 30 days, and less than a sixth of its lifetime is left. Renewal is due at a third of the lifetime or earlier, so it \
                   has failed or does not run. A link does not outlive the certificates on its two \
                   sides: when the certificate expires, the gateway leaves the fabric. A gateway \
                   notices renewed files and uses them without a restart.",
-        next: Advice::hint("renew the certificate and the key that [link] tls names"),
+        next: Advice::hint("renew it; antiphon status -o json names its file"),
         test: Test::Running(soon),
     },
     Check {
@@ -42,7 +36,7 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "A gateway's certificate has expired, or expires within a day and less than a \
                   twenty-fourth of its lifetime is left. Without a new one the gateway cannot set \
                   up any link.",
-        next: Advice::hint("renew the certificate and the key that [link] tls names now"),
+        next: Advice::hint("renew it now; antiphon status -o json names its file"),
         test: Test::Running(at_once),
     },
     Check {
@@ -52,7 +46,7 @@ pub(super) const CHECKS: &[Check] = &[
                   others. During a rollover of the CA this is normal: the new CA is added \
                   everywhere before the first certificate that it signed is used.",
         next: Advice::hint("give all gateways the same CAs in [link] tls.ca"),
-        test: Test::Running(link_authorities),
+        test: Test::Running(authorities::of_links),
     },
     Check {
         code: "IDENT-004",
@@ -71,21 +65,24 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "IDENT-005",
         title: "Trusted CAs are valid for another month",
-        meaning: "A CA certificate in a bundle expires within a month, or has expired. Every \
-                  certificate that it signed becomes invalid with it.",
+        meaning: "A CA that a gateway trusts, or that is above one of its certificates, expires \
+                  within 30 days or has expired. Every certificate below it becomes invalid with \
+                  it. From the last day on, this is a problem, unless the CA is only left over \
+                  beside a newer one.",
         next: Advice::hint(
-            "add the new CA to every bundle, then renew certificates, then remove the old CA",
+            "add a new CA to every bundle, renew the certificates, then remove the old CA: \
+             docs/certificates.md#change-the-ca",
         ),
-        test: Test::Running(ending_authorities),
+        test: Test::Running(authorities::expiring),
     },
     Check {
         code: "IDENT-006",
         title: "No link was refused within the last hour",
         meaning: "A gateway refused a link, because the other side did not prove that it belongs to \
                   the fabric: its certificate comes from another CA, names another fabric or no \
-                  known region, or has expired. Either a gateway is misconfigured, or another \
-                  program connects to the port. After a repair, the finding stays for an hour, \
-                  with the time of the last refusal.",
+                  known region, or has expired. Or a dial reached the wrong gateway. Health checks \
+                  and other connections without a certificate do not count. After a repair, the \
+                  finding stays for an hour, with the time of the last refusal.",
         next: Advice::hint("correct the certificate, [link] tls.ca, or [identity] cas or names"),
         test: Test::Running(refused_links),
     },
@@ -124,7 +121,7 @@ pub(super) const CHECKS: &[Check] = &[
                   A region that cannot verify a caller refuses the caller's requests, whatever the \
                   rule allows.",
         next: Advice::hint("use the same ca and issuers in [policy] callers of every region"),
-        test: Test::Running(verified_callers),
+        test: Test::Running(authorities::of_callers),
     },
     Check {
         code: "IDENT-011",
@@ -186,8 +183,12 @@ fn shared(evidence: &Evidence) -> Outcome {
 
 /// Describes each CA that is bound to several regions.
 pub(super) fn shared_cas(cas: &BTreeMap<String, BTreeSet<String>>) -> impl Iterator<Item = String> {
-    cas.iter()
-        .map(|(ca, regions)| format!("{ca} speaks for several regions: {}", human::list(regions)))
+    cas.iter().map(|(ca, regions)| {
+        format!(
+            "the CA {ca} may issue certificates for gateways of several regions: {}",
+            human::list(regions)
+        )
+    })
 }
 
 fn unused(evidence: &Evidence) -> Outcome {
@@ -198,6 +199,9 @@ fn unused(evidence: &Evidence) -> Outcome {
 fn renewals(evidence: &Evidence) -> Outcome {
     let findings = evidence.findings(|fault| matches!(fault, Fault::NotRenewed { .. }));
     let asking = evidence.reports().filter(|report| report.daemon.enrolment.is_some()).count();
+    if asking == 0 {
+        return Outcome::inapplicable("no gateway has [identity.vault]");
+    }
     Outcome::of(findings, format!("asked by {}", human::count(asking as u64, "gateway")))
 }
 
@@ -210,104 +214,30 @@ fn at_once(evidence: &Evidence) -> Outcome {
 }
 
 fn certificates(evidence: &Evidence, wanted: Severity) -> Outcome {
-    let expiring = evidence.faults().filter(|(_, fault)| {
-        matches!(fault, Fault::CertificateExpires { of: Use::Link, .. })
-            && fault.severity() == wanted
+    let findings = evidence.faults().filter_map(|(report, fault)| {
+        let Fault::CertificateExpires { of, left, .. } = fault else { return None };
+        (fault.severity() == wanted).then(|| Finding::new(wanted, its_end(report, of, left)))
     });
-    let findings = expiring.map(|(report, _)| Finding::new(wanted, its_end(report)));
-    let left = |report: &Report| report.daemon.certificate.lifetime().left(report.at);
-    let least = evidence.reports().map(left).min().unwrap_or_default();
+    let left = evidence.reports().flat_map(|report| {
+        let others = report.daemon.certificates.iter().map(|own| own.not_after);
+        let ends = others.chain([report.daemon.certificate.not_after]);
+        ends.map(|end| end.saturating_sub(report.at))
+    });
+    let least = left.min().unwrap_or_default();
     Outcome::of(findings, format!("the first expires in {}", human::days(least)))
 }
 
-fn its_end(report: &Report) -> String {
-    let (name, certificate) = (&report.core.gateway, &report.daemon.certificate);
-    let end = &certificate.not_after_date;
-    match certificate.lifetime().left(report.at) {
-        Duration::ZERO => format!("the certificate of {name} expired at {end}"),
-        left => format!("the certificate of {name} expires in {}, at {end}", human::days(left)),
+fn its_end(report: &Report, of: Use, left: Duration) -> String {
+    let (name, daemon) = (&report.core.gateway, &report.daemon);
+    let other = daemon.certificates.iter().find(|own| of != Use::Link && own.of == of);
+    let (purpose, end) = match other {
+        Some(own) => (format!(" for {}", certificates::name(of)), &own.not_after_date),
+        None => (String::new(), &daemon.certificate.not_after_date),
+    };
+    if left.is_zero() {
+        return format!("the certificate of {name}{purpose} expired at {end}");
     }
-}
-
-fn link_authorities(evidence: &Evidence) -> Outcome {
-    let holders = evidence
-        .reports()
-        .map(|report| (report.core.gateway.to_string(), report.daemon.trust.link.as_slice()));
-    differing(holders, "gateway", |missing| Finding::warning(format!("{missing} in [link] tls.ca")))
-}
-
-/// Compares what the gateways use to verify callers. Gateways without rules about callers verify
-/// none and are left out.
-fn verified_callers(evidence: &Evidence) -> Outcome {
-    let verifying: Vec<(String, &CallerFacts)> = evidence
-        .reports()
-        .filter_map(|report| {
-            Some((report.core.region.to_string(), report.daemon.trust.callers.as_ref()?))
-        })
-        .collect();
-    if verifying.is_empty() {
-        return Outcome::inapplicable("no region verifies callers");
-    }
-    let holders =
-        verifying.iter().map(|(region, trust)| (region.clone(), trust.authorities.as_slice()));
-    let mut outcome = differing(holders, "region", |missing| {
-        Finding::warning(format!("{missing}, which verifies callers"))
-    });
-    let all: BTreeSet<_> = verifying.iter().flat_map(|(_, trust)| &trust.issuers).collect();
-    for (name, key) in &all {
-        let lacks = |trust: &CallerFacts| trust.issuers.get(*name) != Some(*key);
-        let without = verifying.iter().filter(|(_, trust)| lacks(trust)).map(|(region, _)| region);
-        let without: BTreeSet<_> = without.collect();
-        if !without.is_empty() {
-            let without = human::list(without);
-            let key: String = key.chars().take(KEY_SHOWN).collect();
-            outcome.findings.push(Finding::warning(format!(
-                "the issuer {name} with the key {key}... does not count in region {without}"
-            )));
-        }
-    }
-    let issuers = human::count(all.len() as u64, "issuer");
-    Outcome { good: format!("{}, {issuers}", outcome.good), ..outcome }
-}
-
-fn differing<'a>(
-    holders: impl Iterator<Item = (String, &'a [AuthorityFacts])>,
-    what: &str,
-    finding: fn(String) -> Finding,
-) -> Outcome {
-    let holders: Vec<_> = holders.collect();
-    let names: BTreeMap<&str, &str> = holders
-        .iter()
-        .flat_map(|(_, trusted)| *trusted)
-        .map(|ca| (ca.fingerprint.as_str(), ca.name.as_str()))
-        .collect();
-    let missing = names.iter().filter_map(|(fingerprint, name)| {
-        let lacks =
-            |trusted: &[AuthorityFacts]| !trusted.iter().any(|ca| ca.fingerprint == **fingerprint);
-        let without: BTreeSet<_> =
-            holders.iter().filter(|(_, trusted)| lacks(trusted)).map(|(name, _)| name).collect();
-        let where_not = human::list(&without);
-        (!without.is_empty()).then(|| format!("{name} is not trusted by {what} {where_not}"))
-    });
-    let looked = human::count(names.len() as u64, "CA");
-    Outcome::of(missing.map(finding), format!("{looked} everywhere"))
-}
-
-fn ending_authorities(evidence: &Evidence) -> Outcome {
-    let all = evidence.reports().flat_map(|report| {
-        let trust = &report.daemon.trust;
-        let vouched = trust.vouched.iter().flat_map(|rule| &rule.proved_by.authorities);
-        trust.link.iter().chain(&trust.broker).chain(vouched).map(move |ca| (report, ca))
-    });
-    let findings = all.filter_map(|(report, ca)| {
-        let left = ca.not_after.saturating_sub(report.at);
-        let (name, region) = (&ca.name, &report.core.region);
-        (left < AUTHORITY_WARNING).then(|| {
-            let end = &ca.not_after_date;
-            Finding::warning(format!("the CA {name}, trusted in region {region}, expires at {end}"))
-        })
-    });
-    Outcome::of(findings, "none expires within a month")
+    format!("the certificate of {name}{purpose} expires in {}, at {end}", human::days(left))
 }
 
 fn refused_links(evidence: &Evidence) -> Outcome {
@@ -319,7 +249,12 @@ fn refused_statements(evidence: &Evidence) -> Outcome {
 }
 
 fn refused_callers(evidence: &Evidence) -> Outcome {
-    refusals(evidence, |place| place == "caller")
+    let outcome = refusals(evidence, |place| place == "caller");
+    let vouches = evidence.reports().any(|report| !report.daemon.trust.vouched.is_empty());
+    if !vouches && outcome.findings.is_empty() {
+        return Outcome::inapplicable("no gateway has [[vouch.callers]]");
+    }
+    outcome
 }
 
 fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
@@ -327,7 +262,9 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
         let lately = report.daemon.troubles.refusals.iter();
         lately
             .filter(|refusal| is_recent(report, refusal.last, LAST_HOUR))
-            // A setup that took too long shows a bad line, not a bad certificate.
+            // A setup that took too long shows a bad line, not a bad certificate. Gateways of 0.1.0
+            // also list health checks, which present none.
+            .filter(|refusal| refusal.kind != "no-client-certificate")
             .filter(|refusal| !refusal.kind.ends_with("-timeout"))
             .map(move |refusal| (report, refusal))
     });
@@ -343,12 +280,15 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
             other => other,
         };
         let ago = human::span(since);
-        let last = format!("{gateway} refused {what} {ago} ago, {kind}: {detail}");
-        if since < REPEATED {
-            return Finding::warning(last);
+        let finding =
+            Finding::warning(format!("{gateway} refused {what} {ago} ago ({kind}): {detail}"));
+        if since >= REPEATED {
+            return finding.next(
+                "nothing, if this has been repaired since: the finding disappears after an hour",
+            );
         }
-        Finding::warning(last)
-            .next("nothing, if this has been repaired since: the finding disappears after an hour")
+        let advice = dial_advice::of_kind(kind, gateway.as_str());
+        finding.next_if_known(advice.filter(|_| refusal.place != "caller"))
     });
     Outcome::of(findings, "none")
 }
@@ -364,7 +304,7 @@ fn duplicates(evidence: &Evidence) -> Outcome {
     }
     let twice = lives.iter().filter(|(_, places)| places.len() > 1).map(|(gateway, places)| {
         let places = human::list(places.iter().map(|(endpoint, ..)| endpoint));
-        Finding::problem(format!("{gateway} answered from several places: {places}"))
+        Finding::problem(format!("several processes answered as {gateway}, at {places}"))
     });
     Outcome::of(alarmed.chain(twice), human::count(lives.len() as u64, "id"))
 }
@@ -372,7 +312,10 @@ fn duplicates(evidence: &Evidence) -> Outcome {
 fn common_names(evidence: &Evidence) -> Outcome {
     let with = evidence.reports().filter(|report| report.daemon.settings.common_name);
     let findings = with.map(|report| {
-        Finding::warning(format!("{} lets the Common Name stand for a region", report.core.gateway))
+        Finding::warning(format!(
+            "{} accepts the Common Name of a certificate as proof of a region",
+            report.core.gateway
+        ))
     });
     Outcome::of(findings, "no gateway uses the Common Name")
 }

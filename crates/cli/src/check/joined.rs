@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::{Alarm, GatewayId, RegionId};
 
-use super::{Advice, Evidence, Finding, Outcome};
+use super::{Advice, Evidence, Finding, Outcome, coverage};
 use crate::output::human;
 
 /// A gateway that uses the broker of another region.
@@ -52,7 +52,7 @@ pub(super) fn misplaced(evidence: &Evidence) -> Outcome {
                 .next("correct region or [broker] servers in the configuration of one of them")
         })
     });
-    Outcome::of(certain.chain(undecided), "all do")
+    Outcome::of(certain.chain(undecided), "all do").lacking(coverage::without_broker(evidence))
 }
 
 /// Reports regions whose brokers are joined, and not only used by the other region's gateways.
@@ -67,7 +67,7 @@ pub(super) fn native(evidence: &Evidence) -> Outcome {
     let findings = joined.map(|(region, other)| {
         Finding::problem(format!("the brokers of regions {region} and {other} are joined"))
     });
-    Outcome::of(findings, "none")
+    Outcome::of(findings, "none").lacking(coverage::without_broker(evidence))
 }
 
 /// Returns the gateways that use the broker of another region: those that gateways of that region

@@ -2,12 +2,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::{DialFacts, Fault, LineFault, Report};
-use antiphon_core::{Alarm, GatewayId, MemberView, RegionId};
-use antiphon_gateway::link::CERTIFICATE_REJECTED;
+use antiphon_admin::{Fault, LineFault, Report};
+use antiphon_core::{Alarm, GatewayId, LinkView, MemberView, RegionId};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test,
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage, dial_advice,
     evidence::{accepts_frames, percent},
 };
 use crate::output::human;
@@ -19,10 +18,6 @@ const OPENING_MAX: Duration = Duration::from_secs(10);
 const PENALTY_OF_A_LOSS: u32 = 1000;
 /// Most queued control messages without a warning: a link carries only a handful per second.
 const CONTROL_QUEUED_MAX: u64 = 100;
-/// The start of the reason of a failed dial if we do not trust the CA of the peer's certificate.
-const UNTRUSTED: &str = "untrusted:";
-/// The start of the reason of a failed dial if the peer's certificate names no region.
-const UNKNOWN_REGION: &str = "unknown-region:";
 /// Share of a limit above which a warning is given, in per cent.
 const SHARE_WARNING: u64 = 50;
 
@@ -143,7 +138,13 @@ pub(super) const CHECKS: &[Check] = &[
                   each loss delays messages. Routes avoid the link if there is a better one.",
         next: Advice::hint("run mtr between the two hosts to find where packets are lost"),
         test: Test::Running(|evidence| {
-            bad_lines(evidence, |fault| matches!(fault, LineFault::Lossy { .. }))
+            bad_lines(evidence, |fault| matches!(fault, LineFault::Lossy { .. })).lacking(
+                unmeasured(
+                    evidence,
+                    |link| link.line.loss_permille.is_none(),
+                    "the packet loss of a link has not been measured",
+                ),
+            )
         }),
     },
     Check {
@@ -157,7 +158,13 @@ pub(super) const CHECKS: &[Check] = &[
              give the link port priority",
         ),
         test: Test::Running(|evidence| {
-            bad_lines(evidence, |fault| matches!(fault, LineFault::FullQueue { .. }))
+            bad_lines(evidence, |fault| matches!(fault, LineFault::FullQueue { .. })).lacking(
+                unmeasured(
+                    evidence,
+                    |link| link.line.rtt_floor.is_none(),
+                    "the shortest round trip of a link has not been measured",
+                ),
+            )
         }),
     },
     Check {
@@ -183,7 +190,7 @@ fn down(evidence: &Evidence) -> Outcome {
         let expected = members.get(&link.gateway).is_some_and(|member| accepts_frames(member))
             && !evidence.is_unreachable(&link.gateway);
         let up_again = evidence.report_of(&link.gateway).is_some_and(|other| {
-            let back = |link: &&antiphon_core::LinkView| link.gateway == report.core.gateway;
+            let back = |link: &&LinkView| link.gateway == report.core.gateway;
             other.core.links.iter().find(back).is_some_and(|link| link.state == "up")
         });
         expected && !up_again
@@ -193,16 +200,23 @@ fn down(evidence: &Evidence) -> Outcome {
         let since = human::span(link.since);
         if link.suspect {
             let why = human::reason(&link.reason);
-            return Finding::problem(format!("{from} - {to} has been suspect for {since}: {why}"))
+            let text = format!("the link from {from} to {to} has been silent for {since}: {why}");
+            return Finding::problem(text)
                 .next("check the line between the two gateways, and that both are running");
         }
         // The latest attempt to restore the link shows the cause better than how it was lost.
         let mut dials = report.daemon.troubles.dials.iter();
         let dial = dials.find(|dial| dial.gateway.as_ref() == Some(to));
         let why = human::reason(dial.map_or(&link.reason, |dial| &dial.reason));
-        let why = if why.is_empty() { "no reason given" } else { &why };
-        Finding::problem(format!("{from} - {to} is down for {since}: {why}"))
-            .next_if_known(dial.and_then(|dial| certificate_advice(report, dial)))
+        let why = if why.is_empty() { "no dial has failed so far" } else { &why };
+        // A link that has never been up has no age.
+        let text = if link.since < Duration::from_secs(1) {
+            format!("{from} has no link with {to}: {why}")
+        } else {
+            format!("the link from {from} to {to} has been down for {since}: {why}")
+        };
+        Finding::problem(text)
+            .next_if_known(dial.and_then(|dial| dial_advice::of_dial(report, dial)))
     });
     Outcome::of(findings, human::count(evidence.links().count() as u64, "link end"))
 }
@@ -212,7 +226,9 @@ fn opening(evidence: &Evidence) -> Outcome {
         evidence.links().filter(|(_, link)| link.state == "opening" && link.since > OPENING_MAX);
     let findings = slow.map(|(report, link)| {
         let (from, to, since) = (&report.core.gateway, &link.gateway, human::span(link.since));
-        Finding::warning(format!("{from} - {to} has been opening for {since}"))
+        Finding::warning(format!(
+            "the link from {from} to {to} has been connected for {since}, but is not in use yet"
+        ))
     });
     Outcome::of(findings, "none is opening")
 }
@@ -229,8 +245,10 @@ fn one_sided(evidence: &Evidence) -> Outcome {
             && ![member, other].iter().any(|end| evidence.is_unreachable(&end.gateway))
     });
     let findings = one_sided.map(|(member, other)| {
-        let text =
-            format!("{} advertises a link with {}, which does not", member.gateway, other.gateway);
+        let text = format!(
+            "only {} advertises its link with {}, so the link is not used",
+            member.gateway, other.gateway
+        );
         Finding::warning(text)
     });
     let links = human::count(evidence.adjacencies().len() as u64, "link");
@@ -242,11 +260,11 @@ fn flapping(evidence: &Evidence) -> Outcome {
         let (from, to) = (&report.core.gateway, &link.gateway);
         match (link.suppressed, link.penalty) {
             (true, _) => Some(Finding::problem(format!(
-                "{from} - {to} flaps, and is used only as a last resort"
+                "the link from {from} to {to} keeps failing, so it is used only as a last resort"
             ))),
-            (false, penalty) if penalty > PENALTY_OF_A_LOSS => {
-                Some(Finding::warning(format!("{from} - {to} was lost repeatedly just now")))
-            }
+            (false, penalty) if penalty > PENALTY_OF_A_LOSS => Some(Finding::warning(format!(
+                "the link from {from} to {to} has just failed several times"
+            ))),
             (false, _) => None,
         }
     });
@@ -260,17 +278,25 @@ fn bad_lines(evidence: &Evidence, select: fn(LineFault) -> bool) -> Outcome {
     Outcome::of(evidence.findings(selected), "none")
 }
 
+/// Describes the gateways that have no measurement for a link that is up.
+fn unmeasured(evidence: &Evidence, lacks: fn(&LinkView) -> bool, why: &str) -> Option<String> {
+    let is_unmeasured = |link: &LinkView| link.state == "up" && lacks(link);
+    coverage::gateways(evidence, |report| report.core.links.iter().any(is_unmeasured), why)
+}
+
 fn misbehaving(evidence: &Evidence) -> Outcome {
     let findings = evidence.alarms().filter_map(|(report, alarm)| {
         let Alarm::PeerMisbehaves { gateway, what } = alarm else { return None };
         let us = &report.core.gateway;
-        Some(Finding::problem(format!("{gateway} broke the protocol towards {us}: {what}")))
+        Some(Finding::problem(format!(
+            "{gateway} violated the protocol on its link with {us}: {what}"
+        )))
     });
     Outcome::of(findings, "all do")
 }
 
 fn unreachable(evidence: &Evidence) -> Outcome {
-    let outcome = dials(evidence, false, "cannot be reached at");
+    let outcome = dials(evidence, false);
     let one_way = evidence.reports().flat_map(|report| {
         let peers = report.daemon.troubles.one_way.iter();
         peers.filter_map(move |dial| Some((&report.core.gateway, dial.gateway.as_ref()?, dial)))
@@ -278,18 +304,18 @@ fn unreachable(evidence: &Evidence) -> Outcome {
     let one_way = one_way.map(|(from, gateway, dial)| {
         let (at, why) = (&dial.endpoint, human::reason(&dial.reason));
         let text = format!("{gateway} cannot be reached at {at} by {from}: {why}");
-        Finding::warning(format!("{text}; their link depends on {gateway}, which dialled"))
+        Finding::warning(format!("{text}; their link is up only because {gateway} dialled"))
     });
     Outcome::of(outcome.findings.into_iter().chain(one_way), outcome.good)
 }
 
 fn refused(evidence: &Evidence) -> Outcome {
-    dials(evidence, true, "is refused at")
+    dials(evidence, true)
 }
 
 /// Reports failed dials of known gateways, unless the dialling gateway has a link to them. Gateways
 /// that drain are left out, because they refuse new links on purpose.
-fn dials(evidence: &Evidence, refused: bool, what: &str) -> Outcome {
+fn dials(evidence: &Evidence, refused: bool) -> Outcome {
     let failed = evidence.reports().flat_map(|report| {
         let dials = report.daemon.troubles.dials.iter().filter(move |dial| dial.refused == refused);
         dials.filter_map(move |dial| Some((report, dial.gateway.as_ref()?, dial)))
@@ -298,31 +324,14 @@ fn dials(evidence: &Evidence, refused: bool, what: &str) -> Outcome {
     let failed = failed.filter(|(report, gateway, _)| !was_linked(report, gateway));
     let findings = failed.map(|(report, gateway, dial)| {
         let (from, at, why) = (&report.core.gateway, &dial.endpoint, human::reason(&dial.reason));
-        let text = format!("{gateway} {what} {at} by {from}: {why}");
-        let finding = if refused { Finding::problem(text) } else { Finding::warning(text) };
-        finding.next_if_known(certificate_advice(report, dial))
+        let finding = if refused {
+            Finding::problem(format!("{from} cannot link with {gateway} at {at}: {why}"))
+        } else {
+            Finding::warning(format!("{gateway} cannot be reached at {at} by {from}: {why}"))
+        };
+        finding.next_if_known(dial_advice::of_dial(report, dial))
     });
     Outcome::of(findings, "every one")
-}
-
-/// Returns the advice for a dial that failed because one of the two gateways does not accept the
-/// other's certificate.
-pub(super) fn certificate_advice(report: &Report, dial: &DialFacts) -> Option<Advice> {
-    let (from, at, ca) = (&report.core.gateway, &dial.endpoint, &report.daemon.certificate.issuer);
-    if dial.reason.contains(CERTIFICATE_REJECTED) && !ca.is_empty() {
-        let advice = Advice::hint("add ").value(ca).words(", the CA of ").value(from);
-        let advice = advice.words(", to [link] tls.ca or [identity] cas of the gateway at ");
-        return Some(advice.value(at).words(", whose log has the exact reason"));
-    }
-    if dial.reason.starts_with(UNKNOWN_REGION) {
-        let advice = Advice::hint("add that name to [identity] names of ").value(from);
-        return Some(advice.words(", such as us = [\"us-1.example.net\"]"));
-    }
-    if dial.reason.starts_with(UNTRUSTED) {
-        let advice = Advice::hint("if that CA is one of the fabric's, add it to [link] tls.ca of ");
-        return Some(advice.value(from).words(", or bind it to its region in [identity] cas"));
-    }
-    None
 }
 
 /// Returns true if other gateways should be able to link with this one: not if it has left, or died
@@ -352,7 +361,9 @@ fn missing(evidence: &Evidence) -> Outcome {
                 && wants(evidence, &closed, report, member)
             {
                 let (gateway, other) = order(&core.gateway, &member.gateway);
-                findings.push(Finding::warning(format!("{gateway} and {other} have no link")));
+                findings.push(Finding::warning(format!(
+                    "{gateway} and {other} should be linked, but are not"
+                )));
             }
         }
     }
@@ -387,7 +398,9 @@ fn no_credit(evidence: &Evidence) -> Outcome {
         .filter(|(_, link)| link.state == "up" && link.credit == 0 && link.queued > 0);
     let findings = stuck.map(|(report, link)| {
         let (from, to, waits) = (&report.core.gateway, &link.gateway, human::bytes(link.queued));
-        Finding::warning(format!("{to} grants {from} no credit, and {waits} wait"))
+        Finding::warning(format!(
+            "{to} takes no more messages from {from} at the moment, and {waits} wait for it"
+        ))
     });
     Outcome::of(findings, "all do")
 }
@@ -397,7 +410,10 @@ fn unacknowledged(evidence: &Evidence) -> Outcome {
         let bound = report.daemon.settings.retention_bytes_max;
         let share = percent(link.unacknowledged, bound).filter(|share| *share > SHARE_WARNING)?;
         let (from, to) = (&report.core.gateway, &link.gateway);
-        Some(Finding::warning(format!("{from} - {to}: {share}% of what may be unacknowledged")))
+        Some(Finding::warning(format!(
+            "{to} has not acknowledged {} from {from}, {share}% of the limit",
+            human::bytes(link.unacknowledged)
+        )))
     });
     Outcome::of(findings, "all do")
 }
@@ -409,7 +425,7 @@ fn control_waits(evidence: &Evidence) -> Outcome {
     let waiting = links.filter(|(_, link)| link.control.queued > CONTROL_QUEUED_MAX);
     let findings = waiting.map(|(core, link)| {
         let count = human::count(link.control.queued, "control message");
-        Finding::warning(format!("{count} of {} wait for {}", core.gateway, link.gateway))
+        Finding::warning(format!("{count} of {} wait to be sent to {}", core.gateway, link.gateway))
     });
     Outcome::of(findings, "none")
 }

@@ -4,8 +4,12 @@ use std::collections::BTreeMap;
 
 use antiphon_admin::{DialFacts, Fault, Report};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
+use antiphon_identity::IdentityError;
 
-use super::{Advice, Check, Evidence, Finding, Outcome, Test, evidence::accepts_frames, links};
+use super::{
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage, dial_advice,
+    evidence::accepts_frames,
+};
 use crate::{output::human, resource::regions};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -56,8 +60,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "MEMB-005",
         title: "Every known gateway can be reached",
         meaning: "A gateway's advert is still valid, but there is no route to the gateway, while \
-                  its region can be reached. The gateway is not running, hangs, or has lost all \
-                  its links. It stays listed for three days.",
+                  its region can be reached. The gateway is not running, hangs, is refused, or has \
+                  lost all its links. It stays listed for three days.",
         next: Advice::hint("start the gateway, or read its log"),
         test: Test::Running(out_of_reach),
     },
@@ -111,7 +115,11 @@ fn states(evidence: &Evidence) -> Outcome {
             GatewayState::Active | GatewayState::Left => None,
         }
     });
-    Outcome::of(findings, human::count(members.len() as u64, "gateway"))
+    let in_state = |state| members.values().filter(move |member| member.state == Some(state));
+    let active = human::count(in_state(GatewayState::Active).count() as u64, "gateway");
+    let left = coverage::names(in_state(GatewayState::Left).map(|member| &member.gateway));
+    let left = left.map(|names| format!("; stopped in order: {names}")).unwrap_or_default();
+    Outcome::of(findings, active + &left)
 }
 
 fn joined(evidence: &Evidence) -> Outcome {
@@ -127,9 +135,10 @@ fn unheard(evidence: &Evidence) -> Outcome {
     let silent = members.values().filter(|member| member.state.is_none());
     let findings = silent.map(|member| {
         let MemberView { gateway, region, endpoint, .. } = member;
-        Finding::warning(format!(
-            "no advert of {gateway} of region {region}, at {endpoint}, has arrived"
-        ))
+        let failed = failed_dial(evidence, gateway);
+        let text = format!("nothing is heard from {gateway} of region {region}, at {endpoint}");
+        Finding::warning(text + &because(failed))
+            .next_if_known(failed.and_then(|(report, dial)| dial_advice::of_dial(report, dial)))
     });
     Outcome::of(findings, "all have")
 }
@@ -143,7 +152,7 @@ fn unknown_to_gossip(evidence: &Evidence) -> Outcome {
         missed.map(move |member| (core, member))
     });
     let findings = missed.map(|(core, member)| {
-        Finding::warning(format!("gossip at {} does not list {}", core.gateway, member.gateway))
+        Finding::warning(format!("{} has a route to {}, but its gossip does not list it, so new gateways may not find it", core.gateway, member.gateway))
     });
     Outcome::of(findings, "every one")
 }
@@ -164,24 +173,56 @@ fn out_of_reach(evidence: &Evidence) -> Outcome {
     for (core, member) in lost {
         missing.entry(&member.gateway).or_default().push(&core.gateway);
     }
-    let failed = evidence.reports().flat_map(|report| &report.daemon.troubles.dials);
-    let failed =
-        failed.filter_map(|dial| Some((dial.gateway.as_ref()?, human::reason(&dial.reason))));
-    let dials: BTreeMap<&GatewayId, String> = failed.collect();
     let findings = missing.into_iter().map(|(gateway, without)| {
-        let finding = match evidence.is_unreachable(gateway) {
-            true => {
-                let why = dials.get(gateway).map(|why| format!(": {why}")).unwrap_or_default();
-                Finding::problem(format!("no gateway can reach {gateway}{why}"))
-            }
-            false => {
-                let without = human::list(without);
-                Finding::warning(format!("{without} cannot reach {gateway}"))
-            }
+        let failed = failed_dial(evidence, gateway);
+        let why = because(failed);
+        let finding = if evidence.is_unreachable(gateway) {
+            Finding::problem(format!("no gateway can reach {gateway}{why}"))
+        } else {
+            Finding::warning(format!("{} cannot reach {gateway}{why}", human::list(without)))
         };
-        finding.next(Advice::hint("start ").value(gateway).words(", or look at its log"))
+        finding.next(advice_for_lost(evidence, gateway))
     });
     Outcome::of(findings, "every one")
+}
+
+/// Returns the advice for a gateway that cannot be reached. One that is refused, or that answers
+/// this command, is running.
+fn advice_for_lost(evidence: &Evidence, gateway: &GatewayId) -> Advice {
+    let failed = failed_dial(evidence, gateway);
+    let of_dial = failed.and_then(|(report, dial)| dial_advice::of_dial(report, dial));
+    // A gateway that others do not dial leaves only the reason why its link was closed.
+    let revoked = IdentityError::Revoked;
+    let is_revoked = evidence
+        .links()
+        .any(|(_, link)| link.gateway == *gateway && link.reason.ends_with(&revoked.to_string()));
+    let of_link = || dial_advice::of_kind(revoked.kind(), "").filter(|_| is_revoked);
+    of_dial.or_else(of_link).unwrap_or_else(|| {
+        if evidence.report_of(gateway).is_some() || failed.is_some_and(|(_, dial)| dial.refused) {
+            Advice::hint("run antiphon links on ").value(gateway).words(", which is running")
+        } else {
+            Advice::hint("start ").value(gateway).words(", or look at its log")
+        }
+    })
+}
+
+/// Returns a failed dial of a gateway, with the report that lists it. A refusal is preferred,
+/// because it shows more than a dial without an answer.
+fn failed_dial<'a>(
+    evidence: &'a Evidence,
+    gateway: &GatewayId,
+) -> Option<(&'a Report, &'a DialFacts)> {
+    let dials = evidence
+        .reports()
+        .flat_map(|report| report.daemon.troubles.dials.iter().map(move |dial| (report, dial)));
+    let dials = dials.filter(|(_, dial)| dial.gateway.as_ref() == Some(gateway));
+    dials.min_by_key(|(_, dial)| !dial.refused)
+}
+
+/// Returns the reason of a failed dial, to be appended to a text.
+fn because(failed: Option<(&Report, &DialFacts)>) -> String {
+    let Some((report, dial)) = failed else { return String::new() };
+    format!("; {} reports: {}", report.core.gateway, human::reason(&dial.reason))
 }
 
 fn alone(evidence: &Evidence) -> Outcome {
@@ -194,9 +235,9 @@ fn alone(evidence: &Evidence) -> Outcome {
     let findings: Vec<_> = findings.collect();
     let most = evidence.reports().map(others).max().unwrap_or_default();
     if most == 0 && findings.is_empty() {
-        return Outcome::unknown("a seed does not answer: see MEMB-007");
+        return Outcome::unknown("no other region is known, because a seed fails: see MEMB-007");
     }
-    Outcome::of(findings, human::count(most as u64, "other region"))
+    Outcome::of(findings, human::count(most as u64, "other region")).independent()
 }
 
 fn failed_seeds(report: &Report) -> impl Iterator<Item = &DialFacts> {
@@ -213,12 +254,15 @@ fn seeds(evidence: &Evidence) -> Outcome {
         evidence.reports().flat_map(|report| failed_seeds(report).map(move |dial| (report, dial)));
     let findings = failed.map(|(report, dial)| {
         let (gateway, regions) = (&report.core.gateway, &report.core.regions);
-        let what = if dial.refused { "is refused" } else { "does not answer" };
-        let why = human::reason(&dial.reason);
-        let text = format!("the seed {} of {gateway} {what}: {why}", dial.endpoint);
+        let (seed, why) = (&dial.endpoint, human::reason(&dial.reason));
+        let text = if dial.refused {
+            format!("{gateway} cannot link with its seed {seed}: {why}")
+        } else {
+            format!("the seed {seed} of {gateway} does not answer: {why}")
+        };
         let alone = regions.iter().all(|region| region.ours);
         let finding = if alone { Finding::problem(text) } else { Finding::warning(text) };
-        finding.next_if_known(links::certificate_advice(report, dial))
+        finding.next_if_known(dial_advice::of_dial(report, dial))
     });
     let all: usize = evidence.reports().map(|report| report.daemon.settings.seeds.len()).sum();
     Outcome::of(findings, human::count(all as u64, "seed"))
@@ -256,8 +300,8 @@ fn is_only(report: &Report, answered: usize) -> bool {
 fn gossip_restarts(evidence: &Evidence) -> Outcome {
     let restarted = evidence.reports().filter(|report| report.daemon.gossip.restarts > 0);
     let findings = restarted.map(|report| {
-        let count = human::count(report.daemon.gossip.restarts, "restart");
-        Finding::warning(format!("{count} of gossip at {}", report.core.gateway))
+        let count = human::count(report.daemon.gossip.restarts, "time");
+        Finding::warning(format!("the gossip task of {} has crashed {count}", report.core.gateway))
     });
     Outcome::of(findings, "none")
 }

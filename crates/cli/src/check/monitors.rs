@@ -10,7 +10,8 @@ use antiphon_core::Alarm;
 use antiphon_identity::Lifetime;
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, evidence::percent, facts::ServerFacts,
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::percent,
+    facts::ServerFacts,
 };
 use crate::output::{CommandLine, human};
 
@@ -117,10 +118,13 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "BROK-019",
         title: "Every server of a cluster is monitored",
-        meaning: "[broker] monitors names fewer servers than the cluster has. The gateway does not \
+        meaning: "[broker] monitors leads to fewer servers than the cluster has: some are missing, or \
+                  a load balancer is in front of them. The gateway does not \
                   see which nodes are connected to the others. Its hints stay incomplete, so \
                   requests for single nodes go to more regions than necessary.",
-        next: Advice::hint("name the monitoring port of every server in [broker] monitors"),
+        next: Advice::hint(
+            "name the monitoring port of every server in [broker] monitors, each by its own address and not that of a load balancer",
+        ),
         test: Test::Running(whole_clusters),
     },
     Check {
@@ -152,8 +156,8 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::run_and(
             "antiphon collectives",
             " ",
-            "shows the age of the lists; [broker] monitors must name every server, and each must \
-             answer",
+            "shows the age of the lists; [broker] monitors must name every server by its own \
+             address, not by that of a load balancer, and each must answer",
         ),
         test: Test::Running(interest),
     },
@@ -178,15 +182,16 @@ fn each(
 ) -> Outcome {
     let servers: Vec<_> = evidence.servers.iter().filter(|server| server.error.is_none()).collect();
     if servers.is_empty() {
-        return Outcome::unknown(NO_ANSWER);
+        return Outcome::unknown(NO_ANSWER).independent();
     }
-    Outcome::of(servers.iter().filter_map(|server| judge(server)), good(&servers))
+    let outcome = Outcome::of(servers.iter().filter_map(|server| judge(server)), good(&servers));
+    outcome.lacking(coverage::unread_servers(evidence)).independent()
 }
 
 fn at(server: &ServerFacts) -> String {
     let ServerFacts { name, url, region, .. } = server;
     let name = if name.is_empty() { url } else { name };
-    format!("{name} of region {region}")
+    format!("server {name} of region {region}")
 }
 
 /// Returns the advice to read a page of the server's monitoring port.
@@ -207,19 +212,21 @@ fn answers(evidence: &Evidence) -> Outcome {
             // They are not asked while the broker is away, nor for an archive.
             Some(_) => NO_ANSWER,
             None => "[broker] monitors is empty",
-        });
+        })
+        .independent();
     }
     let findings = evidence.servers.iter().filter_map(|server| {
         let error = server.error.as_ref()?;
-        Some(Finding::warning(format!("{} of region {}: {error}", server.url, server.region)))
+        Some(Finding::warning(format!(
+            "cannot read the monitoring port {} of region {}: {error}",
+            server.url, server.region
+        )))
     });
     let asked = human::count(evidence.servers.len() as u64, "server");
-    let outcome = Outcome::of(findings, asked.as_str());
-    if !outcome.findings.is_empty() || elsewhere.is_empty() {
-        return outcome;
-    }
-    let elsewhere = human::list(elsewhere);
-    Outcome::unknown(format!("{asked} asked; only gateways on other hosts can reach {elsewhere}"))
+    let elsewhere = coverage::names(elsewhere);
+    let elsewhere = elsewhere.map(|urls| format!("only gateways on other hosts can reach {urls}"));
+    let gap = elsewhere.or_else(|| coverage::unasked_brokers(evidence));
+    Outcome::of(findings, asked).lacking(gap).independent()
 }
 
 fn max_pending(evidence: &Evidence) -> Outcome {
@@ -230,7 +237,7 @@ fn max_pending(evidence: &Evidence) -> Outcome {
     each(evidence, least, |server| {
         let size = human::bytes(server.max_pending);
         (server.max_pending < MAX_PENDING_MIN)
-            .then(|| Finding::warning(format!("{size} at {}", at(server))))
+            .then(|| Finding::warning(format!("max_pending is only {size} at {}", at(server))))
     })
 }
 
@@ -241,18 +248,26 @@ fn ping_interval(evidence: &Evidence) -> Outcome {
     };
     each(evidence, most, |server| {
         let interval = human::span(server.ping_interval);
-        (server.ping_interval > PING_INTERVAL_MAX)
-            .then(|| Finding::warning(format!("{interval} at {}", at(server))))
+        (server.ping_interval > PING_INTERVAL_MAX).then(|| {
+            Finding::warning(format!(
+                "ping_interval is {interval} at {}, so a gateway that hangs is noticed late",
+                at(server)
+            ))
+        })
     })
 }
 
 fn slow_consumers(evidence: &Evidence) -> Outcome {
     each(evidence, looked_at, |server| {
-        let count = human::count(server.slow_consumers, "slow consumer");
+        let count = human::count(server.slow_consumers, "client");
         (server.slow_consumers > 0).then(|| {
             let look =
                 read_page(server, "/connz?state=closed").words(" (reason \"Slow Consumer\")");
-            Finding::warning(format!("{count} at {}", at(server))).next(look)
+            Finding::warning(format!(
+                "{} has disconnected {count} for reading too slowly",
+                at(server)
+            ))
+            .next(look)
         })
     })
 }
@@ -261,7 +276,11 @@ fn leaf_nodes(evidence: &Evidence) -> Outcome {
     each(evidence, looked_at, |server| {
         let names = human::list(server.leaf_nodes.iter().take(NAMED_MAX));
         (!server.leaf_nodes.is_empty()).then(|| {
-            Finding::warning(format!("{names} at {}", at(server))).next(read_page(server, "/leafz"))
+            Finding::warning(format!(
+                "{} has leaf nodes, which may join it with another region: {names}",
+                at(server)
+            ))
+            .next(read_page(server, "/leafz"))
         })
     })
 }
@@ -270,8 +289,11 @@ fn nats_gateways(evidence: &Evidence) -> Outcome {
     each(evidence, looked_at, |server| {
         let names = human::list(server.nats_gateways.iter().take(NAMED_MAX));
         (!server.nats_gateways.is_empty()).then(|| {
-            Finding::warning(format!("{names} at {}", at(server)))
-                .next(read_page(server, "/gatewayz"))
+            Finding::warning(format!(
+                "NATS gateways join {} with other clusters: {names}",
+                at(server)
+            ))
+            .next(read_page(server, "/gatewayz"))
         })
     })
 }
@@ -281,8 +303,12 @@ fn pending(evidence: &Evidence) -> Outcome {
         let share = |bytes: u64| percent(bytes, server.max_pending).unwrap_or_default();
         let (name, bytes) = server.pending.iter().max_by_key(|(_, bytes)| **bytes)?;
         let waiting = human::bytes(*bytes);
-        (share(*bytes) > PENDING_WARNING)
-            .then(|| Finding::warning(format!("{waiting} wait for {name} at {}", at(server))))
+        (share(*bytes) > PENDING_WARNING).then(|| {
+            Finding::warning(format!(
+                "{waiting} wait at {} for the gateway {name}, which reads too slowly",
+                at(server)
+            ))
+        })
     })
 }
 
@@ -291,20 +317,26 @@ fn connections(evidence: &Evidence) -> Outcome {
         let share = percent(server.connections, server.connections_max).unwrap_or_default();
         (share >= CONNECTIONS_WARNING).then(|| {
             let (count, most) = (server.connections, server.connections_max);
-            Finding::warning(format!("{count} of {most} clients at {}", at(server)))
+            Finding::warning(format!(
+                "{} has {count} clients, and accepts at most {most}",
+                at(server)
+            ))
         })
     })
 }
 
 fn whole_clusters(evidence: &Evidence) -> Outcome {
-    let monitored = |region: &str| {
-        evidence.servers.iter().filter(|server| server.region == region).count() as u64
-    };
     each(evidence, looked_at, |server| {
-        let (there, known) = (server.cluster_servers, monitored(&server.region));
+        let (region, there) = (&server.region, server.cluster_servers);
+        let asked = evidence.servers_of(region).count() as u64;
+        // BROK-011 reports those that do not answer.
+        let failed = evidence.servers_of(region).filter(|server| server.error.is_some());
+        let known = coverage::servers_read(evidence, region) + failed.count() as u64;
         (there > known).then(|| {
-            let region = &server.region;
-            Finding::warning(format!("{known} of {there} servers of region {region}"))
+            let twice = if asked > known { ": several addresses lead to one server" } else { "" };
+            Finding::warning(format!(
+                "[broker] monitors leads to only {known} of the {there} servers of region {region}{twice}"
+            ))
         })
     })
 }
@@ -332,12 +364,25 @@ fn identities(evidence: &Evidence) -> Outcome {
     let findings = twice.iter().take(NAMED_MAX).map(|(identity, regions)| {
         let inventory = CommandLine::new("choria inventory").value(identity);
         let regions = human::list(regions.iter());
-        Finding::problem(format!("{identity} is in regions {regions}"))
-            .next(Advice::hint("run ").line(&inventory).words(" in each of these regions"))
+        Finding::problem(format!(
+            "nodes with the identity {identity} are connected in regions {regions}"
+        ))
+        .next(Advice::hint("run ").line(&inventory).words(" in each of these regions"))
     });
     let more = twice.len().saturating_sub(NAMED_MAX);
-    let more = (more > 0).then(|| Finding::problem(format!("{more} more identities are")));
+    let more = (more > 0)
+        .then(|| Finding::problem(format!("{more} more identities are connected in two regions")));
+    // A gateway with a complete list compares it with the hints of the other regions.
+    let unlisted = evidence.region_names().into_iter().filter(|region| {
+        let mut reports = evidence.reports().filter(|report| report.core.region == **region);
+        !coverage::is_listed(evidence, region.as_str())
+            && !reports.any(|report| report.core.interest.complete)
+    });
+    let unlisted =
+        coverage::regions(unlisted).map(|names| format!("the nodes of {names} are not all known"));
     Outcome::of(findings.chain(more), human::count(homes.len() as u64, "node"))
+        .lacking(unlisted)
+        .independent()
 }
 
 fn interest(evidence: &Evidence) -> Outcome {
@@ -350,19 +395,30 @@ fn interest(evidence: &Evidence) -> Outcome {
     if readers.is_empty() {
         let begins = evidence.reports().any(|report| report.core.interest.monitors);
         return Outcome::unknown(match begins {
-            true => "gateways read them for the first time in their first half minute",
+            true => {
+                "gateways have not been connected to their brokers for long enough to list the nodes"
+            }
             false => "no gateway reads a broker's monitoring ports",
         });
     }
     let late = readers.iter().filter(|report| !report.core.interest.complete).map(|report| {
         let (gateway, interest) = (&report.core.gateway, &report.core.interest);
-        let why = if interest.problem.is_empty() { "it takes long" } else { &interest.problem };
+        let why = match interest.problem.as_str() {
+            "" => "reading the monitoring ports takes long".to_owned(),
+            problem => human::reason(problem),
+        };
         let age = interest.read.map(|read| report.at.saturating_sub(read));
-        let read =
-            age.map_or("never read".to_owned(), |age| format!("read {} ago", human::span(age)));
-        Finding::warning(format!("{gateway}: {read}, not in full: {}", human::reason(why)))
+        let read = age.map(|age| format!(" (last attempt {} ago)", human::span(age)));
+        let read = read.unwrap_or_default();
+        Finding::warning(format!(
+            "{gateway} has no complete list of its region's nodes{read}: {why}"
+        ))
     });
-    Outcome::of(late, human::count(readers.len() as u64, "reader"))
+    let mut unread = evidence.region_names();
+    unread.retain(|region| !readers.iter().any(|report| report.core.region == **region));
+    let unread = coverage::regions(unread)
+        .map(|names| format!("no gateway is known to list the nodes of {names}"));
+    Outcome::of(late, human::count(readers.len() as u64, "region")).lacking(unread).independent()
 }
 
 fn certificates(evidence: &Evidence) -> Outcome {
@@ -379,7 +435,8 @@ fn certificates(evidence: &Evidence) -> Outcome {
     let expiring =
         evidence.servers.iter().filter_map(|server| Some((server, server.certificate_end?)));
     let Some(first) = expiring.clone().map(|(_, end)| end).min() else {
-        return Outcome::unknown("no server reports when its certificate expires");
+        return Outcome::unknown("no server of a broker reports when its certificate expires")
+            .independent();
     };
     let findings = expiring.filter_map(|(server, end)| {
         let lifetime = Lifetime { end, length: life_in(&server.region) };
@@ -391,7 +448,13 @@ fn certificates(evidence: &Evidence) -> Outcome {
         Some(Finding::new(severity, text))
     });
     let left = human::days(first.saturating_sub(now));
-    Outcome::of(findings, format!("the first expires in {left}"))
+    let undated = evidence.servers.iter();
+    let undated =
+        undated.filter(|server| server.error.is_none() && server.certificate_end.is_none());
+    let undated =
+        coverage::names(undated.map(at)).map(|names| format!("no expiry is reported by {names}"));
+    let outcome = Outcome::of(findings, format!("the first expires in {left}"));
+    outcome.lacking(undated).lacking(coverage::unread_servers(evidence)).independent()
 }
 
 fn one_cluster(evidence: &Evidence) -> Outcome {
@@ -403,6 +466,8 @@ fn one_cluster(evidence: &Evidence) -> Outcome {
     each(evidence, looked_at, |server| {
         let names = clusters.get(server.region.as_str()).filter(|names| names.len() > 1)?;
         let (region, names) = (&server.region, human::list(names));
-        Some(Finding::problem(format!("region {region} has the clusters {names}")))
+        Some(Finding::problem(format!(
+            "the monitored servers of region {region} belong to different clusters: {names}"
+        )))
     })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use antiphon_admin::Settings;
 
-use super::{Advice, Check, Evidence, Finding, Outcome, Test, policy::by_value};
+use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, policy::by_value};
 use crate::output::human;
 
 pub(super) const CHECKS: &[Check] = &[Check {
@@ -25,6 +25,13 @@ fn settings(evidence: &Evidence) -> Outcome {
         settings.transit_trust.as_ref().map(human::list)
     });
     Outcome::of(joined.into_iter().chain(trust), "all do")
+        .lacking(unreported(evidence, |settings| settings.joined.is_none()))
+}
+
+/// Describes the gateways whose release does not report a setting.
+pub(super) fn unreported(evidence: &Evidence, lacks: fn(&Settings) -> bool) -> Option<String> {
+    let why = "the release does not report the setting";
+    coverage::gateways(evidence, |report| lacks(&report.daemon.settings), why)
 }
 
 /// Compares a setting between the gateways of each region. Gateways whose release does not report it
@@ -35,7 +42,7 @@ pub(super) fn differences(
     of: fn(&Settings) -> Option<String>,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for reports in evidence.by_region().into_values() {
+    for (region, reports) in evidence.by_region() {
         let mut values: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for report in reports {
             if let Some(value) = of(&report.daemon.settings) {
@@ -43,7 +50,10 @@ pub(super) fn differences(
             }
         }
         if values.len() > 1 {
-            findings.push(Finding::warning(format!("{name}: {}", by_value(&values))));
+            findings.push(Finding::warning(format!(
+                "the gateways of region {region} differ in {name}: {}",
+                by_value(&values)
+            )));
         }
     }
     findings

@@ -26,10 +26,12 @@ pub(super) const CHECKS: &[Check] = &[Check {
 fn until_restart(evidence: &Evidence) -> Outcome {
     let mut findings = Vec::new();
     for places in by_gateways(evidence, turned_on) {
-        findings.push(Finding::warning(format!("{places}: forwarded only until a restart")));
+        findings.push(Finding::warning(format!("requests of {places} are forwarded only until a restart, because observe is still configured")));
     }
     for places in by_gateways(evidence, turned_back) {
-        let text = format!("{places}: turned on, but only observed again since a restart");
+        let text = format!(
+            "requests of {places} were turned on, but are only observed again since a restart"
+        );
         let next =
             "remove it from observe there and restart; to keep observing, run antiphon observe on";
         findings.push(Finding::warning(text).next(next));

@@ -12,6 +12,9 @@ const CAUSES_FIRST: &[&str] = &[
     "BROK-024",
     "BROK-009",
     "IDENT-008",
+    // An expired CA, or one address for several gateways, breaks many links at once.
+    "IDENT-005",
+    "LINK-015",
     // A gateway that is not running, or whose certificate is no longer accepted.
     "MEMB-005",
     "IDENT-002",

@@ -13,11 +13,13 @@ pub struct Outcome {
     pub findings: Vec<Finding>,
     /// One line about what was checked, shown if there are no faults.
     pub good: String,
-    /// The reason why the check has no result, if it has none.
+    /// The part that could not be checked, and why. Without faults, it has no result then.
     pub unknown: Option<String>,
     /// True if there is no result because the check concerns other fabrics, or because an option
     /// for it was not given. Nothing is missing then.
     pub inapplicable: bool,
+    /// True if the result does not need the report of every gateway.
+    pub(super) independent: bool,
 }
 
 /// The state in which a check ended.
@@ -26,7 +28,7 @@ pub struct Outcome {
 pub enum State {
     /// No fault was found.
     Good,
-    /// The check could not be made.
+    /// The check could not look at everything, or does not apply.
     Unknown,
     /// A fault that is worth a look.
     Warning,
@@ -64,6 +66,27 @@ impl Outcome {
         Self { findings, good: looked_at.into(), ..Self::default() }
     }
 
+    /// Adds what the check could not look at, if anything.
+    pub(super) fn lacking(self, gap: Option<String>) -> Self {
+        let Some(gap) = gap else { return self };
+        let unknown = match self.gap() {
+            Some(known) => format!("{known}; {gap}"),
+            None => gap,
+        };
+        Self { unknown: Some(unknown), inapplicable: false, ..self }
+    }
+
+    /// Marks a result that holds even if some gateways did not answer.
+    pub(super) fn independent(self) -> Self {
+        Self { independent: true, ..self }
+    }
+
+    /// Returns what the check should have looked at, and could not.
+    #[must_use]
+    pub fn gap(&self) -> Option<&str> {
+        self.unknown.as_deref().filter(|_| !self.inapplicable)
+    }
+
     /// Returns the state in which the check ended.
     #[must_use]
     pub fn state(&self) -> State {
@@ -82,7 +105,8 @@ impl Outcome {
         match (self.findings.as_slice(), &self.unknown) {
             ([only], _) => only.text.clone(),
             ([first, rest @ ..], _) => format!("{} (and {} more)", first.text, rest.len()),
-            ([], Some(why)) => why.clone(),
+            ([], Some(why)) if self.good.is_empty() => why.clone(),
+            ([], Some(why)) => format!("{why} (the rest: {})", self.good),
             ([], None) => self.good.clone(),
         }
     }

@@ -10,7 +10,8 @@ use antiphon_admin::{Report, Settings};
 use antiphon_core::{DropReason, GatewayId, Order, OrderView, RegionId, policy::Direction};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, collectives, evidence::RECENT, refused,
+    Advice, Check, Evidence, Finding, Outcome, Test, collectives, coverage, evidence::RECENT,
+    losses, refused,
 };
 use crate::{output::human, resource::halts, suggest::did_you_mean};
 
@@ -206,7 +207,8 @@ fn reported(evidence: &Evidence) -> impl Iterator<Item = (&Report, &Settings)> {
 fn exports_nothing(evidence: &Evidence) -> Outcome {
     let views = evidence.reports().flat_map(|report| &report.core.regions);
     let mut exported: BTreeMap<&RegionId, bool> = BTreeMap::new();
-    for view in views {
+    let lost = coverage::lost_regions(evidence);
+    for view in views.filter(|view| !lost.contains(&view.region)) {
         let exports = !view.collectives.is_empty() || !view.observed.is_empty();
         let useful = exports || view.transit;
         *exported.entry(&view.region).or_default() |= useful;
@@ -214,7 +216,8 @@ fn exports_nothing(evidence: &Evidence) -> Outcome {
     let nothing = exported.iter().filter(|(_, useful)| !**useful);
     let findings = nothing
         .map(|(region, _)| Finding::warning(format!("region {region} exports no collective")));
-    Outcome::of(findings, human::count(exported.len() as u64, "region"))
+    let outcome = Outcome::of(findings, human::count(exported.len() as u64, "region"));
+    outcome.lacking(coverage::unknown_exports(evidence)).independent()
 }
 
 /// Compares a setting between the gateways of each region.
@@ -227,8 +230,13 @@ fn alike(evidence: &Evidence, what: &str, of: fn(&Settings) -> String) -> Outcom
     if !regions.values().any(|values| values.values().map(Vec::len).sum::<usize>() > 1) {
         return Outcome::inapplicable("no two gateways of one region were asked");
     }
-    let differ = regions.values().filter(|values| values.len() > 1);
-    let findings = differ.map(|values| Finding::problem(format!("{what}: {}", by_value(values))));
+    let differ = regions.iter().filter(|(_, values)| values.len() > 1);
+    let findings = differ.map(|(region, values)| {
+        Finding::problem(format!(
+            "the gateways of region {region} differ in {what}: {}",
+            by_value(values)
+        ))
+    });
     Outcome::of(findings, human::count(regions.len() as u64, "region"))
 }
 
@@ -257,7 +265,9 @@ fn observed(evidence: &Evidence) -> Outcome {
         }
         if gateways.len() > 1 {
             let each = by_value(&gateways);
-            findings.push(Finding::warning(format!("region {region} observes {each}")));
+            findings.push(Finding::warning(format!(
+                "the gateways of region {region} differ in the collectives that they only observe: {each}"
+            )));
         } else if let Some(names) = gateways.keys().find(|names| *names != "-") {
             observing.push(format!("region {region} only observes {names}"));
         }
@@ -268,7 +278,7 @@ fn observed(evidence: &Evidence) -> Outcome {
 }
 
 fn reply_settings(evidence: &Evidence) -> Outcome {
-    alike(evidence, "reply subjects", |settings| {
+    alike(evidence, "their reply subjects", |settings| {
         let more: BTreeSet<_> = settings.reply_subjects.iter().collect();
         human::list(std::iter::once(&settings.reply_subject).chain(more))
     })
@@ -299,9 +309,13 @@ fn reply_to(evidence: &Evidence) -> Outcome {
                 .next("the client must use another subject for --reply-to, such as reports.mine");
         }
         let next = Advice::hint("add ").value(subject).words(" to [export] reply_subjects");
-        Finding::warning(format!("replies on {subject} were dropped in region {home}"))
-            .next(next.words(" in region ").value(home))
+        Finding::warning(format!(
+            "replies on {subject} were dropped in region {home}, which does not allow that subject"
+        ))
+        .next(next.words(" in region ").value(home))
     });
+    let unlisted = losses::unlisted(evidence, |reason| reason == DropReason::ReplySubjectRefused);
+    let findings = findings.chain(unlisted.map(|drops| Finding::warning(drops.text())));
     Outcome::of(findings, "none was refused recently")
 }
 
@@ -313,7 +327,7 @@ fn useless_reply_subjects(evidence: &Evidence) -> Outcome {
     let findings = useless.map(|(report, entry)| {
         let gateway = &report.core.gateway;
         Finding::warning(format!(
-            "{entry} at {gateway} covers subjects on which replies are never published"
+            "{entry} in [export] reply_subjects of {gateway} covers subjects on which replies are never published"
         ))
     });
     Outcome::of(findings, "every entry")
@@ -377,7 +391,10 @@ fn policy_regions(evidence: &Evidence) -> Outcome {
         let (gateway, policy) = (&report.core.gateway, &report.core.policy.policy);
         let rules = Direction::ALL.iter().flat_map(|way| &policy.rules(*way).rules);
         let named = rules.flat_map(|rule| {
-            rule.from.iter().chain(&rule.to).map(|region| (format!("rule {}", rule.name), region))
+            rule.from
+                .iter()
+                .chain(&rule.to)
+                .map(|region| (format!("the policy rule {}", rule.name), region))
         });
         for (place, region) in named.filter(|(_, region)| !known.contains(region)) {
             let hint = did_you_mean(region.as_str(), known.iter().map(|known| known.as_str()));
@@ -401,7 +418,9 @@ fn policies(evidence: &Evidence) -> Outcome {
     });
     let findings = differ.map(|(region, reports)| {
         let names = human::list(reports.iter().map(|report| &report.core.gateway));
-        Finding::problem(format!("the policies of region {region} differ between {names}"))
+        Finding::problem(format!(
+            "the gateways of region {region} do not all have the same policy in force: {names}"
+        ))
     });
     Outcome::of(findings, human::count(regions.len() as u64, "region"))
 }
@@ -416,7 +435,9 @@ fn no_dialler(evidence: &Evidence) -> Outcome {
     for region in &regions {
         for other in regions.iter().filter(|other| *other > region) {
             if !dials(region, other) && !dials(other, region) {
-                let text = format!("neither {region} nor {other} dials the other");
+                let text = format!(
+                    "regions {region} and {other} never link, because neither has the other in [link] peers"
+                );
                 findings.push(Finding::warning(text));
             }
         }

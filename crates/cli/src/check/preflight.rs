@@ -6,6 +6,7 @@ mod places;
 use std::time::Duration;
 
 use antiphon_gateway::preflight::Preflight;
+use antiphon_identity::Lifetime;
 
 use super::{Advice, Check, Finding, Outcome, Test, facts::ServerFacts, identity::shared_cas};
 use crate::output::{CommandLine, human};
@@ -56,7 +57,7 @@ const FILES: &[Check] = &[
         code: "PRE-003",
         title: "No certificate expires soon",
         meaning: "A certificate expires within 30 days, and less than a sixth of its lifetime is \
-                  left.",
+                  left. Or a CA above it expires within 30 days.",
         next: Advice::hint("renew it, and make sure that it is renewed automatically"),
         test: Test::Preflight(expiry),
     },
@@ -111,7 +112,7 @@ const FILES: &[Check] = &[
 
 fn vault(evidence: &PreflightEvidence) -> Outcome {
     when_good(evidence, |tried| match &tried.vault {
-        None => Outcome::good("[identity.vault] is not configured"),
+        None => Outcome::inapplicable("[identity.vault] is not configured"),
         Some(tried) => match &tried.outcome {
             Ok(what) => Outcome::good(format!("{}: {what}", tried.by)),
             Err(why) => Outcome::of([Finding::problem(why.as_str())], ""),
@@ -155,9 +156,23 @@ fn expiry(evidence: &PreflightEvidence) -> Outcome {
             let text = format!("{setting}: {file} expires in {left}, at {end}");
             Some(Finding::new(stage.into(), text))
         });
-        let left = tried.certificates.iter().map(|certificate| certificate.lifetime.left(tried.at));
-        let least = left.min().unwrap_or_default();
-        Outcome::of(findings, format!("the first expires in {}", human::days(least)))
+        let issuers = tried.certificates.iter().flat_map(|certificate| &certificate.issuers);
+        let of_cas = issuers.clone().filter_map(|ca| {
+            let stage = Lifetime { end: ca.not_after, length: None }.expiry_stage(tried.at)?;
+            let expires = if ca.not_after < tried.at { "expired" } else { "expires" };
+            let (name, end) = (&ca.name, &ca.not_after_date);
+            let text = format!(
+                "the CA {name}, which is above a certificate of the gateway, {expires} at {end}"
+            );
+            Some(
+                Finding::new(stage.into(), text)
+                    .next("replace the CA: docs/certificates.md#change-the-ca"),
+            )
+        });
+        let ends = tried.certificates.iter().map(|certificate| certificate.lifetime.end);
+        let first = ends.chain(issuers.map(|ca| ca.not_after)).min().unwrap_or_default();
+        let least = first.saturating_sub(tried.at);
+        Outcome::of(findings.chain(of_cas), format!("the first expires in {}", human::days(least)))
     })
 }
 
@@ -165,7 +180,9 @@ fn general_cas(evidence: &PreflightEvidence) -> Outcome {
     when_good(evidence, |tried| {
         let several = (tried.general_cas.len() > 1).then(|| {
             let names = human::list(&tried.general_cas);
-            Finding::warning(format!("each of these CAs can name every region: {names}"))
+            Finding::warning(format!(
+                "each of these CAs may issue certificates for gateways of every region: {names}"
+            ))
         });
         let shared = shared_cas(&tried.shared_cas).map(Finding::warning);
         Outcome::of(several.into_iter().chain(shared), "no two CAs can name the same region")
@@ -187,9 +204,12 @@ fn open_keys(evidence: &PreflightEvidence) -> Outcome {
 fn files(evidence: &PreflightEvidence) -> Outcome {
     when_good(evidence, |tried| {
         let most = tried.process.open_files_max;
-        let text = format!("{most} files may be open");
-        let finding = (most < OPEN_FILES_MIN).then(|| Finding::warning(text.as_str()));
-        Outcome::of(finding, text)
+        let text =
+            format!("a gateway that is started like this command may open only {most} files");
+        Outcome::of(
+            (most < OPEN_FILES_MIN).then(|| Finding::warning(text)),
+            human::count(most, "file"),
+        )
     })
 }
 
@@ -204,7 +224,10 @@ fn clock(evidence: &PreflightEvidence) -> Outcome {
         clocks.iter().filter(|(_, millis)| skew(*millis) > SKEW_MAX).map(|(server, by)| {
             let way = if *by < 0 { "behind" } else { "ahead of" };
             let by = human::span(skew(*by));
-            Finding::warning(format!("the clock at {} is {by} {way} ours", server.url))
+            Finding::warning(format!(
+                "the clock of the broker at {} is {by} {way} ours",
+                server.url
+            ))
         });
     let most = clocks.iter().map(|(_, millis)| skew(*millis)).max().unwrap_or_default();
     Outcome::of(findings, format!("{} at most", human::span(most)))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use antiphon_core::{GatewayId, GatewayState, RegionId};
 
-use super::{Advice, Check, Evidence, Finding, Outcome, Test, evidence::accepts_frames};
+use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames};
 use crate::{output::human, resource::regions};
 
 /// Most versions by which an advert may be outdated without a warning. Each change of an advert
@@ -82,14 +82,14 @@ pub(super) const CHECKS: &[Check] = &[
 
 fn expected_regions(evidence: &Evidence) -> Outcome {
     let Some(expected) = evidence.expect_regions else {
-        return Outcome::inapplicable("not checked: --expect-regions N");
+        return Outcome::inapplicable("needs --expect-regions N").independent();
     };
     expected_count(evidence.region_names().len() as u64, expected, "region")
 }
 
 fn expected_gateways(evidence: &Evidence) -> Outcome {
     let Some(expected) = evidence.expect_gateways else {
-        return Outcome::inapplicable("not checked: --expect-gateways N");
+        return Outcome::inapplicable("needs --expect-gateways N").independent();
     };
     let members = evidence.members();
     let there = members.values().filter(|member| {
@@ -104,13 +104,14 @@ fn expected_gateways(evidence: &Evidence) -> Outcome {
 }
 
 fn expected_count(found: u64, expected: u64, what: &str) -> Outcome {
-    let text = format!("{}, {expected} expected", human::count(found, what));
+    let text =
+        format!("the fabric has {}, but --expect-{what}s is {expected}", human::count(found, what));
     let finding = match found.cmp(&expected) {
         std::cmp::Ordering::Less => Some(Finding::problem(text)),
         std::cmp::Ordering::Greater => Some(Finding::warning(text)),
         std::cmp::Ordering::Equal => None,
     };
-    Outcome::of(finding, human::count(found, what))
+    Outcome::of(finding, human::count(found, what)).independent()
 }
 
 /// Returns the highest number of working gateways that any report shows for a region.
@@ -134,7 +135,11 @@ fn single(evidence: &Evidence) -> Outcome {
     let single = names.iter().filter(|region| is_single(evidence, region));
     let findings = single
         .map(|region| Finding::warning(format!("region {region} has a single working gateway")));
-    Outcome::of(findings, human::count(names.len() as u64, "region"))
+    let (none, some): (Vec<&RegionId>, Vec<&RegionId>) =
+        names.iter().copied().partition(|region| usable(evidence, region) == 0);
+    let none =
+        coverage::regions(none).map(|names| format!("no gateway works in {names}: see MEMB-013"));
+    Outcome::of(findings, human::count(some.len() as u64, "region")).lacking(none).independent()
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {
@@ -142,7 +147,7 @@ fn none_usable(evidence: &Evidence) -> Outcome {
     let none = names.iter().filter(|region| usable(evidence, region) == 0);
     let findings =
         none.map(|region| Finding::problem(format!("region {region} has no working gateway")));
-    Outcome::of(findings, human::count(names.len() as u64, "region"))
+    Outcome::of(findings, human::count(names.len() as u64, "region")).independent()
 }
 
 fn same_view(evidence: &Evidence) -> Outcome {
@@ -161,7 +166,10 @@ fn same_view(evidence: &Evidence) -> Outcome {
         let missing: Vec<_> = all.difference(&known).collect();
         (!missing.is_empty()).then(|| {
             let missing = human::list(missing);
-            Finding::warning(format!("{} does not know {missing}", report.core.gateway))
+            Finding::warning(format!(
+                "{} does not know {missing}, but other gateways do",
+                report.core.gateway
+            ))
         })
     });
     Outcome::of(findings, format!("{} agree", evidence.gateways_asked()))
@@ -183,7 +191,9 @@ fn stale_adverts(evidence: &Evidence) -> Outcome {
                 if old_life { "from before its restart" } else { "that is many versions old" };
             (old_life || behind).then(|| {
                 let (holder, of) = (&report.core.gateway, &member.gateway);
-                Finding::warning(format!("{holder} holds an advert of {of} {what}"))
+                Finding::warning(format!(
+                    "{holder} computes its routes from an advert of {of} {what}"
+                ))
             })
         })
     });
@@ -197,10 +207,12 @@ fn silent(evidence: &Evidence) -> Outcome {
     let members = evidence.members();
     let left = members.values().filter(|member| member.state == Some(GatewayState::Left));
     let left: BTreeSet<&str> = left.map(|member| member.gateway.as_str()).collect();
-    let findings = evidence
-        .silent
-        .iter()
-        .filter(|(gateway, _)| !left.contains(gateway.as_str()))
-        .map(|(gateway, reason)| Finding::warning(format!("{gateway}: {reason}")));
-    Outcome::of(findings, evidence.gateways_asked())
+    let findings =
+        evidence.silent.iter().filter(|(gateway, _)| !left.contains(gateway.as_str())).map(
+            |(gateway, reason)| {
+                Finding::warning(format!("{gateway} did not answer this command: {reason}"))
+            },
+        );
+    let outcome = Outcome::of(findings, evidence.gateways_asked());
+    if outcome.findings.is_empty() { outcome } else { outcome.independent() }
 }

@@ -12,7 +12,7 @@ use antiphon_core::{
 };
 use antiphon_wire::EventSubject;
 
-use super::{Evidence, Finding, Outcome, evidence::RECENT, facts::Pair};
+use super::{Evidence, Finding, Outcome, coverage, evidence::RECENT, facts::Pair, losses};
 use crate::{output::human, resource::add_count};
 
 /// Drop reasons of requests and frames that a region refuses on purpose.
@@ -50,11 +50,29 @@ pub(super) fn recently(evidence: &Evidence) -> Outcome {
         // Events of nodes can be refused, too.
         let count = human::count(*count, "message");
         Finding::warning(match BY_RULE.contains(reason) {
-            true => format!("the policy of region {region} denied {count} on {subject}: {reason}"),
-            false => format!("region {region} refused {count} on {subject}: {reason}"),
+            true => format!("the policy of region {region} denied {count} on {subject} ({reason})"),
+            false => format!(
+                "region {region} refused {count} on {subject}: {}",
+                losses::explained(*reason)
+            ),
         })
     });
-    Outcome::of(findings, "none")
+    // Without its subject, a message that a rule denied cannot be distinguished from an event.
+    let unlisted = losses::unlisted(evidence, |reason| {
+        BY_POLICY.contains(&reason) && reason != DropReason::Halted
+    });
+    let (maybe_events, requests): (Vec<_>, Vec<_>) = unlisted.partition(|drops| {
+        let events = drops.report.daemon.settings.events.as_ref();
+        let exchanged = events
+            .is_some_and(|events| !events.send.is_empty() || !events.receive.kinds.is_empty());
+        BY_RULE.contains(&drops.reason) && exchanged
+    });
+    let unsure: BTreeSet<_> = maybe_events.iter().map(|drops| &drops.report.core.gateway).collect();
+    let unsure = coverage::names(unsure).map(|names| {
+        format!("the policy at {names} denied more messages than antiphon drops lists, which may be events")
+    });
+    let findings = findings.chain(requests.iter().map(|drops| Finding::warning(drops.text())));
+    Outcome::of(findings, "none").lacking(unsure)
 }
 
 /// Reports policies that allow no request at all in one direction.

@@ -6,7 +6,7 @@ use antiphon_admin::Fault;
 use antiphon_core::{RegionId, RegionView};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test,
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage,
     evidence::{accepts_frames, percent},
     quorum,
 };
@@ -188,7 +188,9 @@ fn second_way(evidence: &Evidence) -> Outcome {
     let findings = only.map(|(report, region, route)| {
         let (us, them) = (&report.core.gateway, &region.region);
         let by = human::list(&route.next_hops);
-        Finding::warning(format!("{us} reaches region {them} only through {by}"))
+        Finding::warning(format!(
+            "{us} reaches region {them} only through {by}, and has no backup route"
+        ))
     });
     Outcome::of(findings, "every one")
 }
@@ -219,7 +221,7 @@ fn detour(evidence: &Evidence) -> Outcome {
         .collect();
     let (regions, closed) = (evidence.region_names(), evidence.closed_regions());
     if regions.len() < 3 {
-        return Outcome::good("there is no third region that could help");
+        return Outcome::inapplicable("there is no third region that could help").independent();
     }
     // A region that cannot be dialled has no link with a third one of this kind.
     let has_third = |region: &RegionId, other: &RegionId| {
@@ -238,7 +240,7 @@ fn detour(evidence: &Evidence) -> Outcome {
     });
     let findings = alone.map(|(region, other)| {
         Finding::warning(format!(
-            "{region} and {other} reach each other only by their direct links"
+            "no third region would carry the traffic between {region} and {other} if their links failed"
         ))
     });
     Outcome::of(
@@ -283,7 +285,9 @@ fn siblings(evidence: &Evidence) -> Outcome {
             // LINK-001 and MEMB-002 report gateways without any link.
             if apart && !member.adjacencies.is_empty() && !other.adjacencies.is_empty() {
                 let (gateway, other) = (&member.gateway, &other.gateway);
-                findings.push(Finding::warning(format!("{gateway} and {other} are not linked")));
+                findings.push(Finding::warning(format!(
+                    "{gateway} and {other} are in one region, but are not linked"
+                )));
             }
         }
     }
@@ -306,7 +310,9 @@ fn direct(evidence: &Evidence) -> Outcome {
             dialled.map(|region| &region.region).filter(|region| !linked.contains(&(ours, region)))
         {
             let (first, other) = if ours < region { (ours, region) } else { (region, ours) };
-            let text = format!("{first} and {other} have no direct link");
+            let text = format!(
+                "regions {first} and {other} have no direct link, so their traffic goes through others"
+            );
             findings.push(Finding::warning(text));
         }
     }
@@ -343,10 +349,14 @@ fn collectives(evidence: &Evidence) -> Outcome {
     if evidence.region_names().len() < 2 {
         return Outcome::inapplicable("there is only one region");
     }
-    let single = holders.iter().filter(|(_, regions)| regions.len() == 1);
+    // A region that is lost may be the second one.
+    let gap = coverage::unknown_exports(evidence);
+    let single = holders.iter().filter(|(_, regions)| regions.len() == 1 && gap.is_none());
     let findings = single.map(|(collective, regions)| {
         let region = human::list(regions);
-        Finding::warning(format!("only region {region} exports {collective}"))
+        Finding::warning(format!("only region {region} exports the collective {collective}, so its requests reach no other region"))
     });
     Outcome::of(findings, human::count(holders.len() as u64, "collective"))
+        .lacking(gap.clone())
+        .independent()
 }

@@ -6,16 +6,17 @@ use std::{
 };
 
 use antiphon_admin::{Fault, Report};
-use antiphon_core::{DropReason, GatewayId, RegionId};
+use antiphon_core::{DropReason, RegionId};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test,
-    evidence::{LAST_HOUR, RECENT, is_recent, percent},
-    refused::BY_POLICY,
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage,
+    evidence::{LAST_HOUR, is_recent, percent},
+    losses,
 };
 use crate::{
     output::human,
     resource::{Total, add_count},
+    source::patience,
 };
 
 /// Lowest limit of open files without a warning: enough for a hundred gateways at a busy moment.
@@ -33,9 +34,6 @@ const SKEW_PROBLEM: Duration = Duration::from_secs(30);
 const SLOW: Duration = Duration::from_secs(1);
 /// Most units in doubt, per 10,000 created, without a warning.
 const IN_DOUBT_WARNING: u64 = 10;
-/// Drop reasons that other checks report in more detail.
-const TOLD_ELSEWHERE: [DropReason; 3] =
-    [DropReason::Internal, DropReason::PublishDenied, DropReason::ReplySubjectRefused];
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -81,7 +79,7 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Messages between regions were dropped within the last five minutes. The reason \
                   shows where to look.",
         next: Advice::run_and("antiphon drops", " ", "at the gateway that dropped them"),
-        test: Test::Running(drops),
+        test: Test::Running(losses::recently),
     },
     Check {
         code: "RUNT-006",
@@ -131,7 +129,7 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Requests are missing in the audit log of a region: a gateway cannot write the \
                   log, or keeps none although other gateways of the region do. Each request \
                   reaches only one of them.",
-        next: Advice::hint("make room on the disk, and set [audit] file on every gateway"),
+        next: Advice::hint("make room on the disk of [audit] file, or use a faster one"),
         test: Test::Running(audit_logs),
     },
 ];
@@ -143,16 +141,18 @@ fn files(evidence: &Evidence) -> Outcome {
         let (open, most) = (process.open_files, process.open_files_max);
         let share = percent(open, most).unwrap_or_default();
         if share >= OPEN_FILES_PROBLEM {
-            Some(Finding::problem(format!("{name} has {open} of {most} files open")))
+            Some(Finding::problem(format!(
+                "{name} has {open} files open, and may open only {most}"
+            )))
         } else {
-            let text = format!("{name} may open {most} files");
+            let text = format!("{name} may open only {most} files");
             (most < OPEN_FILES_MIN).then(|| Finding::warning(text))
         }
     });
     let most = reports().map(|report| report.daemon.process.open_files).max();
     match most {
         Some(most) => Outcome::of(findings, format!("{most} open at most")),
-        None => Outcome::unknown("no gateway reports it"),
+        None => Outcome::unknown("no gateway reports its open files"),
     }
 }
 
@@ -163,12 +163,15 @@ fn memory(evidence: &Evidence) -> Outcome {
         let (used, most) = (process.memory_bytes, process.memory_bytes_max);
         percent(used, most).filter(|share| *share >= MEMORY_WARNING)?;
         let (used, most) = (human::bytes(used), human::bytes(most));
-        Some(Finding::warning(format!("{} uses {used} of {most}", report.core.gateway)))
+        Some(Finding::warning(format!(
+            "{} uses {used} of the {most} of memory that it may have",
+            report.core.gateway
+        )))
     });
     let most = reports().map(|report| report.daemon.process.memory_bytes).max();
     match most {
         Some(most) => Outcome::of(findings, format!("{} at most", human::bytes(most))),
-        None => Outcome::unknown("no gateway reports it"),
+        None => Outcome::unknown("no gateway reports its memory"),
     }
 }
 
@@ -180,12 +183,13 @@ fn audit_logs(evidence: &Evidence) -> Outcome {
     let findings = evidence.reports().filter(exports).filter_map(|report| {
         let (name, region) = (&report.core.gateway, &report.core.region);
         let Some(audit) = &report.daemon.audit else {
-            let text = || format!("{name} keeps none, other gateways of {region} do");
-            return regions.contains(region).then(|| Finding::warning(text()));
+            let text = format!("{name} keeps no audit log, so the requests that it takes are missing in the log of region {region}");
+            let next = Advice::hint("set [audit] file in the configuration of ").value(name);
+            return regions.contains(region).then(|| Finding::warning(text).next(next));
         };
         let lost = || {
             let lines = human::count(audit.lost, "line");
-            (audit.lost > 0).then(|| Finding::warning(format!("{name} lost {lines}")))
+            (audit.lost > 0).then(|| Finding::warning(format!("the audit log of {name} lacks {lines}, because the disk was full or too slow")))
         };
         let fault =
             report.faults().into_iter().find(|fault| matches!(fault, Fault::NotAudited { .. }));
@@ -197,16 +201,24 @@ fn audit_logs(evidence: &Evidence) -> Outcome {
                 Some(Finding::warning(format!("{name}: {}", full.text)))
             })
     });
+    if regions.is_empty() {
+        return Outcome::inapplicable("no gateway keeps an audit log");
+    }
+    let all: BTreeSet<&RegionId> =
+        evidence.reports().filter(exports).map(|report| &report.core.region).collect();
+    let without = coverage::regions(all.difference(&regions))
+        .map(|names| format!("no audit log is kept in {names}"));
     Outcome::of(findings, format!("kept in {}", human::count(regions.len() as u64, "region")))
+        .lacking(without)
 }
 
 fn overflows(evidence: &Evidence) -> Outcome {
     let findings = evidence.faults().filter_map(|(report, fault)| {
         let Fault::Overflows(lost) = fault else { return None };
         Some(Finding::problem(format!(
-            "{} lost {}",
+            "{} could not queue {}, which is a bug",
             report.core.gateway,
-            human::count(lost, "order")
+            human::count(lost, "internal command")
         )))
     });
     Outcome::of(findings, "none")
@@ -219,28 +231,9 @@ fn defects(evidence: &Evidence) -> Outcome {
     let internal = dropped.filter(|(_, view)| view.reason == DropReason::Internal);
     let findings = internal.map(|(gateway, view)| {
         let count = human::count(view.count, "message");
-        Finding::problem(format!("{gateway} dropped {count} as internal"))
+        Finding::problem(format!("{gateway} dropped {count} because of a bug (internal)"))
     });
     Outcome::of(findings, "none")
-}
-
-fn drops(evidence: &Evidence) -> Outcome {
-    let mut counts: BTreeMap<(DropReason, String), (u64, BTreeSet<&GatewayId>)> = BTreeMap::new();
-    let is_reported_elsewhere =
-        |reason| TOLD_ELSEWHERE.contains(reason) || BY_POLICY.contains(reason);
-    for (report, dropped) in
-        evidence.recent_drops(RECENT).filter(|(_, dropped)| !is_reported_elsewhere(&dropped.reason))
-    {
-        let Some(to) = &dropped.to else { continue };
-        let known = counts.entry((dropped.reason, to.to_string())).or_default();
-        add_count(&mut known.0, dropped.count);
-        known.1.insert(&report.core.gateway);
-    }
-    let findings = counts.iter().map(|((reason, to), (count, gateways))| {
-        let (count, by) = (human::count(*count, "message"), human::list(gateways));
-        Finding::warning(format!("{count} for region {to}, dropped by {by}: {reason}"))
-    });
-    Outcome::of(findings, "none in five minutes")
 }
 
 fn in_doubt(evidence: &Evidence) -> Outcome {
@@ -257,7 +250,7 @@ fn in_doubt(evidence: &Evidence) -> Outcome {
         doubt.saturating_mul(10_000) > created.saturating_mul(IN_DOUBT_WARNING)
     });
     let findings = many.map(|((from, to), (doubt, created))| {
-        Finding::warning(format!("{doubt} of {created} messages from {from} to {to}"))
+        Finding::warning(format!("it is not known whether {doubt} of the {created} messages from region {from} to region {to} were delivered"))
     });
     let all = sums.values().map(|(doubt, _)| doubt).total();
     Outcome::of(findings, format!("{all} since the start"))
@@ -286,7 +279,7 @@ fn skew(evidence: &Evidence) -> Outcome {
     });
     let mut clocks: Vec<ClockReading<'_>> = readings.collect();
     if clocks.is_empty() {
-        return Outcome::unknown("it is not known when the gateways were asked");
+        return Outcome::unknown("an archive does not show whether the clocks agreed");
     }
     clocks.push(ClockReading { owner: "this host", ahead: 0.0, uncertainty: Duration::ZERO });
     clocks.sort_by(|clock, other| clock.ahead.total_cmp(&other.ahead));
@@ -321,24 +314,24 @@ fn jumps(evidence: &Evidence) -> Outcome {
     let findings = jumped.map(|(report, clock)| {
         let by = human::span(Duration::from_millis(clock.last_millis.unsigned_abs()));
         let way = if clock.last_millis < 0 { "back" } else { "ahead" };
-        Finding::warning(format!("the clock of {} went {way} by {by}", report.core.gateway))
+        Finding::warning(format!("the clock of {} jumped {way} by {by}", report.core.gateway))
     });
     Outcome::of(findings, "none")
 }
 
 fn slow_answers(evidence: &Evidence) -> Outcome {
+    // An answer needs a few round trips, on any line, which are not the gateway's fault.
+    let limit = patience::with_travel(SLOW, evidence.slowest_round_trip());
     let slow = evidence.asked.iter().filter_map(|asked| {
-        // An answer needs a few round trips, which are not the gateway's fault.
-        let trips = asked.report.core.links.iter().filter_map(|link| link.rtt);
-        let travel = trips.max().unwrap_or_default().saturating_mul(3);
-        let took = asked.took.filter(|took| took.saturating_sub(travel) > SLOW)?;
+        let took = asked.took.filter(|took| *took > limit)?;
         Some((&asked.report.core.gateway, took))
     });
-    let findings = slow
-        .map(|(gateway, took)| Finding::warning(format!("{gateway} took {}", human::span(took))));
+    let findings = slow.map(|(gateway, took)| {
+        Finding::warning(format!("{gateway} took {} to answer this command", human::span(took)))
+    });
     let most = evidence.asked.iter().filter_map(|asked| asked.took).max();
     match most {
         Some(most) => Outcome::of(findings, format!("{} at most", human::round_trip(most))),
-        None => Outcome::unknown("an archive was read"),
+        None => Outcome::unknown("an archive does not show how quickly the gateways answered"),
     }
 }

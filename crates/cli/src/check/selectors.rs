@@ -1,16 +1,31 @@
-//! Checks that the names in policies can match a request.
+//! Checks of policy files: that they are in force, and that their names can match a request.
+
+use antiphon_admin::Fault;
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test};
 
-pub(super) const CHECKS: &[Check] = &[Check {
-    code: "POLI-021",
-    title: "Every rule of a policy can match",
-    meaning: "A rule of a policy names a caller, an agent or something else that no request has. A \
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        code: "POLI-021",
+        title: "Every rule of a policy can match",
+        meaning: "A rule of a policy names a caller, an agent or something else that no request has. A \
               rule that denies such a name denies nothing. Gateways accept it if it is in their \
               file at their start, because earlier releases did.",
-    next: Advice::hint("correct the name in the [policy] file, then antiphon policy apply"),
-    test: Test::Running(unmatched),
-}];
+        next: Advice::hint("correct the name in the [policy] file, then antiphon policy apply"),
+        test: Test::Running(unmatched),
+    },
+    Check {
+        code: "POLI-026",
+        title: "The newest policy is in force",
+        meaning: "A gateway was given a policy that has mistakes, or whose file cannot be read. The \
+              policy before it stays in force until a restart, at which the gateway may fail.",
+        next: Advice::run_and("antiphon policy show", " ", "at that gateway lists the mistakes"),
+        test: Test::Running(|evidence| {
+            let refused = evidence.findings(|fault| matches!(fault, Fault::PolicyRefused(_)));
+            Outcome::of(refused, evidence.gateways_asked())
+        }),
+    },
+];
 
 fn unmatched(evidence: &Evidence) -> Outcome {
     let findings = evidence.reports().flat_map(|report| {

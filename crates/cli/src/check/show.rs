@@ -11,6 +11,9 @@ use crate::output::{
     table::{Cell, Column, Table, Tone},
 };
 
+/// The most codes in one line about checks without a result.
+const CODES_MAX: usize = 12;
+
 /// The results of all checks, with the fabric and gateway that they are about.
 #[derive(Clone, Debug)]
 pub struct Checked {
@@ -39,6 +42,12 @@ impl Checked {
         self.answers.iter().filter(|answer| answer.outcome.state() == state).count() as u64
     }
 
+    /// Returns the number of checks that do not apply. Their state is unknown.
+    #[must_use]
+    pub fn skipped(&self) -> u64 {
+        self.answers.iter().filter(|answer| answer.outcome.inapplicable).count() as u64
+    }
+
     /// Returns the answers with findings: the most severe first, and among equals the causes before
     /// their consequences.
     #[must_use]
@@ -55,10 +64,11 @@ impl Checked {
             human::count(found as u64, word)
         };
         format!(
-            "{}: {} good, {} unknown; {}, {}\n",
+            "{}: {} good, {} unknown, {} skipped; {}, {}\n",
             human::count(self.answers.len() as u64, "check"),
             self.count(State::Good),
-            self.count(State::Unknown),
+            self.count(State::Unknown) - self.skipped(),
+            self.skipped(),
             count(Severity::Problem, "problem"),
             count(Severity::Warning, "warning"),
         )
@@ -94,15 +104,18 @@ impl Checked {
     fn unknown(&self) -> String {
         let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
         for Answer { check, outcome } in &self.answers {
-            let missing = outcome.state() == State::Unknown && !outcome.inapplicable;
-            let Some(reason) = outcome.unknown.as_deref().filter(|_| missing) else { continue };
+            let Some(reason) = outcome.gap() else { continue };
             match reasons.iter_mut().find(|(known, _)| *known == reason) {
                 Some((_, codes)) => codes.push(check.code),
                 None => reasons.push((reason, vec![check.code])),
             }
         }
         let line = |(reason, codes): &(&str, Vec<&str>)| {
-            let line = Cell::from(format!("{} unknown: {reason}", codes.join(", ")));
+            let codes = match codes.len() {
+                ..=CODES_MAX => codes.join(", "),
+                many => format!("{many} checks"),
+            };
+            let line = Cell::from(format!("{codes} unknown: {reason}"));
             format!("{}\n", line.text)
         };
         reasons.iter().map(line).collect()
@@ -136,7 +149,8 @@ fn rows(answer: &Answer) -> Vec<Vec<Cell>> {
     let (check, outcome) = (answer.check, &answer.outcome);
     if outcome.findings.is_empty() {
         let line = format!("{}: {}", check.title, outcome.line());
-        return vec![vec![check.code.into(), cell(outcome.state()), line.into()]];
+        let state = if outcome.inapplicable { "skipped".into() } else { cell(outcome.state()) };
+        return vec![vec![check.code.into(), state, line.into()]];
     }
     let mut rows = Vec::new();
     let mut shown = None;

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Advice, Check, Evidence, Finding, Outcome, Test};
+use antiphon_admin::Fault;
+use antiphon_core::Alarm;
+
+use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage};
 use crate::output::human;
 
 /// The oldest nats-server release that gateways are tested with.
@@ -48,6 +51,18 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint("upgrade the remaining servers of that region"),
         test: Test::Running(mixed_brokers),
     },
+    Check {
+        code: "VERS-006",
+        title: "Messages that a third region carries are signed",
+        meaning: "Messages of a region arrive through other regions without a signature, because \
+                  its gateways are too old to sign them.",
+        next: Advice::hint("upgrade the gateways of that region"),
+        test: Test::Running(|evidence| {
+            let unsigned =
+                |fault: &Fault<'_>| matches!(fault, Fault::Alarm(Alarm::OriginUnsigned { .. }));
+            Outcome::of(evidence.findings(unsigned), "none arrived unsigned")
+        }),
+    },
 ];
 
 /// Returns the release of every gateway, as the gateway reports it, or else as gossip does.
@@ -74,8 +89,14 @@ fn one_release(evidence: &Evidence) -> Outcome {
         gateways.entry(version).or_default().push(gateway);
     }
     let mixed = gateways.len() > 1;
-    let each = gateways.iter().map(|(version, names)| format!("{version}: {}", human::list(names)));
-    let finding = mixed.then(|| Finding::warning(each.collect::<Vec<_>>().join("; ")));
+    let each =
+        gateways.iter().map(|(version, names)| format!("{version} at {}", human::list(names)));
+    let finding = mixed.then(|| {
+        Finding::warning(format!(
+            "gateways run different releases: {}",
+            each.collect::<Vec<_>>().join("; ")
+        ))
+    });
     Outcome::of(finding, human::list(gateways.keys()))
 }
 
@@ -89,8 +110,10 @@ fn neighbours(evidence: &Evidence) -> Outcome {
     });
     let findings = old.map(|(gateway, version)| {
         let (major, minor) = newest;
-        Finding::problem(format!("{gateway} is {version}, others are {major}.{minor}"))
-            .next(Advice::hint("upgrade ").value(gateway))
+        Finding::problem(format!(
+            "{gateway} runs {version}, more than one release before the {major}.{minor} of others"
+        ))
+        .next(Advice::hint("upgrade ").value(gateway))
     });
     Outcome::of(findings, format!("the newest is {}.{}", newest.0, newest.1))
 }
@@ -100,9 +123,9 @@ fn ours(evidence: &Evidence) -> Outcome {
     let asked = evidence.reports().next();
     let other = asked.filter(|report| report.daemon.version != *ours).map(|report| {
         let (gateway, theirs) = (&report.core.gateway, &report.daemon.version);
-        Finding::warning(format!("{ours} here, {theirs} at {gateway}"))
+        Finding::warning(format!("this command is of release {ours}, but {gateway} runs {theirs}"))
     });
-    Outcome::of(other, ours.as_str())
+    Outcome::of(other, ours.as_str()).independent()
 }
 
 /// Returns the versions of every region's servers, as gateways and monitoring ports report them.
@@ -120,10 +143,13 @@ fn old_brokers(evidence: &Evidence) -> Outcome {
     let old = all
         .iter()
         .filter(|(_, version)| release(version).is_some_and(|version| version < NATS_MIN));
-    let findings =
-        old.map(|(region, version)| Finding::warning(format!("{version} in region {region}")));
+    let findings = old.map(|(region, version)| {
+        Finding::warning(format!(
+            "region {region} runs nats-server {version}, which is older than 2.9"
+        ))
+    });
     let versions: BTreeSet<_> = all.iter().map(|(_, version)| version).collect();
-    Outcome::of(findings, human::list(versions))
+    Outcome::of(findings, human::list(versions)).lacking(coverage::without_broker(evidence))
 }
 
 fn mixed_brokers(evidence: &Evidence) -> Outcome {
@@ -133,7 +159,11 @@ fn mixed_brokers(evidence: &Evidence) -> Outcome {
     }
     let mixed = regions.iter().filter(|(_, versions)| versions.len() > 1);
     let findings = mixed.map(|(region, versions)| {
-        Finding::warning(format!("region {region} has {}", human::list(versions)))
+        Finding::warning(format!(
+            "the servers of region {region} run different releases of nats-server: {}",
+            human::list(versions)
+        ))
     });
-    Outcome::of(findings, human::count(regions.len() as u64, "region"))
+    let outcome = Outcome::of(findings, human::count(regions.len() as u64, "region"));
+    outcome.lacking(coverage::unread_servers(evidence)).independent()
 }

@@ -1,6 +1,7 @@
 //! The commands with which operators change a gateway.
 
 pub mod drain;
+mod effect;
 pub mod halt;
 pub mod link;
 pub mod log_level;

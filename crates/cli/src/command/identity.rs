@@ -1,6 +1,7 @@
 //! `antiphon identity`: shows certificates, verifies them as a gateway would, and requests new
 //! ones.
 
+mod dependents;
 mod enrol;
 
 use std::{collections::BTreeMap, path::PathBuf};
@@ -24,6 +25,8 @@ pub enum Command {
     Verify(VerifyArgs),
     /// Create a key, and request a certificate for it from Vault or OpenBao
     Enrol(enrol::Args),
+    /// List what still depends on a CA at all gateways; exit code 2 if it cannot be removed yet
+    Dependents(dependents::Args),
 }
 
 /// The certificate to show, and the rules for judging it.
@@ -117,6 +120,7 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
             Ok(if inspected.refusals.is_empty() { Exit::Good } else { Exit::Problem })
         }
         Command::Enrol(args) => enrol::run(&args),
+        Command::Dependents(args) => dependents::run(&args),
     }
 }
 

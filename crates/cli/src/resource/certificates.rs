@@ -1,10 +1,13 @@
-//! The certificates of a gateway: their remaining lifetimes, and renewed ones that are not used.
+//! The certificates of a gateway: their remaining lifetimes, and the CAs that it uses.
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_admin::{OwnCertificate, Report, Use};
+use antiphon_admin::{CaInUse, CaSetting, OwnCertificate, Report, Use};
 
 use crate::output::human;
+
+/// The most CAs that have a line of their own. A bundle may have hundreds.
+const CAS_SHOWN_MAX: usize = 8;
 
 /// Returns a line for each expiry date, the one of the link certificate first. Certificates with
 /// the same expiry date share a line.
@@ -39,12 +42,50 @@ fn all(report: &Report) -> &[OwnCertificate] {
 }
 
 /// Returns the purpose of a certificate in words.
-pub(super) fn name(of: Use) -> &'static str {
+pub(crate) fn name(of: Use) -> &'static str {
     match of {
         Use::Link => "links",
         Use::Broker => "the broker",
         Use::Monitor => "the broker's monitors",
         Use::Admin => "the admin port",
         Use::Vouch => "vouching",
+    }
+}
+
+/// Returns a line for each CA in use, ordered by expiry.
+pub(super) fn ca_lines(report: &Report) -> Vec<String> {
+    let cas = report.cas_in_use();
+    let shown = cas.iter().take(CAS_SHOWN_MAX).map(|CaInUse { ca, .. }| {
+        let (name, date) = (&ca.name, &ca.not_after_date);
+        match ca.not_after.saturating_sub(report.at) {
+            Duration::ZERO => format!("expired at {date} ({name})"),
+            left => format!("{} left, until {date} ({name})", human::days(left)),
+        }
+    });
+    let more = cas.len().saturating_sub(CAS_SHOWN_MAX);
+    let more = (more > 0).then(|| format!("{more} more, which expire later: see -o json"));
+    shown.chain(more).collect()
+}
+
+/// Returns what a CA is used for, to follow "it": `is trusted in [link] tls.ca`.
+pub(crate) fn purposes(used: &CaInUse<'_>) -> String {
+    if used.issued.is_empty() {
+        return format!(
+            "is trusted in {}",
+            human::list(used.trusted_in.iter().copied().map(setting))
+        );
+    }
+    format!("is a CA of the certificate for {}", human::list(used.issued.iter().copied().map(name)))
+}
+
+/// Returns the name of a setting in the configuration.
+pub(crate) fn setting(setting: CaSetting<'_>) -> String {
+    match setting {
+        CaSetting::Beside(Use::Link) => "[link] tls.ca or [identity] cas".to_owned(),
+        CaSetting::Beside(Use::Broker | Use::Monitor) => "[broker] tls.ca".to_owned(),
+        CaSetting::Beside(Use::Admin) => "[admin] tls.ca".to_owned(),
+        CaSetting::Beside(Use::Vouch) => "[vouch] ca".to_owned(),
+        CaSetting::PolicyCallers => "[policy.callers]".to_owned(),
+        CaSetting::VouchedCallers(from) => format!("[[vouch.callers]] for {}", human::list(from)),
     }
 }

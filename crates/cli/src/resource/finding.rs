@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::advice::Advice;
-use super::certificates::name;
+use super::certificates::{name, purposes};
 use crate::{Exit, output::human};
 
 /// Limit for the changed keys that a finding names.
@@ -90,6 +90,16 @@ fn describe(fault: &Fault<'_>) -> String {
             }
             format!("its certificate{purpose} expires in {}", days(left))
         }
+        Fault::CaExpires { ref used, left, .. } => {
+            let (ca, purposes) = (used.ca, purposes(used));
+            if left.is_zero() {
+                return format!(
+                    "the CA {} expired at {}: it {purposes}",
+                    ca.name, ca.not_after_date
+                );
+            }
+            format!("the CA {} expires in {}: it {purposes}", ca.name, days(left))
+        }
         Fault::PeerCertificateExpires { peer, left } => {
             format!("the certificate of {peer} expires in {}", days(left))
         }
@@ -97,12 +107,11 @@ fn describe(fault: &Fault<'_>) -> String {
             format!("a renewed certificate for {} is not used: {reason}", name(of))
         }
         Fault::NotRenewed { lasted, reason, .. } => {
-            format!("no new certificate for {}: {reason}", span(lasted))
+            format!("Vault has issued no new certificate for {}: {reason}", span(lasted))
         }
-        Fault::RevocationListExpired { issuer, late } => format!(
-            "{issuer}: its revocation list expired {} ago, replace it in [link] tls.crl",
-            span(late)
-        ),
+        Fault::RevocationListExpired { issuer, late } => {
+            format!("the revocation list of {issuer} in [link] tls.crl is {} overdue", span(late))
+        }
         Fault::LinksDown(ref links) => {
             let peers = human::list(links.iter().map(|link| &link.gateway));
             format!("{} not up: {peers}", count(links.len() as u64, "link"))
@@ -128,7 +137,7 @@ fn describe(fault: &Fault<'_>) -> String {
             format!("halts are not stored, so a restart of all gateways undoes them: {reason}")
         }
         Fault::NotAudited { lasted, reason } => {
-            format!("no audit log for {}: {reason}", span(lasted))
+            format!("cannot write the audit log: {reason} (first failure {} ago)", span(lasted))
         }
         Fault::DuplicateNodes(names) => format!(
             "two nodes of this region have one name ({}), and both execute its requests: see \
@@ -142,7 +151,10 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
         Fault::NoRoute(view) => format!("no route to region {}", view.region),
         Fault::GatewaysMissing { region, usable, known } => {
-            format!("region {region} has {usable} of {} in use", count(known, "gateway"))
+            format!(
+                "only {usable} of the {} of region {region} can be used",
+                count(known, "gateway")
+            )
         }
         Fault::Alarm(alarm) => describe_alarm(alarm),
     }
@@ -176,7 +188,7 @@ fn describe_line(fault: LineFault) -> String {
         LineFault::DropsLargePackets { segment_bytes } => format!(
             "drops large packets (an MTU problem), so the link uses TCP segments of {segment_bytes} bytes"
         ),
-        LineFault::FallsSilent { times } => format!("has just fallen silent {times} times"),
+        LineFault::FallsSilent { times } => format!("has just stopped answering {times} times"),
     }
 }
 

@@ -4,7 +4,7 @@ mod document;
 
 use std::time::Duration;
 
-use antiphon_admin::{Daemon, EnrolmentFacts, Report, Severity};
+use antiphon_admin::{Daemon, EnrolmentFacts, Report, Severity, Use};
 use antiphon_core::{BrokerView, Priority, QueueView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -42,6 +42,7 @@ pub fn rows(report: &Report) -> Table {
     pairs.extend(observe::summary(report).map(|summary| ("observed", summary.into())));
     let certificates = certificates::lines(report).into_iter();
     pairs.extend(certificates.map(|line| ("certificate", Cell::from(line))));
+    pairs.extend(certificates::ca_lines(report).into_iter().map(|line| ("CA", Cell::from(line))));
     pairs.extend(
         daemon.enrolment.as_ref().map(|enrolment| ("renewal", renewal(enrolment, report.at))),
     );
@@ -91,7 +92,10 @@ fn summary_row(report: &Report) -> Vec<Cell> {
             Cell { text: format!("{} (and {} more)", cell.text, more.len()), ..cell }
         }
     };
-    let left = daemon.certificate.not_after.saturating_sub(report.at);
+    // The certificate for links does not outlast the CAs above it.
+    let link = daemon.certificates.iter().filter(|own| own.of == Use::Link);
+    let cas = link.flat_map(|own| &own.issuers).map(|ca| ca.not_after);
+    let left = cas.fold(daemon.certificate.not_after, Duration::min).saturating_sub(report.at);
     let broker = if core.broker.up { ("up", Tone::Good) } else { ("away", Tone::Problem) };
     vec![
         core.gateway.as_str().into(),
@@ -202,9 +206,13 @@ fn drops_line(report: &Report) -> String {
 /// Returns the number of refused connections and statements by kind, since the start; `None` if
 /// there are none.
 fn refused(daemon: &Daemon) -> Option<Cell> {
-    let kinds = daemon.refusals.values().flatten();
-    let words: Vec<String> = kinds.map(|(kind, count)| format!("{count} {kind}")).collect();
-    (!words.is_empty()).then(|| Cell::from(words.join(", ")).tone(Tone::Warning))
+    let words = daemon.refusals.iter().flat_map(|(place, kinds)| {
+        let noun = if place == "gossip" { "gossip record" } else { place };
+        kinds.iter().map(move |(kind, count)| format!("{} ({kind})", human::count(*count, noun)))
+    });
+    let words: Vec<String> = words.collect();
+    let text = format!("{} since the start", words.join(", "));
+    (!words.is_empty()).then(|| Cell::from(text).tone(Tone::Warning))
 }
 
 /// Returns `good`, or one line for each finding, the most severe first.

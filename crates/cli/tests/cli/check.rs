@@ -4,8 +4,11 @@
 //! `UPDATE=1 cargo test --workspace --test cli check::` rewrites `docs/checks.md` and the golden
 //! files.
 
+mod authorities;
 mod cases;
+mod causes;
 mod closed;
+mod coverage;
 mod good;
 mod preflight;
 mod shown;
@@ -48,9 +51,11 @@ fn failed(answers: &[Answer]) -> BTreeSet<&'static str> {
 #[test]
 fn a_healthy_fabric_passes_every_check() {
     for answer in check::run(&good::evidence()) {
-        // No probes are sent if every pair of regions can be pinged.
-        let expected = if answer.check.code == "E2E-004" { State::Unknown } else { State::Good };
-        assert_eq!(answer.outcome.state(), expected, "{answer:#?}");
+        // The fabric has no Vault, vouching, revocation lists or audit logs, and needs no probes.
+        let unused = ["IDENT-011", "IDENT-013", "IDENT-015", "IDENT-016", "RUNT-010", "E2E-004"];
+        let expected =
+            if unused.contains(&answer.check.code) { State::Unknown } else { State::Good };
+        assert_eq!((answer.outcome.state(), answer.outcome.gap()), (expected, None), "{answer:#?}");
         assert!(!answer.outcome.line().is_empty(), "{}", answer.check.code);
     }
 }
@@ -105,7 +110,7 @@ fn a_lost_message_is_reported_with_the_gateway_that_dropped_it() {
     let answers = check::run(&evidence);
     let lost = answer_of(&answers, "RUNT-005");
     let line = lost.outcome.line();
-    assert!(line.contains(&format!("dropped by {gateway}")), "{line}");
+    assert!(line.starts_with(&format!("{gateway} dropped 3 messages for region us")), "{line}");
 }
 
 #[test]
@@ -195,7 +200,7 @@ fn nodes_that_only_gateways_list_may_be_in_more_collectives() {
         let us = regions.filter(|region| region.region.as_str() == "us");
         us.for_each(|region| region.collectives = vec!["web".to_owned()]);
     }
-    assert_eq!(state(&evidence), State::Good);
+    assert_eq!(state(&evidence), State::Unknown);
 }
 
 #[test]

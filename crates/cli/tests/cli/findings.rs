@@ -46,7 +46,7 @@ fn a_list_of_revoked_certificates_that_is_overdue_is_told() {
     assert_eq!(findings(&report).len(), known, "in time, or never promised");
     report.daemon.trust.revoked.push(list(Some(report.at - DAY * 2)));
     let told = findings(&report);
-    let one = told.iter().find(|one| one.text.starts_with("CN=acme")).expect("a finding");
+    let one = told.iter().find(|one| one.text.contains("list of CN=acme")).expect("a finding");
     assert_eq!(one.severity, Severity::Warning);
     assert!(one.text.contains("2d") && one.text.contains("tls.crl"), "{}", one.text);
 }

@@ -375,6 +375,9 @@ pub struct DropView {
     /// The number of messages in the last minute.
     #[serde(default)]
     pub recent: u64,
+    /// The number of messages in the last five minutes. Gateways of 0.1.0 report 0.
+    #[serde(default)]
+    pub last_five_minutes: u64,
 }
 
 /// The number of requests that stay in our region for one reason.

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use antiphon_admin::{OwnCertificate, Use};
+use antiphon_admin::{AuthorityFacts, OwnCertificate, Use};
 use antiphon_identity::{CredentialFiles, Credentials, Date, Lifetime};
 
 /// All certificates of this gateway, at most one for each [`Use`]. Clones share the same data.
@@ -18,6 +18,11 @@ impl OwnCertificates {
     #[must_use]
     pub fn all(&self) -> Vec<OwnCertificate> {
         self.lock().values().cloned().collect()
+    }
+
+    /// Returns the number of times that the files of any certificate were taken into use.
+    pub(crate) fn loads(&self) -> u64 {
+        self.lock().values().map(|own| own.renewals + 1).sum()
     }
 
     /// Records that a renewed certificate is in use from now on.
@@ -41,6 +46,11 @@ impl OwnCertificates {
     }
 
     fn insert(&self, of: Use, files: &CredentialFiles, credentials: &Credentials, renewals: u64) {
+        let issuers = credentials.issuers().iter().map(|ca| ca.authority().into()).collect();
+        let trusted = match of {
+            Use::Link | Use::Broker | Use::Monitor => Vec::new(),
+            Use::Admin | Use::Vouch => AuthorityFacts::of_bundle(credentials.trust()),
+        };
         let Lifetime { end, length } = credentials.leaf().validity.into();
         let own = OwnCertificate {
             of,
@@ -51,6 +61,8 @@ impl OwnCertificates {
             life: length.unwrap_or_default(),
             renewals,
             refused: None,
+            issuers,
+            trusted,
         };
         self.lock().insert(of, own);
     }

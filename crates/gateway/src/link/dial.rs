@@ -107,6 +107,7 @@ impl Dial {
                 }
             }
             (Err(error), _) => {
+                let error = dialer.explain(error);
                 if matches!(error, SetupError::Hung { .. }) {
                     context.packet_sizes.on_hung(&self.endpoint);
                 }

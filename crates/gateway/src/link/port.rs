@@ -97,12 +97,14 @@ pub enum LinkEvent {
     },
     /// This gateway rejected a peer, either as the dialling or as the accepting side.
     Refused {
-        /// The reason as a stable word: `wrong-fabric`, `unknown-region`, `no-client-certificate`,
+        /// The reason as a stable word: `wrong-fabric`, `unknown-region`, `revoked`,
         /// `expired`, `untrusted`, `version` and others. It is also a metric label.
         kind: String,
         /// Details, for people: address and certificate names.
         detail: String,
     },
+    /// An incoming connection ended before it presented a certificate, as health checks do.
+    Anonymous,
     /// An event for the core. Adverts in control messages have been verified; invalid ones are
     /// reported as [`LinkEvent::AdvertsRefused`] instead. There is at most one [`LinkFact::Heard`]
     /// for each connection and ping period.

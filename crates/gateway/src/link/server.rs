@@ -14,6 +14,7 @@ use super::{
     context::LinkContext,
     handshake_limit::{HandshakeLimit, Slot},
     http2,
+    port::LinkEvent,
     setup_error::SetupError,
     stream::Side,
     transport::{Authenticated, Incoming, Listener},
@@ -56,10 +57,14 @@ async fn answer(context: Arc<LinkContext>, incoming: Incoming, slot: Slot) {
     };
     match outcome {
         Some(Ok(authenticated)) => serve(&context, authenticated, slot).await,
-        Some(Err(SetupError::Hung { .. })) | None => {
-            context.report(&too_slow("handshake-timeout"), &address).await;
+        Some(Err(error)) if !error.is_anonymous() => context.report(&error, &address).await,
+        // Load balancers and monitoring systems connect all the time. They claim no identity, so
+        // none is refused.
+        Some(Err(_)) | None => {
+            let error = outcome.and_then(Result::err).map(tracing::field::display);
+            tracing::debug!(error, address, "a connection ended without a certificate");
+            context.events.control(LinkEvent::Anonymous).await;
         }
-        Some(Err(error)) => context.report(&error, &address).await,
     }
 }
 
@@ -97,7 +102,8 @@ async fn serve(context: &Arc<LinkContext>, authenticated: Authenticated, slot: S
         () = http2::serve(io, acceptor) => {}
         () = stop.cancelled() => {}
         () = too_late(admission, context.config.setup_timeout) => {
-            context.report(&too_slow("setup-timeout"), &address).await;
+            let error = SetupError::refused("setup-timeout", "link setup took too long");
+            context.report(&error, &address).await;
         }
     }
     drop(ended);
@@ -109,8 +115,4 @@ async fn too_late(admission: impl Future<Output = Option<()>>, limit: Duration) 
     if timeout(limit, admission).await == Ok(Some(())) {
         std::future::pending::<()>().await;
     }
-}
-
-fn too_slow(kind: &'static str) -> SetupError {
-    SetupError::refused(kind, "link setup took too long")
 }

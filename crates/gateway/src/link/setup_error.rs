@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use antiphon_core::DialFailure;
-use antiphon_identity::IdentityError;
+use antiphon_identity::{Credentials, IdentityError, UnixTime};
 use antiphon_proto::v1;
-use rustls::AlertDescription;
 
-use super::port::LinkEvent;
+use super::{port::LinkEvent, reasons};
 
 /// The reason why a connection did not become part of a link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -78,18 +77,34 @@ impl SetupError {
         }
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
             Some(rustls::Error::AlertReceived(alert)) => {
-                let reason = match fault_of_certificate(*alert) {
-                    Some(fault) => format!("{fault}: TLS alert {alert:?}"),
-                    None => format!("TLS alert {alert:?}"),
-                };
-                Self::Rejected { reason }
+                Self::Rejected { reason: reasons::of_alert(*alert) }
             }
-            Some(other) => Self::refused("tls", other.to_string()),
+            Some(other) => Self::refused(NOT_TLS, other.to_string()),
             // The text of rustls for this is a paragraph with a URL.
             None if error.kind() == std::io::ErrorKind::UnexpectedEof => {
                 Self::unreachable("closed without a goodbye")
             }
             None => Self::unreachable(error.to_string()),
+        }
+    }
+
+    /// Adds the likely cause if the peer has rejected the dates of our certificate.
+    pub(crate) fn with_own_dates(self, own: &Credentials) -> Self {
+        if matches!(&self, Self::Rejected { reason } if reason == reasons::DATES_REJECTED) {
+            return Self::Rejected { reason: reasons::of_dates(own, UnixTime::now()) };
+        }
+        self
+    }
+
+    /// Returns true if a client's handshake failed with this error before it presented a
+    /// certificate. Gateways always present one, unless they reject ours.
+    pub(crate) fn is_anonymous(&self) -> bool {
+        match self {
+            Self::Refused { kind, .. } => {
+                [NOT_TLS, IdentityError::NoCertificate.kind()].contains(kind)
+            }
+            Self::Unreachable { .. } | Self::Hung { .. } => true,
+            Self::Ourselves | Self::Abandoned | Self::Rejected { .. } => false,
         }
     }
 
@@ -144,46 +159,7 @@ impl SetupError {
     }
 }
 
-/// Returns what is wrong with our certificate, according to the peer's TLS alert.
-fn fault_of_certificate(alert: AlertDescription) -> Option<&'static str> {
-    if alert == AlertDescription::CertificateExpired {
-        Some("our certificate has expired")
-    } else if alert == AlertDescription::CertificateRevoked {
-        Some("our certificate is revoked")
-    } else {
-        ABOUT_TRUST.contains(&alert).then_some(CERTIFICATE_REJECTED)
-    }
-}
-
-/// The start of the reason if the peer does not trust our certificate. The TLS alert follows.
-pub const CERTIFICATE_REJECTED: &str = "it does not accept our certificate";
-/// The TLS alerts about a certificate that is valid but not trusted. Gateways send
-/// `CertificateUnknown` if the CA, the fabric or the region is unknown to them.
-const ABOUT_TRUST: [AlertDescription; 5] = [
-    AlertDescription::AccessDenied,
-    AlertDescription::BadCertificate,
-    AlertDescription::CertificateUnknown,
-    AlertDescription::UnknownCA,
-    AlertDescription::UnsupportedCertificate,
-];
+/// The kind of refusal for a peer that does not speak TLS 1.3 with HTTP/2.
+const NOT_TLS: &str = "tls";
 /// The kind of refusal that a gateway sends if it has dialled itself.
 const OURSELVES: &str = "ourselves";
-
-#[cfg(test)]
-mod tests {
-    use std::io::Error;
-
-    use super::*;
-
-    #[test]
-    fn an_expired_certificate_is_not_reported_as_one_of_an_unknown_ca() {
-        let rejected = |alert| {
-            let error = Error::other(rustls::Error::AlertReceived(alert));
-            SetupError::in_stream(&error).to_string()
-        };
-        let expired = rejected(AlertDescription::CertificateExpired);
-        assert!(expired.contains("our certificate has expired"), "{expired}");
-        assert!(!expired.contains(CERTIFICATE_REJECTED), "{expired}");
-        assert!(rejected(AlertDescription::UnknownCA).contains(CERTIFICATE_REJECTED));
-    }
-}

@@ -48,7 +48,7 @@ pub struct LinkTls {
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
     names: Arc<Names>,
-    not_after: Duration,
+    own: Credentials,
 }
 
 impl LinkTls {
@@ -60,7 +60,7 @@ impl LinkTls {
             server: link_server_config(credentials, names),
             client: link_client_config(credentials, names),
             names: Arc::clone(names),
-            not_after: Duration::from_secs(credentials.not_after().as_secs()),
+            own: credentials.clone(),
         }
     }
 
@@ -74,7 +74,7 @@ impl LinkTls {
         let identity = self.names.peer_identity(chain).map_err(refused)?;
         let chain = chain.unwrap_or_default();
         let peer = Lifetime::from(earliest_expiry(chain).map_err(refused)?);
-        let not_after = peer.end.min(self.not_after);
+        let not_after = peer.end.min(Duration::from_secs(self.own.not_after().as_secs()));
         let chain = chain.iter().map(|certificate| certificate.clone().into_owned()).collect();
         Ok((identity, PeerCertificates { chains: vec![chain], peer: Some(peer), not_after }))
     }
@@ -133,6 +133,11 @@ pub(crate) struct Dialer {
 }
 
 impl Dialer {
+    /// Adds the likely cause if the peer has rejected the dates of our certificate.
+    pub(super) fn explain(&self, error: SetupError) -> SetupError {
+        error.with_own_dates(&self.tls.borrow().own)
+    }
+
     pub(super) async fn dial(
         &self,
         Destination { endpoint, via, limit, segment_bytes_max }: Destination<'_>,

@@ -111,6 +111,14 @@ impl Incoming {
 }
 
 impl Dialer {
+    /// Adds to the error of a dial what only our own certificate shows.
+    pub(crate) fn explain(&self, error: SetupError) -> SetupError {
+        match self {
+            Self::Tls(dialer) => dialer.explain(error),
+            Self::Memory(_) => error,
+        }
+    }
+
     /// Connects to an endpoint, and authenticates the gateway that answers.
     pub(crate) async fn dial(
         &self,

@@ -11,9 +11,7 @@ use tokio::{io::AsyncReadExt as _, net::TcpListener, time::timeout};
 use tokio_rustls::TlsConnector;
 
 use crate::{
-    config::Config,
-    credentials::certificates::OwnCertificates,
-    link::{CERTIFICATE_REJECTED, SetupError},
+    config::Config, credentials::certificates::OwnCertificates, link::SetupError,
     operator::admin::AdminListener,
 };
 
@@ -46,8 +44,8 @@ pub struct SeedResult {
     /// True if no connection was possible. False if something answers, even if it is not a gateway
     /// of the fabric.
     pub silent: bool,
-    /// The CA of our certificate, if a gateway answers that does not accept the certificate.
-    pub rejected_ca: Option<String>,
+    /// The subject of the CA that issued our certificate, if one side refused the other.
+    pub own_ca: Option<String>,
     /// True if the proxy did not connect us.
     pub proxy_failed: bool,
 }
@@ -130,14 +128,13 @@ async fn test_seed(config: &Config, seed: Endpoint) -> SeedResult {
         }
     };
     result.answer = Some(greeted.map_err(|error| match error {
-        GreetError::Refused(error) => {
-            let why = error.to_string();
-            if why.contains(CERTIFICATE_REJECTED) {
-                let own = config.link.tls.credentials().ok();
-                result.rejected_ca = own.map(|own| own.credentials.leaf().issuer.clone());
+        GreetError::Refused(error) => match config.link.tls.credentials() {
+            Ok(own) => {
+                result.own_ca = Some(own.credentials.leaf().issuer.clone());
+                error.with_own_dates(&own.credentials).to_string()
             }
-            why
-        }
+            Err(_) => error.to_string(),
+        },
         GreetError::Local(why) => why,
     }));
     result

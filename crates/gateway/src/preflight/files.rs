@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::AuthorityFacts;
 use antiphon_errors::with_sources;
 use antiphon_identity::{Date, KeyAccess, Lifetime, UnixTime};
 
@@ -21,6 +22,8 @@ pub struct CertificateResult {
     pub not_after_date: String,
     /// Its period of validity.
     pub lifetime: Lifetime,
+    /// The CAs above it that the configured files contain.
+    pub issuers: Vec<AuthorityFacts>,
     /// The reason why the configured CA does not accept the certificate for its purpose; `None` if
     /// it does.
     pub untrusted: Option<String>,
@@ -61,6 +64,7 @@ fn certificate(used: &UsedCertificate<'_>, now: Duration) -> Option<CertificateR
         file: tls.files.certificate.display().to_string(),
         lifetime: own.leaf().validity.into(),
         not_after_date: Date(own.not_after()).to_string(),
+        issuers: own.issuers().iter().map(|ca| ca.authority().into()).collect(),
         untrusted,
         open_key: is_open.then(|| tls.files.key.display().to_string()),
     })

@@ -68,6 +68,8 @@ mod tests {
             life,
             renewals: 0,
             refused: None,
+            issuers: Vec::new(),
+            trusted: Vec::new(),
         }
     }
 

@@ -4,14 +4,14 @@
 mod process;
 mod troubles;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use antiphon_admin::{
     AuthorityFacts, CallerFacts, EnrolmentFacts, EnrolmentTrouble, RevokedFacts, Settings,
     TrustFacts, VouchedFacts,
 };
 use antiphon_identity::{
-    Authority, Credentials, Date, Revocation, TrustBundle, UnixTime,
+    Credentials, Revocation, TrustBundle, UnixTime,
     vault::{Enrolment, VaultConfig},
 };
 
@@ -53,9 +53,9 @@ pub(super) fn trust(
     let own = files.and_then(|files| files.load().ok());
     let issuer = own.as_ref().and_then(|own| own.issuer(now));
     TrustFacts {
-        link: authorities(credentials.trust()),
-        broker: broker.as_ref().map(authorities).unwrap_or_default(),
-        broker_issuer: issuer.as_ref().map(authority),
+        link: AuthorityFacts::of_bundle(credentials.trust()),
+        broker: broker.as_ref().map(AuthorityFacts::of_bundle).unwrap_or_default(),
+        broker_issuer: issuer.map(AuthorityFacts::from),
         callers: callers.map(caller_facts),
         revoked: credentials.trust().revocations().map(revoked).collect(),
         vouched: config
@@ -80,9 +80,10 @@ fn vouched(callers: &VouchedCallers) -> VouchedFacts {
         callers: callers.callers.iter().map(ToString::to_string).collect(),
         names: callers.names.to_string(),
         proved_by: CallerFacts {
-            authorities: bundle.as_ref().map(authorities).unwrap_or_default(),
+            authorities: bundle.as_ref().map(AuthorityFacts::of_bundle).unwrap_or_default(),
             issuers: callers.trust.issuers.clone(),
             open_roots: BTreeSet::new(),
+            revocation_lists: revocation_lists(bundle.as_ref(), &callers.trust.crl),
         },
     }
 }
@@ -94,25 +95,17 @@ fn revoked(list: &Revocation) -> RevokedFacts {
 
 pub(super) fn caller_facts(callers: &Callers) -> CallerFacts {
     CallerFacts {
-        authorities: callers.authorities().map(authorities).unwrap_or_default(),
+        authorities: callers.authorities().map(AuthorityFacts::of_bundle).unwrap_or_default(),
         issuers: callers.issuers().clone(),
         open_roots: callers.authorities().map(TrustBundle::open_roots).unwrap_or_default(),
+        revocation_lists: revocation_lists(callers.authorities(), &callers.trust().crl),
     }
 }
 
-fn authority(ca: &Authority<'_>) -> AuthorityFacts {
-    AuthorityFacts {
-        name: ca.name.to_owned(),
-        fingerprint: ca.fingerprint.to_string(),
-        not_after: Duration::from_secs(ca.validity.not_after.as_secs()),
-        not_after_date: Date(ca.validity.not_after).to_string(),
-    }
-}
-
-fn authorities(bundle: &TrustBundle) -> Vec<AuthorityFacts> {
-    let mut all: Vec<_> = bundle.authorities().map(|ca| authority(&ca)).collect();
-    all.sort();
-    all
+/// Returns the subjects of the CAs that have a revocation list in these files.
+fn revocation_lists(cas: Option<&TrustBundle>, files: &[PathBuf]) -> Option<BTreeSet<String>> {
+    let bundle = cas?.clone().with_revoked(files).ok()?;
+    Some(bundle.revocations().map(|list| list.issuer.clone()).collect())
 }
 
 pub(super) fn enrolment(vault: &VaultConfig, state: &Enrolment) -> EnrolmentFacts {

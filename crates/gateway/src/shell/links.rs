@@ -53,6 +53,7 @@ impl Shell {
                 self.state.one_way.tried(&gateway, failure, self.clock.now().unix);
             }
             LinkEvent::Refused { kind, detail } => self.refused("link", &kind, &detail),
+            LinkEvent::Anonymous => self.state.counters.anonymous_connections += 1,
             LinkEvent::Fact(fact) => self.drive(Event::Link(fact)),
             LinkEvent::AdvertsRefused { link, kinds } => {
                 for kind in kinds {

@@ -26,6 +26,7 @@ const DENIED_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct ReportCounters {
     refusals: BTreeMap<String, BTreeMap<String, u64>>,
+    pub(super) anonymous_connections: u64,
     vouched: BTreeMap<RegionId, u64>,
     pub(super) denied: BTreeSet<Alarm>,
 }
@@ -57,7 +58,8 @@ impl ReportCounters {
         let kind = if has_room { kind } else { "other" };
         let count = kinds.entry(kind.to_owned()).or_default();
         *count += 1;
-        if *count == 1 {
+        // A setup that took too long shows a bad line or a monitoring system, not a bad certificate.
+        if *count == 1 && !kind.ends_with("-timeout") {
             tracing::warn!(place, kind, detail, "certificate or signature rejected");
         } else {
             tracing::debug!(place, kind, detail, count, "certificate or signature rejected");
@@ -93,6 +95,7 @@ impl Shell {
     }
 
     pub(super) fn report(&mut self) -> Box<Report> {
+        self.refresh_trust();
         let now = self.clock.now();
         Box::new(Report {
             schema: REPORT_SCHEMA.to_owned(),
@@ -116,6 +119,7 @@ impl Shell {
             certificates: self.certificates.all(),
             handovers: self.state.open_links.handovers(),
             refusals: self.state.counters.refusals.clone(),
+            anonymous_connections: self.state.counters.anonymous_connections,
             vouched: self.state.counters.vouched.clone(),
             denied: self.state.counters.denied.iter().cloned().collect(),
             broker: self.broker.counts(),

@@ -65,8 +65,17 @@ impl Shell {
         }
     }
 
+    /// Collects the trusted CAs again if another task has taken new files into use, such as those
+    /// of the broker or of `[vouch]`.
+    pub(super) fn refresh_trust(&mut self) {
+        if self.state.trust_loads != self.certificates.loads() {
+            self.update_trust(&self.notary.credentials());
+        }
+    }
+
     /// Collects the trusted CAs and keys for reports.
     pub(super) fn update_trust(&mut self, credentials: &Credentials) {
+        self.state.trust_loads = self.certificates.loads();
         let callers = self.verifiers.callers();
         let now = UnixTime::since_unix_epoch(self.clock.now().unix);
         self.state.trust = facts::trust(&self.config, credentials, callers.as_deref(), now);

@@ -124,6 +124,11 @@ impl TrustBundle {
             if error == webpki::Error::UnknownIssuer {
                 return unknown_issuer(intermediates.last().unwrap_or(leaf));
             }
+            if let webpki::Error::CertExpired { not_after, .. } = error
+                && let Some(ca) = self.expired_issuer(chain, not_after)
+            {
+                return IdentityError::CaExpired { ca, not_after: Date(not_after) };
+            }
             refusal(&error, purpose)
         };
         let end_entity = EndEntityCert::try_from(leaf).map_err(refused)?;
@@ -157,6 +162,21 @@ impl TrustBundle {
             validity = validity.intersection(presented);
         }
         Ok(validity.intersection(self.validity_of_anchor(&path)))
+    }
+
+    /// Returns the subject of the CA above a certificate that expired at this time, unless the
+    /// certificate itself did. Compares no signatures, because strangers can cause this call.
+    fn expired_issuer(&self, chain: &Chain<'_>, not_after: UnixTime) -> Option<String> {
+        let subject_if_expired = |certificate: &CertificateDer<'_>| {
+            let x509 = parse_x509(certificate).ok()?;
+            (validity_of(&x509).ok()?.not_after == not_after).then(|| x509.subject().to_string())
+        };
+        if subject_if_expired(chain.leaf).is_some() {
+            return None;
+        }
+        let trusted = || self.authorities().find(|ca| ca.validity.not_after == not_after);
+        let presented = chain.intermediates.iter().find_map(subject_if_expired);
+        presented.or_else(|| trusted().map(|ca| ca.name.to_owned()))
     }
 
     /// Checks that the CAs of a path may issue its certificate, for `region` if there is one.

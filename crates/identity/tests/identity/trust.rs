@@ -1,6 +1,6 @@
 //! Verification of chains against the bundle.
 
-use antiphon_identity::{CertificateDer, IdentityError, Leaf, Purpose};
+use antiphon_identity::{CertificateDer, IdentityError, Leaf, Purpose, UnixTime};
 
 use crate::pki::{Authority, Subject, YEAR_2000, at};
 
@@ -81,4 +81,20 @@ fn no_changed_byte_leaves_a_certificate_that_is_believed() {
             drop(Leaf::parse(&changed));
         }
     }
+}
+
+#[test]
+fn the_cas_above_a_certificate_are_found_and_an_expired_one_is_named() {
+    let (root, other) = (Authority::long_expired("root"), Authority::new("other"));
+    let issuing = root.intermediate("issuing");
+    let issued = issuing.issue_with(&Subject::nameless(), &[&issuing], &[&other, &root]);
+    let credentials = issued.credentials();
+    let issuers = credentials.issuers();
+    let names: Vec<_> = issuers.iter().map(|ca| ca.authority().name).collect();
+    assert_eq!(names, ["CN=issuing", "CN=root"]);
+    let refusal = credentials.verify(UnixTime::now(), Purpose::ClientAuthentication).unwrap_err();
+    assert_eq!(
+        refusal.to_string(),
+        "certificate depends on the CA CN=root, which expired at 2001-01-01T00:00:00Z"
+    );
 }

@@ -1,12 +1,12 @@
 //! Checks of the broker, before the gateway's first start.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_gateway::preflight::Preflight;
 
 use super::{PreflightEvidence, when_good};
 use crate::{
-    check::{Advice, Check, Finding, Outcome, Test, facts::ServerFacts},
+    check::{Advice, Check, Finding, Outcome, Test, coverage, facts::ServerFacts},
     output::human,
 };
 
@@ -88,7 +88,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "PRE-020",
         title: "The monitoring ports of the broker answer",
-        meaning: "An address in [broker] monitors does not answer, or none is configured. Without \
+        meaning: "An address in [broker] monitors does not answer, or a server has none. Without \
                   them, gateways do not know which nodes a region has.",
         next: Advice::hint(
             "set http: \"0.0.0.0:8222\" in nats-server's configuration, and name that port in \
@@ -120,6 +120,7 @@ fn lets_in(evidence: &PreflightEvidence) -> Outcome {
         let broker = &tried.broker;
         let server = broker.server.as_ref();
         let finding = broker.error.as_ref().map(|why| {
+            let why = format!("no server of the broker accepts the gateway: {why}");
             if !why.contains(UNKNOWN_CA) {
                 return Finding::problem(why);
             }
@@ -151,7 +152,7 @@ fn denied(evidence: &PreflightEvidence, operation: &str) -> Outcome {
     inside(evidence, |tried| {
         let all = tried.broker.denied.iter().filter(|subject| subject.operation == operation);
         let certain = all.clone().filter(|subject| subject.certain).map(|subject| {
-            let text = format!("may not {operation} on {}", subject.subject);
+            let text = format!("the broker does not let the gateway {operation} on {}", subject.subject);
             if subject.over_limit {
                 let next = "raise max_subscriptions in nats-server's configuration, or the account's limit";
                 return Finding::problem(format!("{text}: max_subscriptions is reached")).next(next);
@@ -170,7 +171,9 @@ fn denied(evidence: &PreflightEvidence, operation: &str) -> Outcome {
             .collect();
         if outcome.findings.is_empty() && !unsure.is_empty() {
             let subjects = human::list(unsure);
-            let text = format!("denied outside a queue group, not tested in one: {subjects}");
+            let text = format!(
+                "the broker denies {subjects} outside a queue group; inside one, it cannot be tested while other gateways run"
+            );
             return Outcome::unknown(text);
         }
         outcome
@@ -180,7 +183,10 @@ fn denied(evidence: &PreflightEvidence, operation: &str) -> Outcome {
 fn headers(evidence: &PreflightEvidence) -> Outcome {
     inside(evidence, |tried| {
         let with = tried.broker.server.as_ref().is_some_and(|server| server.headers);
-        Outcome::of((!with).then(|| Finding::problem("it does not support them")), "it does")
+        Outcome::of(
+            (!with).then(|| Finding::problem("the broker does not support NATS headers")),
+            "it does",
+        )
     })
 }
 
@@ -189,10 +195,15 @@ fn max_payload(evidence: &PreflightEvidence) -> Outcome {
         let size = tried.broker.server.as_ref().map_or(0, |server| server.max_payload);
         let (bytes, frame) = (human::bytes(size), human::bytes(tried.frame_bytes_max));
         let finding = if size < MAX_PAYLOAD_MIN {
-            Some(Finding::warning(format!("{bytes} at most")))
+            Some(Finding::warning(format!("max_payload of the broker is only {bytes}")))
         } else if size > tried.frame_bytes_max {
-            let text = format!("{bytes} at most, but a frame has at most {frame}");
-            Some(Finding::warning(text).next(Advice::hint("[limits] frame_bytes = ").value(size)))
+            let text = format!(
+                "max_payload of the broker is {bytes}, but links carry messages of at most {frame}"
+            );
+            Some(
+                Finding::warning(text)
+                    .next(Advice::hint("set [limits] frame_bytes = ").value(size)),
+            )
         } else {
             None
         };
@@ -206,7 +217,10 @@ fn other_regions(evidence: &PreflightEvidence) -> Outcome {
         let heard = tried.broker.beacons.iter();
         let foreign = heard.clone().filter(|beacon| Some(beacon.region.as_str()) != ours);
         let findings = foreign.map(|beacon| {
-            Finding::problem(format!("{} of region {} is heard", beacon.gateway, beacon.region))
+            Finding::problem(format!(
+                "{} of region {} uses this broker too, or one that is joined with it",
+                beacon.gateway, beacon.region
+            ))
         });
         let names = heard.clone().map(|beacon| &beacon.gateway);
         Outcome::of(findings, format!("heard: {}", human::list(names)))
@@ -219,9 +233,24 @@ fn monitors(evidence: &PreflightEvidence) -> Outcome {
         let none = servers.is_empty().then(|| Finding::warning("[broker] monitors is empty"));
         let failed = servers.iter().filter_map(|server| {
             let why = server.error.as_ref()?;
-            Some(Finding::warning(format!("{}: {why}", server.url)))
+            Some(Finding::warning(format!("cannot read the monitoring port {}: {why}", server.url)))
         });
-        Outcome::of(none.into_iter().chain(failed), human::count(servers.len() as u64, "server"))
+        let read: BTreeSet<_> = servers
+            .iter()
+            .map(|server| (&server.name, server.error.as_ref().map(|_| &server.url)))
+            .collect();
+        let (read, there) =
+            (read.len() as u64, servers.iter().map(|server| server.cluster_servers).max());
+        let partly = there.filter(|there| *there > read).map(|there| {
+            Finding::warning(format!(
+                "[broker] monitors leads to only {read} of the {there} servers of the cluster"
+            ))
+            .next("name each server by its own address, not by that of a load balancer")
+        });
+        Outcome::of(
+            none.into_iter().chain(failed).chain(partly),
+            human::count(servers.len() as u64, "server"),
+        )
     })
 }
 
@@ -237,21 +266,27 @@ fn each(
     }
     let findings = servers.iter().filter_map(|server| {
         let what = judge(server)?;
-        Some(Finding::warning(format!("{what} at {}", server.url)))
+        Some(Finding::warning(format!("{what} at the broker {}", server.url)))
     });
+    let failed = evidence.servers.iter().filter(|server| server.error.is_some());
+    let failed = coverage::names(failed.map(|server| &server.url));
     Outcome::of(findings, good)
+        .lacking(failed.map(|urls| format!("not checked at {urls}, which did not answer")))
 }
 
 fn max_pending(evidence: &PreflightEvidence) -> Outcome {
-    let least = evidence.servers.iter().map(|server| server.max_pending).min().unwrap_or_default();
+    let read = evidence.servers.iter().filter(|server| server.error.is_none());
+    let least = read.map(|server| server.max_pending).min().unwrap_or_default();
     each(evidence, human::bytes(least), |server| {
-        (server.max_pending < MAX_PENDING_MIN).then(|| human::bytes(server.max_pending))
+        (server.max_pending < MAX_PENDING_MIN)
+            .then(|| format!("max_pending is only {}", human::bytes(server.max_pending)))
     })
 }
 
 fn ping_interval(evidence: &PreflightEvidence) -> Outcome {
     let most = evidence.servers.iter().map(|server| server.ping_interval).max().unwrap_or_default();
     each(evidence, human::span(most), |server| {
-        (server.ping_interval > PING_INTERVAL_MAX).then(|| human::span(server.ping_interval))
+        (server.ping_interval > PING_INTERVAL_MAX)
+            .then(|| format!("ping_interval is {}", human::span(server.ping_interval)))
     })
 }

@@ -4,7 +4,10 @@ use antiphon_gateway::preflight::Preflight;
 
 use super::{PreflightEvidence, when_good};
 use crate::{
-    check::{Advice, Check, Finding, Outcome, Test},
+    check::{
+        Advice, Check, Finding, Outcome, Test, coverage,
+        dial_advice::{FailedDial, is_named_by_host},
+    },
     output::human,
 };
 
@@ -95,7 +98,7 @@ fn admin(evidence: &PreflightEvidence) -> Outcome {
 fn place(evidence: &PreflightEvidence, setting: &str) -> Outcome {
     when_good(evidence, |tried| {
         let Some(place) = tried.addresses.iter().find(|address| address.setting == setting) else {
-            return Outcome::good("not configured");
+            return Outcome::inapplicable("not configured");
         };
         if let (Some(_), true, Some(names)) = (&place.error, evidence.running, &tried.names) {
             // The gateway itself may use the address.
@@ -103,7 +106,8 @@ fn place(evidence: &PreflightEvidence, setting: &str) -> Outcome {
             return Outcome::unknown(text);
         }
         let error = place.error.as_ref();
-        let finding = error.map(|why| Finding::problem(format!("{}: {why}", place.address)));
+        let finding =
+            error.map(|why| Finding::problem(format!("cannot listen at {}: {why}", place.address)));
         Outcome::of(finding, place.address.as_str())
     })
 }
@@ -123,7 +127,7 @@ fn resolved(evidence: &PreflightEvidence) -> Outcome {
     when_good(evidence, |tried| {
         let findings = tried.seeds.iter().filter_map(|seed| {
             let why = seed.unresolved.as_ref()?;
-            Some(Finding::problem(format!("{}: {why}", seed.address)))
+            Some(Finding::problem(format!("cannot resolve the seed {}: {why}", seed.address)))
         });
         Outcome::of(findings, seeds(tried))
     })
@@ -136,7 +140,7 @@ fn answered(evidence: &PreflightEvidence) -> Outcome {
         let first = answers().all(|(seed, _)| seed.silent);
         let findings = answers().filter_map(|(seed, answer)| {
             let why = answer.as_ref().err()?;
-            let text = format!("{}: {why}", seed.address);
+            let text = format!("cannot link with the seed {}: {why}", seed.address);
             let finding = match (somebody, first) {
                 (false, true) => Finding::warning(text)
                     .next("nothing, if this is the fabric's first gateway; else start that one"),
@@ -149,16 +153,27 @@ fn answered(evidence: &PreflightEvidence) -> Outcome {
                      the proxy gets no answer, start the gateway at that address",
                 ));
             }
-            let Some(ca) = &seed.rejected_ca else { return Some(finding) };
-            let next = Advice::hint("add the CA of our certificate, ")
-                .value(ca)
-                .words(", to [link] tls.ca or [identity] cas of the gateway at ")
-                .value(&seed.address)
-                .words("; its log has the exact reason");
-            Some(finding.next(next))
+            let Some((ca, names)) = seed.own_ca.as_ref().zip(tried.names.as_ref()) else {
+                return Some(finding);
+            };
+            let failed = FailedDial {
+                from: names.gateway.as_str(),
+                ca,
+                by_host_name: is_named_by_host(&tried.settings, &names.region),
+                endpoint: &seed.address,
+                reason: why,
+            };
+            Some(finding.next_if_known(failed.advice()))
         });
         let good = answers().filter_map(|(_, answer)| answer.as_ref().ok());
-        Outcome::of(findings, human::list(good))
+        if tried.seeds.is_empty() {
+            return Outcome::inapplicable("there are no seeds");
+        }
+        let untried = tried.seeds.iter().filter(|seed| seed.answer.is_none());
+        let untried = coverage::names(untried.map(|seed| &seed.address));
+        Outcome::of(findings, coverage::names(good).unwrap_or_default()).lacking(
+            untried.map(|seeds| format!("not checked at {seeds}, which cannot be resolved")),
+        )
     })
 }
 
@@ -167,12 +182,14 @@ fn advertised(evidence: &PreflightEvidence) -> Outcome {
         let advertise = &tried.advertise;
         let place = &advertise.address;
         let finding = if let Some(why) = &advertise.unresolved {
-            Some(Finding::warning(format!("{place}: {why}")))
+            Some(Finding::warning(format!("cannot resolve the advertised address {place}: {why}")))
         } else if advertise.ipv6_only {
             let text = format!("{place} is an IPv6 address, but the gateway listens for IPv4 only");
             Some(Finding::problem(text).next("set [link] listen = \"[::]:PORT\""))
         } else if advertise.loopback {
-            Some(Finding::warning(format!("only this host can reach {place}")))
+            Some(Finding::warning(format!(
+                "only this host can reach the advertised address {place}"
+            )))
         } else {
             None
         };

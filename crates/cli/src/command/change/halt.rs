@@ -1,16 +1,17 @@
 //! `antiphon halt` and `antiphon resume`: the emergency stop.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use antiphon_admin::Fault;
 use antiphon_core::{
-    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderView, RegionId, RequestView, RequestsQuery, Stop,
+    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderView, RegionId, Stop,
     policy::{Pattern, PatternError},
 };
 use antiphon_gateway::config::{CallerIds, complete_caller, unmatched_caller};
 use antiphon_wire::Collective;
 use anyhow::anyhow;
 
+use super::effect;
 use crate::command::{
     read::{self, ReadArgs},
     runtime,
@@ -24,11 +25,6 @@ use crate::{
     resource::{Held, Resource, finding::Finding},
     source::admin::{AdminArgs, AdminConnection},
 };
-
-/// The greatest number of recent requests that are searched for a halted caller.
-const RECENT_MAX: usize = 1000;
-/// The greatest number of similar callers in the note that a halted caller was not found.
-const SIMILAR_MAX: usize = 5;
 
 /// The arguments of `antiphon halt`.
 #[derive(Clone, Debug, clap::Args)]
@@ -199,8 +195,8 @@ pub(super) fn give(admin: &AdminArgs, orders: Vec<OrderGiven>) -> Result<Exit, F
         for order in orders {
             let known = asked.order(order.clone()).await?;
             tell(&asked, &order, &known);
-            if let (Stop::Caller { caller }, true) = (&order.stop, order.is_stop) {
-                tell_if_unseen(&mut asked, caller).await;
+            if order.is_stop {
+                effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
             }
         }
         tell_weaknesses(&mut asked).await;
@@ -263,45 +259,6 @@ fn tell(asked: &AdminConnection, given: &OrderGiven, known: &[OrderView]) {
     }
 }
 
-/// Prints a note if no recent request at this gateway came from the halted caller.
-async fn tell_if_unseen(asked: &mut AdminConnection, halted: &Pattern) {
-    let wanted = RequestsQuery { limit: RECENT_MAX, ..RequestsQuery::default() };
-    // An operator who may halt callers may lack the right to read requests.
-    let Ok(answer) = asked.requests(&wanted).await else { return };
-    let requests = &answer.content.requests;
-    let seen = requests.iter().filter_map(RequestView::caller).collect();
-    if let Some(others) = unseen(halted, &seen) {
-        let searched = searched(requests.len(), answer.content.memory);
-        message(format_args!("no request of {halted} was seen here {searched}{others}"));
-    }
-}
-
-/// Describes the requests that were searched: all that the gateway remembers, or only the latest.
-fn searched(count: usize, memory: Duration) -> String {
-    if count < RECENT_MAX {
-        format!("in the last {}", human::span(memory))
-    } else {
-        format!("among the last {RECENT_MAX}")
-    }
-}
-
-/// Returns `None` if one of the callers `seen` is halted. Otherwise returns a text that names those
-/// with a similar id, because the halted one may be mistyped: `alice` instead of
-/// `alice.mcollective`.
-fn unseen(halted: &Pattern, seen: &BTreeSet<&str>) -> Option<String> {
-    if seen.iter().any(|caller| halted.matches(&complete_caller(caller))) {
-        return None;
-    }
-    let name = halted.as_str().rsplit('=').next().unwrap_or_default().replace('*', "");
-    let is_similar =
-        |caller: &&&str| !name.is_empty() && caller.to_lowercase().contains(&name.to_lowercase());
-    let similar: Vec<_> = seen.iter().filter(is_similar).take(SIMILAR_MAX).collect();
-    Some(match similar.is_empty() {
-        true => String::new(),
-        false => format!(", but requests of {}", human::list(similar)),
-    })
-}
-
 /// Returns notes on the requests that a halt does not stop. Gateways see only requests that cross
 /// regions.
 fn limits(stop: &Stop) -> Vec<&'static str> {
@@ -329,19 +286,5 @@ mod tests {
         for text in ["/alice/", "choria=.*", "(alice|bob)", "choria:alice"] {
             assert!(require_callers(&stop(text)).is_err(), "{text}");
         }
-        let seen = ["choria=alice.mcollective", "bob"].into();
-        let unseen = |text: &str| unseen(&caller(text).unwrap(), &seen);
-        assert_eq!(unseen("alice").unwrap(), ", but requests of choria=alice.mcollective");
-        assert_eq!(unseen("carol.mcollective").unwrap(), "");
-        for text in ["alice.mcollective", "choria=*", "bob"] {
-            assert_eq!(unseen(text), None, "{text}");
-        }
-    }
-
-    #[test]
-    fn a_busy_gateway_is_not_searched_completely() {
-        let memory = Duration::from_secs(900);
-        assert_eq!(searched(RECENT_MAX - 1, memory), "in the last 15m");
-        assert_eq!(searched(RECENT_MAX, memory), "among the last 1000");
     }
 }

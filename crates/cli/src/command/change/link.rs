@@ -2,9 +2,13 @@
 //! use, and use them again.
 
 use antiphon_core::{RegionId, Stop};
+use anyhow::anyhow;
 
-use super::halt::{Terms, give, order};
-use crate::{Exit, Failure, source::admin::AdminArgs};
+use super::{
+    effect::unknown_region,
+    halt::{Terms, give, order},
+};
+use crate::{Exit, Failure, command::runtime, source::admin::AdminArgs};
 
 /// The subcommands of `antiphon link`.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -34,10 +38,11 @@ pub enum Command {
 /// Runs the subcommand.
 ///
 /// # Errors
-/// Fails if the gateway rejects the order or does not answer.
+/// Fails if the region is unknown, or if the gateway rejects the order or does not answer.
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Down { region, terms, admin } => {
+            require_known(&admin, &region)?;
             let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts());
             give(&admin, vec![order])
         }
@@ -45,4 +50,13 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
             give(&admin, vec![order(Stop::Link { with: region }, false, &reason, None)])
         }
     }
+}
+
+fn require_known(admin: &AdminArgs, region: &RegionId) -> Result<(), Failure> {
+    runtime()?.block_on(async {
+        // An operator who may give orders may lack the right to read.
+        let report = admin.connect().await?.report().await.ok();
+        let unknown = report.and_then(|report| unknown_region(&report, region));
+        unknown.map_or(Ok(()), |text| Err(Failure::usage(anyhow!(text))))
+    })
 }

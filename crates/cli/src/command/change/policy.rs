@@ -1,8 +1,12 @@
 //! `antiphon policy`: shows, checks and replaces the policy of a gateway.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
-use antiphon_admin::{PolicyOutcome, Purpose};
+use antiphon_admin::{PolicyOutcome, Purpose, ReportQuery};
+use antiphon_core::Snapshot;
 use antiphon_gateway::config;
 use antiphon_text::read_sound_text;
 use clap::Subcommand;
@@ -14,12 +18,18 @@ use crate::command::{
 use crate::{
     Exit, Failure,
     output::{
-        Format,
+        Format, human,
         screen::{Screen, message},
     },
     resource::{Resource, policy},
-    source::admin::AdminArgs,
+    source::{
+        admin::{AdminArgs, AdminConnection},
+        ask_all, siblings,
+    },
 };
+
+/// The time that the other gateways of the region may take to report their policy.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 /// The subcommands of `antiphon policy`.
 #[derive(Clone, Debug, Subcommand)]
@@ -96,8 +106,12 @@ fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
         }
     };
     let purpose = if args.dry_run { Purpose::Try } else { Purpose::Apply };
-    let asked = async { args.admin.connect().await?.apply_policy(text, purpose).await };
-    let outcome: PolicyOutcome = runtime()?.block_on(asked)?;
+    let (outcome, places) = runtime()?.block_on(async {
+        let mut asked = args.admin.connect().await?;
+        let outcome = asked.apply_policy(text, purpose).await?;
+        let places = if outcome.applied { places(&mut asked).await } else { None };
+        Ok::<_, Failure>((outcome, places))
+    })?;
     match args.output {
         Format::Json | Format::Yaml => args.output.show(&policy::applied(&outcome))?,
         Format::Table if outcome.problems.is_empty() => {
@@ -105,10 +119,35 @@ fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
         }
         Format::Table => {}
     }
-    Ok(conclude(&outcome))
+    Ok(conclude(&outcome, places.as_deref()))
 }
 
-fn conclude(outcome: &PolicyOutcome) -> Exit {
+/// Describes which gateways of the region have the policy of the connected one. Returns `None` if
+/// the operator may not read reports.
+async fn places(asked: &mut AdminConnection) -> Option<String> {
+    let own = asked.report().await.ok()?;
+    let asking = ask_all(asked, siblings(&own), |asked, target| async move {
+        asked.ask(&target, &ReportQuery, PATIENCE).await
+    });
+    let (mut reports, silent) = asking.await.ok()?;
+    reports.push(own.clone());
+    reports.sort_by(|report, other| report.core.gateway.cmp(&other.core.gateway));
+    let (same, other): (Vec<&Snapshot>, Vec<&Snapshot>) = reports
+        .iter()
+        .map(|report| &report.core)
+        .partition(|core| core.policy.policy == own.core.policy.policy);
+    let mut text = human::list(same.iter().map(|core| &core.gateway));
+    if !other.is_empty() {
+        let other = human::list(other.iter().map(|core| &core.gateway));
+        text += &format!(", but not yet at {other}: apply it there too");
+    }
+    text.extend(
+        silent.iter().map(|one| format!("; not known for {}: {}", one.gateway, one.reason)),
+    );
+    Some(text)
+}
+
+fn conclude(outcome: &PolicyOutcome, places: Option<&str>) -> Exit {
     for problem in &outcome.problems {
         message(format_args!("{problem}"));
     }
@@ -116,7 +155,11 @@ fn conclude(outcome: &PolicyOutcome) -> Exit {
         message(format_args!("the previous policy stays in force"));
         return Exit::Usage;
     }
-    let state = if outcome.applied { "is in force" } else { "is valid, but was not applied" };
+    let state = if outcome.applied {
+        format!("is in force at {}", places.unwrap_or("this gateway"))
+    } else {
+        "is valid, but was not applied".to_owned()
+    };
     message(format_args!("{}: {state}", outcome.source));
     Exit::Good
 }

@@ -54,7 +54,7 @@ fn answers(commands: &Commands, checked: &Checked) -> Markup {
         section aria-label="Checks" {
             div class="bar" { h2 { "Checks" } p class="hint" {
                 (count(State::Good)) " good, " (some(State::Warning, "warning")) ", " (some(State::Problem, "problem")) ", "
-                (count(State::Unknown)) " unknown, at " (human::moment(checked.at).get(11..19).unwrap_or_default()) " UTC"
+                (count(State::Unknown) - checked.skipped()) " unknown, at " (human::moment(checked.at).get(11..19).unwrap_or_default()) " UTC"
             } }
             @if wrong.is_empty() { p class="fine" { (mark(Mark::Good)) "No problems found." } }
             @for answer in wrong { (finding(commands, answer)) }

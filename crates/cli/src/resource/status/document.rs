@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_admin::{EnrolmentFacts, OwnCertificate, Report, Use};
+use antiphon_admin::{CaInUse, EnrolmentFacts, OwnCertificate, Report, Use};
 use antiphon_core::{GatewayState, Priority, QueueView, RegionId};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::Account;
 use crate::resource::{
-    Total,
+    Total, certificates,
     document::Header,
     drops,
     finding::{Finding, findings},
@@ -52,6 +52,9 @@ pub struct Document<'a> {
     enrolment: Option<Enrolment<'a>>,
     /// All its certificates, with their purposes.
     certificates: Vec<Certificate<'a>>,
+    /// The CAs that it trusts, and those above its certificates, ordered by expiry.
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    cas: Vec<Ca<'a>>,
     /// The messages of all collectives and regions.
     messages: Account,
     /// Messages that this gateway dropped.
@@ -145,6 +148,26 @@ struct Certificate<'a> {
     refused: Option<&'a str>,
 }
 
+/// A CA in use.
+#[derive(Debug, Serialize, JsonSchema)]
+struct Ca<'a> {
+    /// The subject.
+    name: &'a str,
+    /// The last second of its validity, RFC 3339.
+    #[schemars(extend("format" = "date-time"))]
+    not_after: &'a str,
+    /// The time until it expires; 0 if it has expired.
+    left_ms: u64,
+    /// The SHA-256 digest of its subject and key, hexadecimal.
+    fingerprint: &'a str,
+    /// The purposes of the gateway's certificates that it is above.
+    issued: Vec<Use>,
+    /// The settings that trust it, for people.
+    trusted_in: Vec<String>,
+    /// False if the gateway only trusts it beside a newer CA.
+    needed: bool,
+}
+
 /// The state of certificates from Vault.
 #[derive(Debug, Serialize, JsonSchema)]
 struct Enrolment<'a> {
@@ -214,6 +237,7 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
         },
         enrolment: daemon.enrolment.as_ref().map(|facts| enrolment(facts, report)),
         certificates: daemon.certificates.iter().map(|own| certificate(own, report)).collect(),
+        cas: report.cas_in_use().into_iter().map(|used| ca(used, report)).collect(),
         messages: Account::of(core),
         drops: Drops {
             last_minute: drops::recent(report).count,
@@ -253,6 +277,18 @@ fn certificate<'a>(own: &'a OwnCertificate, report: &Report) -> Certificate<'a> 
         expiry: Expiry { not_after: &own.not_after_date, left_ms, fingerprint: &own.fingerprint },
         renewals: own.renewals,
         refused: own.refused.as_deref(),
+    }
+}
+
+fn ca<'a>(CaInUse { ca, issued, trusted_in, needed }: CaInUse<'a>, report: &Report) -> Ca<'a> {
+    Ca {
+        name: &ca.name,
+        not_after: &ca.not_after_date,
+        left_ms: millis(ca.not_after.saturating_sub(report.at)),
+        fingerprint: &ca.fingerprint,
+        issued: issued.into_iter().collect(),
+        trusted_in: trusted_in.into_iter().map(certificates::setting).collect(),
+        needed,
     }
 }
 

@@ -23,12 +23,12 @@ pub(crate) type Break = fn(&mut Evidence);
 pub(crate) const NOW: Duration = Duration::from_secs(AT);
 
 /// Returns the report of one gateway.
-fn of<'a>(evidence: &'a mut Evidence, gateway: &str) -> &'a mut Report {
+pub(crate) fn of<'a>(evidence: &'a mut Evidence, gateway: &str) -> &'a mut Report {
     let mut all = evidence.asked.iter_mut().map(|asked| &mut asked.report);
     all.find(|report| report.core.gateway.as_str() == gateway).unwrap()
 }
 
-fn first(evidence: &mut Evidence) -> &mut Report {
+pub(crate) fn first(evidence: &mut Evidence) -> &mut Report {
     &mut evidence.asked[0].report
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn raise(report: &mut Report, alarm: Alarm) {
     report.core.alarms.push(AlarmView { alarm });
 }
 
-fn refuse(report: &mut Report, place: &str) {
+pub(crate) fn refuse(report: &mut Report, place: &str) {
     report.daemon.troubles.refusals.push(RefusalFacts {
         place: place.to_owned(),
         kind: "untrusted".to_owned(),
@@ -69,7 +69,7 @@ fn refuse(report: &mut Report, place: &str) {
     });
 }
 
-fn dial(report: &mut Report, gateway: Option<&str>, refused: bool) {
+pub(crate) fn dial(report: &mut Report, gateway: Option<&str>, refused: bool) {
     report.daemon.troubles.dials.push(DialFacts {
         gateway: gateway.map(|name| name.parse().unwrap()),
         endpoint: "us-1.example.net:7440".to_owned(),
@@ -111,7 +111,7 @@ fn expect_no_dials(evidence: &mut Evidence, one: &str, other: &str) {
     }
 }
 
-fn authority() -> AuthorityFacts {
+pub(crate) fn authority() -> AuthorityFacts {
     AuthorityFacts {
         name: "CN=Other CA".to_owned(),
         fingerprint: "33cc".to_owned(),
@@ -166,6 +166,7 @@ pub(crate) fn running() -> Vec<(&'static str, Break)> {
     all.extend(policy());
     all.extend(runtime());
     all.extend(end_to_end());
+    all.extend(super::causes::cases());
     all
 }
 
@@ -229,6 +230,8 @@ fn identity() -> Vec<(&'static str, Break)> {
                 life: Duration::from_secs(90 * 24 * 3600),
                 renewals: 0,
                 refused: Some("key file gateway-key.pem does not belong to it".to_owned()),
+                issuers: Vec::new(),
+                trusted: Vec::new(),
             });
         }),
     ]
@@ -271,6 +274,7 @@ fn membership() -> Vec<(&'static str, Break)> {
         ("MEMB-003", |evidence| {
             let mut stranger = first(evidence).core.gateways[0].clone();
             stranger.gateway = "us-9".parse().unwrap();
+            stranger.endpoint = "us-9.example.net:7440".to_owned();
             (stranger.state, stranger.broker, stranger.advert) = (None, None, None);
             stranger.adjacencies.clear();
             first(evidence).core.gateways.push(stranger);
@@ -333,6 +337,7 @@ fn membership() -> Vec<(&'static str, Break)> {
             // A new gateway that the first gateway does not know yet.
             let mut new = first(evidence).core.gateways[0].clone();
             (new.gateway, new.broker) = ("ap-9".parse().unwrap(), None);
+            new.endpoint = "ap-9.example.net:7440".to_owned();
             new.adjacencies.clear();
             evidence.expect_gateways = None;
             let mut link = first(evidence).core.links[0].clone();
@@ -527,6 +532,12 @@ fn broker() -> Vec<(&'static str, Break)> {
         }),
         ("BROK-018", |evidence| server(evidence).connections = 65_000),
         ("BROK-019", |evidence| server(evidence).cluster_servers = 3),
+        ("BROK-019", |evidence| {
+            // Two addresses of a load balancer have led to the same server.
+            server(evidence).cluster_servers = 2;
+            let url = "http://balancer.example.net:8222".to_owned();
+            evidence.servers.push(ServerFacts { url, ..evidence.servers[0].clone() });
+        }),
         ("BROK-020", |evidence| {
             let twin = ("mcollective".to_owned(), "n1.us.example.net".to_owned());
             server(evidence).nodes.as_mut().unwrap().insert(twin);
@@ -542,6 +553,7 @@ fn broker() -> Vec<(&'static str, Break)> {
         }),
         ("BROK-021", |evidence| {
             let mut other = evidence.servers[0].clone();
+            other.name = "nats-somewhere".to_owned();
             other.cluster = "somewhere".to_owned();
             evidence.servers.push(other);
         }),
@@ -686,7 +698,13 @@ fn runtime() -> Vec<(&'static str, Break)> {
         ("RUNT-002", |evidence| first(evidence).daemon.process.memory_bytes = 4 << 30),
         ("RUNT-003", |evidence| first(evidence).daemon.link_overflows = 1),
         ("RUNT-004", |evidence| {
-            let view = DropView { reason: DropReason::Internal, to: None, count: 1, recent: 1 };
+            let view = DropView {
+                reason: DropReason::Internal,
+                to: None,
+                count: 1,
+                recent: 1,
+                last_five_minutes: 1,
+            };
             first(evidence).core.drops.push(view);
         }),
         ("RUNT-005", |evidence| {

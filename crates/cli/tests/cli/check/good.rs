@@ -64,6 +64,7 @@ fn link(us: &str, gateway: &String) -> Value {
         "dialed": "us", "rtt": { "secs": 0, "nanos": cost(us, gateway) * 1_000_000 },
         "cost": cost(us, gateway), "credit": 16 << 20, "queued": 0, "unacknowledged": 0,
         "retransmissions": 0, "frames_in": 100, "frames_out": 100, "reason": "", "draining": false,
+        "line": { "rtt_floor": { "secs": 0, "nanos": 1_000_000 }, "loss_permille": 0 },
     })
 }
 

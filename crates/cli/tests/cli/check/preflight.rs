@@ -3,8 +3,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::{ProcessFacts, Settings};
+use antiphon_admin::{AuthorityFacts, ProcessFacts, Settings};
 use antiphon_cli::check::{self, State, facts::ServerFacts, preflight::PreflightEvidence};
+use antiphon_gateway::link::reasons;
 use antiphon_gateway::preflight::{
     AdvertiseResult, BrokerResult, CertificateResult, Denied, GatewayNames, HeardBeacon,
     ListenResult, Preflight, SeedResult, Server, VaultResult,
@@ -22,7 +23,7 @@ fn place(setting: &'static str) -> ListenResult {
     ListenResult { setting, address: "127.0.0.1:7440".to_owned(), error: None }
 }
 
-fn good() -> PreflightEvidence {
+pub(crate) fn good() -> PreflightEvidence {
     let names = GatewayNames {
         fabric: "acme".parse().unwrap(),
         region: "eu".parse().unwrap(),
@@ -33,6 +34,7 @@ fn good() -> PreflightEvidence {
         file: "gw.pem".to_owned(),
         lifetime: Lifetime { end: NOW + DAY * 90, length: Some(DAY * 90) },
         not_after_date: "2027-02-24T00:00:00Z".to_owned(),
+        issuers: Vec::new(),
         untrusted: None,
         open_key: None,
     };
@@ -108,6 +110,11 @@ pub(crate) fn cases() -> Vec<(&'static str, Break)> {
             evidence.tried.certificates[0].untrusted = Some("its issuer is unknown".to_owned());
         }),
         ("PRE-003", |evidence| evidence.tried.certificates[0].lifetime.end = NOW + DAY * 5),
+        ("PRE-003", |evidence| {
+            let ca = AuthorityFacts { not_after: NOW + DAY, ..super::cases::authority() };
+            evidence.tried.certificates[0].issuers.push(ca);
+        }),
+        ("PRE-020", |evidence| evidence.servers[0].cluster_servers = 3),
         ("PRE-004", |evidence| {
             evidence.tried.certificates[0].open_key = Some("gw-key.pem".to_owned());
         }),
@@ -157,7 +164,8 @@ pub(crate) fn cases() -> Vec<(&'static str, Break)> {
 #[test]
 fn a_good_place_passes_every_check_before_the_start() {
     for answer in check::run_preflight(&good()) {
-        assert_eq!(answer.outcome.state(), State::Good, "{answer:#?}");
+        let expected = if answer.check.code == "PRE-023" { State::Unknown } else { State::Good };
+        assert_eq!((answer.outcome.state(), answer.outcome.gap()), (expected, None), "{answer:#?}");
     }
 }
 
@@ -229,14 +237,20 @@ fn a_broker_with_a_certificate_of_an_unknown_ca_is_reported_with_the_setting() {
 }
 
 #[test]
-fn a_seed_that_rejects_our_certificate_is_advised_to_trust_its_ca() {
-    let mut evidence = good();
-    let answer = Err("rejected by the peer: TLS alert CertificateUnknown".to_owned());
-    evidence.tried.seeds =
-        vec![SeedResult { rejected_ca: Some("CN=New CA".to_owned()), ..seed(answer) }];
-    let answers = check::run_preflight(&evidence);
-    let outcome = &answer_of(&answers, "PRE-012").outcome;
-    assert_eq!(outcome.state(), State::Problem);
-    let next = outcome.findings[0].next.as_ref().unwrap().to_string();
-    assert!(next.contains("'CN=New CA', to [link] tls.ca or [identity] cas"), "{next}");
+fn a_seed_that_rejects_our_certificate_gets_advice_for_its_reason() {
+    for (reason, advice) in [
+        (reasons::CERTIFICATE_REJECTED, "'CN=New CA', the CA of eu-1, to [link] tls.ca or"),
+        (reasons::NAME_REJECTED, "to [identity] names of the gateway at us-1.example.net:7440"),
+        (reasons::DATES_REJECTED, "compare the clocks of eu-1 and"),
+    ] {
+        let mut evidence = good();
+        let answer = Err(format!("rejected by the peer: {reason}"));
+        evidence.tried.seeds =
+            vec![SeedResult { own_ca: Some("CN=New CA".to_owned()), ..seed(answer) }];
+        let answers = check::run_preflight(&evidence);
+        let outcome = &answer_of(&answers, "PRE-012").outcome;
+        assert_eq!(outcome.state(), State::Problem);
+        let next = outcome.findings[0].next.as_ref().unwrap().to_string();
+        assert!(next.contains(advice), "{next}");
+    }
 }

@@ -1,6 +1,11 @@
 //! Tests of the output of `antiphon check`: tables at two widths, and documents for programs.
 
-use std::{collections::BTreeMap, fs, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::PathBuf,
+    time::Duration,
+};
 
 use antiphon_cli::{
     check::{self, facts::Proof, junit, show::Checked},
@@ -8,7 +13,7 @@ use antiphon_cli::{
 };
 use serde_json::Value;
 
-use super::good;
+use super::{cases, good, preflight};
 
 /// Returns the results for a fabric with several faults.
 fn checked() -> Checked {
@@ -28,15 +33,20 @@ fn checked() -> Checked {
     let names = evidence.asked.iter().map(|asked| (asked.report.core.gateway.to_string(), None));
     let mut asked: BTreeMap<String, Option<String>> = names.collect();
     asked.insert("us-2".to_owned(), Some("no answer within 5s".to_owned()));
+    let (pairs, answers) = (evidence.pairs.clone(), check::run(&evidence));
+    Checked { asked, pairs, answers, ..checked_without_answers() }
+}
+
+fn checked_without_answers() -> Checked {
     Checked {
         at: Duration::from_secs(good::AT),
         fabric: "acme".to_owned(),
         region: "eu".to_owned(),
         gateway: "eu-1".to_owned(),
         preflight: false,
-        asked,
-        pairs: evidence.pairs.clone(),
-        answers: check::run(&evidence),
+        asked: BTreeMap::new(),
+        pairs: Vec::new(),
+        answers: Vec::new(),
     }
 }
 
@@ -72,6 +82,28 @@ fn the_short_form_lists_each_finding_and_what_could_not_be_checked() {
     let counts = format!("{problems} problems, {warnings} warnings");
     assert!(actual.lines().last().unwrap().ends_with(&counts), "{actual}");
     assert!(actual.contains("E2E-003 unknown: "), "{actual}");
+}
+
+/// Operators read findings without the title of their check. Read each new line of the golden file
+/// as if you knew nothing else.
+#[test]
+fn every_finding_is_as_recorded() {
+    let running = cases::running().into_iter().map(|(code, broken)| {
+        let mut evidence = good::evidence();
+        broken(&mut evidence);
+        (code, check::run(&evidence))
+    });
+    let before_start = preflight::cases().into_iter().map(|(code, broken)| {
+        let mut evidence = preflight::good();
+        broken(&mut evidence);
+        (code, check::run_preflight(&evidence))
+    });
+    let lines = running.chain(before_start).filter_map(|(code, answers)| {
+        let short = Checked { answers, ..checked_without_answers() }.short();
+        Some(format!("{}\n", short.lines().find(|line| line.starts_with(code))?))
+    });
+    let actual: String = lines.collect::<BTreeSet<_>>().into_iter().collect();
+    assert_eq!(actual, golden("check.findings.txt", &actual));
 }
 
 #[test]

@@ -29,6 +29,7 @@ fn all() -> Vec<Published> {
     vec![
         printed::<resource::audit::Document<'_>>(&["audit"]),
         printed::<resource::collectives::Document<'_>>(&["collectives"]),
+        printed::<resource::dependents::Document<'_>>(&["identity dependents"]),
         printed::<resource::drops::Document<'_>>(&["drops"]),
         printed::<resource::events::Document<'_>>(&["events"]),
         printed::<resource::explain::Document<'_>>(&["explain"]),

@@ -19,6 +19,8 @@ const SUBJECT_MAX: usize = 256;
 
 /// Age up to which messages are also counted as recent.
 const RECENT: Duration = Duration::from_secs(60);
+/// Age up to which the counts of each second are kept.
+const KEPT: Duration = Duration::from_secs(300);
 
 /// Counters by reason and destination region. Limit: reasons × regions in the database.
 #[derive(Debug, Default)]
@@ -36,11 +38,11 @@ pub(crate) struct Drops {
     pub(crate) foreign: u64,
 }
 
-/// Counters of messages, in total and for the last minute.
+/// Counters of messages, in total and for the last minutes.
 #[derive(Debug)]
 pub(crate) struct Counters<K> {
     totals: BTreeMap<K, u64>,
-    /// The same counters by second, for [`RECENT`].
+    /// The same counters by second, for [`KEPT`].
     recent: ExpiringMap<u64, BTreeMap<K, u64>>,
 }
 
@@ -58,7 +60,7 @@ impl<K: Ord + Clone> Counters<K> {
         match self.recent.get_mut(&second) {
             Some(counts) => *counts.entry(key).or_default() += count,
             None => {
-                let until = Duration::from_secs(second) + RECENT;
+                let until = Duration::from_secs(second) + KEPT;
                 self.recent.insert(second, [(key, count)].into(), until);
             }
         }
@@ -66,10 +68,18 @@ impl<K: Ord + Clone> Counters<K> {
 
     /// Returns the total count of each key, with the count of the last minute.
     pub(crate) fn counts(&self, now: Duration) -> impl Iterator<Item = (&K, u64, u64)> {
-        let recent = move |key: &K| -> u64 {
-            self.recent.valid(now).filter_map(|(_, counts)| counts.get(key)).sum()
-        };
-        self.totals.iter().map(move |(key, total)| (key, *total, recent(key)))
+        self.totals.iter().map(move |(key, total)| (key, *total, self.within(RECENT, key, now)))
+    }
+
+    /// Returns the count of the last five minutes.
+    pub(crate) fn last_five_minutes(&self, key: &K, now: Duration) -> u64 {
+        self.within(KEPT, key, now)
+    }
+
+    fn within(&self, span: Duration, key: &K, now: Duration) -> u64 {
+        let seconds = self.recent.valid(now);
+        let seconds = seconds.filter(|(second, _)| Duration::from_secs(**second) + span > now);
+        seconds.filter_map(|(_, counts)| counts.get(key)).sum()
     }
 }
 
@@ -230,4 +240,21 @@ impl Gateway {
 
 fn cut(subject: &str) -> String {
     subject.chars().take(SUBJECT_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counters_cover_one_minute_and_five_minutes() {
+        let at = Duration::from_secs;
+        let mut counters = Counters::default();
+        for (second, count) in [(0, 1000), (200, 100), (280, 10)] {
+            counters.add((), count, at(second));
+        }
+        assert_eq!(counters.counts(at(299)).collect::<Vec<_>>(), [(&(), 1110, 10)]);
+        assert_eq!(counters.last_five_minutes(&(), at(299)), 1110);
+        assert_eq!(counters.last_five_minutes(&(), at(300)), 110);
+    }
 }

@@ -53,11 +53,12 @@ impl Gateway {
             tallies,
             events,
             drops: dropped
-                .map(|((reason, to), count, recent)| DropView {
+                .map(|(key @ (reason, to), count, recent)| DropView {
                     reason: *reason,
                     to: to.clone(),
                     count,
                     recent,
+                    last_five_minutes: self.traffic.drops.dropped.last_five_minutes(key, now.mono),
                 })
                 .collect(),
             local: local

@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
-use antiphon_identity::{CertificateDer, CredentialsError, Leaf, tls};
+use antiphon_identity::{CertificateDer, CredentialsError, IdentityError, Leaf, tls};
 use rustls::ServerConfig;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -169,11 +169,17 @@ async fn handshake(tcp: TcpStream, tls: Arc<ServerConfig>) -> Option<(Pin<Box<dy
     let stream = match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(tls).accept(tcp)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) => {
-            tracing::warn!(%error, "TLS handshake with an operator failed");
+            // Health checks of load balancers present no certificate.
+            match IdentityError::in_error(&error) {
+                None | Some(IdentityError::NoCertificate) => {
+                    tracing::debug!(%error, "TLS handshake with an operator failed");
+                }
+                Some(_) => tracing::warn!(%error, "TLS handshake with an operator failed"),
+            }
             return None;
         }
         Err(_) => {
-            tracing::warn!(timeout = ?HANDSHAKE_TIMEOUT, "TLS handshake with an operator timed out");
+            tracing::debug!(timeout = ?HANDSHAKE_TIMEOUT, "TLS handshake with an operator timed out");
             return None;
         }
     };

@@ -22,6 +22,9 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     let rows = counts.into_iter().map(|(kind, n)| Row::new([("kind", kind.to_owned())], n));
     page.gauge("alarms", "Active alarms", rows);
     refusals(page, report);
+    let help =
+        "Connections to the port for links that presented no certificate, such as health checks";
+    page.total("link_anonymous_connections", help, daemon.anonymous_connections);
     let rows = daemon
         .vouched
         .iter()

@@ -31,6 +31,9 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     page.counter("certificate_renewals", "Renewed certificates that were taken into use", renewals);
     let help = "When the certificate of the peer expires, in seconds since 1970";
     page.gauge("peer_certificate_expiry_timestamp_seconds", help, peers(report));
+    let help = "When a CA in use expires, in seconds since 1970; needed is false for a CA that \
+                the gateway only trusts beside a newer one";
+    page.gauge("ca_expiry_timestamp_seconds", help, cas(report));
     let help = "When a newer revocation list of the CA is due, in seconds since 1970";
     page.gauge("revocation_list_next_update_timestamp_seconds", help, revoked(report));
     for (name, help, count) in [
@@ -51,6 +54,14 @@ pub(super) fn show(page: &mut Page, report: &Report) {
 
 fn label(certificate: &OwnCertificate) -> [(&'static str, String); 1] {
     [("certificate", certificate.of.as_str().to_owned())]
+}
+
+/// Returns when the CAs in use expire, by subject. If several have one subject, the earliest time
+/// counts.
+fn cas(report: &Report) -> impl Iterator<Item = Row<f64>> {
+    first(report.cas_in_use().into_iter().map(|used| {
+        ([("ca", used.ca.name.clone()), ("needed", used.needed.to_string())], used.ca.not_after)
+    }))
 }
 
 /// Returns when a newer revocation list is due, by CA. If a CA has two lists, the earlier time

@@ -71,7 +71,13 @@ fn units_are_counted_by_region_pair_kind_and_collective() {
 #[test]
 fn drops_and_refusals_are_counted_by_reason() {
     let mut report = report();
-    let drops = DropView { reason: DropReason::NotTransport, to: None, count: 3, recent: 0 };
+    let drops = DropView {
+        reason: DropReason::NotTransport,
+        to: None,
+        count: 3,
+        recent: 0,
+        last_five_minutes: 0,
+    };
     report.core.drops.push(drops);
     let kinds = BTreeMap::from([("untrusted".to_owned(), 5)]);
     report.daemon.refusals.insert("link".to_owned(), kinds);

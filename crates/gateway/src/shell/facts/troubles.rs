@@ -5,6 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_admin::{ClockFacts, DialFacts, RefusalFacts, TroubleFacts};
 use antiphon_core::{DialFailure, DialTarget, GatewayId, Now};
 
+use crate::link::reasons::ANSWERED_ITSELF;
+
 /// Limit for the dial targets whose failures are remembered. Failures of further ones are ignored.
 const DIALS_MAX: usize = 1024;
 /// Limit for the kinds of refusals that are remembered.
@@ -77,6 +79,9 @@ impl Troubles {
         let target = Target::of(target);
         let (refused, reason) = match failure {
             DialFailure::Abandoned => return News::Known,
+            DialFailure::Ourselves if matches!(target, Target::Member(_)) => {
+                (true, ANSWERED_ITSELF.to_owned())
+            }
             DialFailure::Ourselves => {
                 self.dials.remove(&target);
                 return News::Known;
@@ -219,6 +224,15 @@ mod tests {
         fail(&mut troubles, &DialFailure::Refused { reason: String::new() });
         fail(&mut troubles, &DialFailure::Ourselves);
         assert!(troubles.facts().dials.is_empty());
+    }
+
+    #[test]
+    fn another_gateway_whose_address_leads_to_this_one_is_a_problem() {
+        let mut troubles = Troubles::default();
+        let (gateway, endpoint) = ("eu-2".parse().unwrap(), "lb.example.net:7440".parse().unwrap());
+        let sibling = DialTarget::Member { gateway, endpoint };
+        troubles.dial_failed(&sibling, "lb.example.net:7440", &DialFailure::Ourselves, seconds(9));
+        assert_eq!(troubles.facts().dials[0].reason, ANSWERED_ITSELF);
     }
 
     #[test]

@@ -40,6 +40,12 @@ impl Authority {
         self.tls_of(&format!("antiphon://acme/{region}/{gateway}"), Life::Long)
     }
 
+    /// Returns the TLS settings of a gateway whose certificate has only a host name.
+    pub(crate) fn tls_of_host(&self, host: &str) -> LinkTls {
+        let names = Names::new("acme", &BTreeMap::new(), CommonName::Ignored).unwrap();
+        LinkTls::new(&self.0.issue(&Subject::dns(host)).credentials(), &Arc::new(names))
+    }
+
     pub(crate) fn tls_of(&self, uri: &str, life: Life) -> LinkTls {
         let fabric = uri.strip_prefix("antiphon://").unwrap().split('/').next().unwrap();
         let names = Names::new(fabric, &BTreeMap::new(), CommonName::Ignored).unwrap();

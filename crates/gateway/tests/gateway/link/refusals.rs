@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_core::{DialFailure, Endpoint, Incarnation, LinkFact, Sequenced};
-use antiphon_gateway::link::{LinkConfig, LinkEvent};
+use antiphon_gateway::link::{LinkConfig, LinkEvent, reasons};
 use antiphon_identity::{CommonName, Credentials, Names};
 use antiphon_proto::{
     Greeting,
@@ -42,8 +42,24 @@ const EU_1: &str = "antiphon://acme/eu/eu-1";
 
 #[tokio::test]
 async fn an_expired_certificate_is_refused() {
-    let (_, kind) = answered(EU_1, Life::Past, |_, _| {}).await;
+    let (failure, kind) = answered(EU_1, Life::Past, |_, _| {}).await;
     assert_eq!(kind, "expired");
+    let DialFailure::Refused { reason } = failure else { panic!("{failure:?}") };
+    assert!(reason.contains(reasons::CERTIFICATE_EXPIRED), "{reason}");
+}
+
+#[tokio::test]
+async fn a_host_name_that_the_peer_does_not_know_is_not_reported_as_an_unknown_ca() {
+    let authority = Authority::new();
+    let mut us = Side::over_tls("us-1", authority.tls("us-1"), |_, _| {}).await;
+    let mut eu =
+        Side::over_tls("eu-1", authority.tls_of_host("gw.eu.example.net"), |_, _| {}).await;
+    eu.dial(&us.hello.endpoint);
+    let reason = format!("rejected by the peer: {}", reasons::NAME_REJECTED);
+    assert_eq!(eu.dial_failure().await, DialFailure::Refused { reason });
+    let LinkEvent::Refused { kind, detail } = us.next().await else { panic!("no refusal") };
+    assert_eq!(kind, "unknown-region");
+    assert!(detail.contains("DNS:gw.eu.example.net"), "{detail}");
 }
 
 #[tokio::test]
@@ -135,7 +151,7 @@ async fn another_gateway_with_our_name_is_refused() {
 }
 
 #[tokio::test]
-async fn a_client_without_a_certificate_is_refused() {
+async fn a_client_without_a_certificate_is_closed_but_is_not_a_refused_identity() {
     let authority = Authority::new();
     let mut eu = Side::over_tls("eu-1", authority.tls("eu-1"), |_, _| {}).await;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -152,16 +168,19 @@ async fn a_client_without_a_certificate_is_refused() {
     if let Ok(mut tls) = tls {
         assert!(tls.read_u8().await.is_err());
     }
-    assert_eq!(eu.refusal().await, "no-client-certificate");
+    assert!(matches!(eu.next().await, LinkEvent::Anonymous));
 }
 
 #[tokio::test]
-async fn a_client_that_does_not_speak_tls_is_rejected() {
+async fn health_checks_without_tls_are_not_refused_identities() {
     let authority = Authority::new();
     let mut eu = Side::over_tls("eu-1", authority.tls("eu-1"), |_, _| {}).await;
-    let mut tcp = TcpStream::connect(("127.0.0.1", eu.port)).await.unwrap();
-    tokio::io::AsyncWriteExt::write_all(&mut tcp, b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
-    assert_eq!(eu.refusal().await, "tls");
+    for probe in ["", "GET / HTTP/1.1\r\n\r\n", "PROXY UNKNOWN\r\n"] {
+        let mut tcp = TcpStream::connect(("127.0.0.1", eu.port)).await.unwrap();
+        tokio::io::AsyncWriteExt::write_all(&mut tcp, probe.as_bytes()).await.unwrap();
+        drop(tcp);
+        assert!(matches!(eu.next().await, LinkEvent::Anonymous), "{probe:?}");
+    }
 }
 
 #[tokio::test]
@@ -178,7 +197,7 @@ async fn silent_clients_are_closed_even_with_a_long_setup_timeout() {
 
     eu.dial(&us.hello.endpoint);
 
-    assert_eq!(us.refusal().await, "handshake-timeout");
+    assert!(matches!(us.next().await, LinkEvent::Anonymous));
     eu.up().await;
     us.up().await;
     drop(silent);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use antiphon_admin::{Address, Report, ReportQuery};
-use antiphon_core::{GatewayId, Stamp};
+use antiphon_core::{AskFailure, GatewayId, Stamp};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
 use tokio::{task::JoinSet, time::Instant};
@@ -14,12 +14,16 @@ use crate::{
     check::{Evidence, evidence::GatewayAnswer},
     source::{
         admin::{self, AdminArgs},
+        patience::{first_hop, with_travel},
         target::Target,
     },
 };
 
-/// The time that another gateway may take to answer through the connected one.
+/// The time that another gateway may take to answer through the connected one, besides the time on
+/// the lines.
 const PATIENCE: Duration = Duration::from_secs(2);
+/// The time by which a line must be slower than expected, so that a late gateway is asked again.
+const SLOWER: Duration = Duration::from_millis(500);
 
 /// Queries the given gateway and, through it, all others. In a lab, queries each gateway directly.
 /// Also returns a gateway that answered, for further queries.
@@ -35,9 +39,9 @@ pub(super) async fn ask(admin: &AdminArgs) -> Result<(Evidence, admin::AdminConn
             let (begin, before) = (Instant::now(), unix());
             let report = gateway.report().await?;
             let took = begin.elapsed();
-            others(&gateway, &report, &mut evidence).await?;
             let here = Some(before + took / 2);
-            evidence.asked.insert(0, GatewayAnswer { report, local, took: Some(took), here });
+            evidence.asked.push(GatewayAnswer { report, local, took: Some(took), here });
+            others(&gateway, &mut evidence).await?;
             evidence.whole = true;
             Ok((evidence, gateway))
         }
@@ -56,32 +60,56 @@ pub(super) async fn renew(evidence: &mut Evidence, admin: &AdminArgs) {
     }
 }
 
-/// Queries every other gateway that this one knows, through it and in parallel.
-async fn others(
+/// Queries every other gateway that the connected one knows. The evidence has only its report.
+async fn others(gateway: &admin::AdminConnection, evidence: &mut Evidence) -> Result<(), Failure> {
+    let Some(core) = evidence.asked.first().map(|asked| &asked.report.core) else { return Ok(()) };
+    let members = core.gateways.iter().filter(|member| member.gateway != core.gateway);
+    let mut targets: Vec<_> =
+        members.map(|member| (Target::from(member), first_hop(core, &member.gateway))).collect();
+    let mut versions =
+        core.gateways.iter().map(|member| (member.gateway.clone(), member.advert)).collect();
+    ask_all(gateway, targets.clone(), &mut versions, evidence).await?;
+
+    // The slow line may lie behind a sibling or a third region, which only their reports show.
+    let (slowest, late) = (evidence.slowest_round_trip(), AskFailure::Late.to_string());
+    targets.retain(|(target, allowed)| {
+        let is_late = evidence.silent.get(target.gateway.as_str()) == Some(&late);
+        is_late && slowest > allowed.saturating_add(SLOWER)
+    });
+    for (target, round_trip) in &mut targets {
+        evidence.silent.remove(target.gateway.as_str());
+        *round_trip = round_trip.saturating_add(slowest);
+    }
+    ask_all(gateway, targets, &mut versions, evidence).await?;
+    if let Some(others) = evidence.asked.get_mut(1..) {
+        others.sort_by(|one, other| one.report.core.gateway.cmp(&other.report.core.gateway));
+    }
+    Ok(())
+}
+
+/// Queries gateways in parallel. Each is given with the expected round trip to it.
+async fn ask_all(
     gateway: &admin::AdminConnection,
-    report: &Report,
+    targets: Vec<(Target, Duration)>,
+    versions: &mut BTreeMap<GatewayId, Option<Stamp>>,
     evidence: &mut Evidence,
 ) -> Result<(), Failure> {
-    let members = report.core.gateways.iter();
     let mut asking = JoinSet::new();
-    for member in members.filter(|member| member.gateway != report.core.gateway) {
-        let (gateway, target) = (gateway.clone(), Target::from(member));
+    for (target, round_trip) in targets {
+        let gateway = gateway.clone();
         asking.spawn(async move {
             let (begin, before) = (Instant::now(), unix());
-            let answer = gateway.ask(&target, &ReportQuery, PATIENCE).await;
+            let answer =
+                gateway.ask(&target, &ReportQuery, with_travel(PATIENCE, round_trip)).await;
             let took = begin.elapsed();
             (target.gateway.to_string(), answer, took, before + took / 2)
         });
-    }
-    let mut versions = BTreeMap::new();
-    for member in &report.core.gateways {
-        versions.insert(member.gateway.clone(), member.advert);
     }
     while let Some(asked) = asking.join_next().await {
         let (name, answer, took, here) = asked.map_err(Failure::problem)?;
         let why = match answer {
             Ok(Ok(mut report)) => {
-                shorten(&mut report, &mut versions);
+                shorten(&mut report, versions);
                 let (took, here) = (Some(took), Some(here));
                 evidence.asked.push(GatewayAnswer { report, local: false, took, here });
                 continue;
@@ -91,12 +119,11 @@ async fn others(
         };
         evidence.silent.insert(name, why);
     }
-    evidence.asked.sort_by(|one, other| one.report.core.gateway.cmp(&other.report.core.gateway));
     Ok(())
 }
 
 /// Removes what no check uses: the alternative routes, and the links in adverts that are no newer
-/// than those in `told`. In a large fabric, these are most of a report.
+/// than those in `versions`. In a large fabric, these are most of a report.
 fn shorten(report: &mut Report, versions: &mut BTreeMap<GatewayId, Option<Stamp>>) {
     report.ways = Vec::new();
     for member in &mut report.core.gateways {

@@ -10,10 +10,11 @@ use crate::{
     source::{
         admin::AdminConnection,
         nodes::{FabricNodes, query},
+        patience::with_travel,
     },
 };
 
-/// The time that a gateway may take for one page of its list.
+/// The time that a gateway may take for one page of its list, besides the time on the lines.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Asks gateways for the nodes of each region for which no broker listed any. Brokers that are down
@@ -27,7 +28,8 @@ pub(super) async fn list(evidence: &mut Evidence, gateway: &AdminConnection) {
     let missing = missing.filter(|name| !listed.contains(name) && !evidence.broker_is_away(name));
     // Only connected nodes are of interest.
     let wanted = NodesQuery { absent_since_secs: u64::MAX, ..NodesQuery::default() };
-    let asking = missing.map(|name| query(gateway, core, Some(name), &wanted, PATIENCE));
+    let patience = with_travel(PATIENCE, evidence.slowest_round_trip());
+    let asking = missing.map(|name| query(gateway, core, Some(name), &wanted, patience));
     let mut found = FabricNodes::default();
     for region in join_all(asking).await.into_iter().flatten() {
         found.regions.extend(region.regions);

@@ -118,16 +118,18 @@ fn regions(evidence: &Evidence) -> BTreeSet<String> {
 }
 
 fn away(region: &str) -> Proof {
-    Proof::Nothing { reason: format!("the broker of {region} is away") }
+    Proof::Nothing {
+        reason: format!("the gateways of {region} have no connection to their broker"),
+    }
 }
 
 /// Returns the reason why no client sent pings from a region.
 fn no_client(region: &str, facts: &ClientFacts, quiet: bool) -> String {
     let failed = facts.errors.get(region).or_else(|| facts.errors.get(""));
     match (quiet, failed, &facts.origin) {
-        (true, ..) => "--no-ping".to_owned(),
-        (false, Some(error), _) => format!("the client cannot ask: {error}"),
-        (false, None, None) => "no client's configuration was found: --client FILE".to_owned(),
+        (true, ..) => "--no-ping was given".to_owned(),
+        (false, Some(error), _) => format!("the client cannot send requests: {error}"),
+        (false, None, None) => "no client's configuration was found (use --client FILE)".to_owned(),
         (false, None, Some(_)) => format!("no client in region {region}"),
     }
 }

@@ -11,10 +11,10 @@ use crate::{
         facts::{Pair, Proof},
     },
     resource::trace::verdict,
-    source::{admin::AdminConnection, target::Target},
+    source::{admin::AdminConnection, patience::with_travel, target::Target},
 };
 
-/// The time that a probe may take.
+/// The time that a probe may take, besides the time on the lines.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The greatest number of gateways that send probes at the same time.
 const SOURCES_MAX: usize = 4;
@@ -27,11 +27,12 @@ const PROBES_MAX: usize = 4;
 /// check reports them.
 pub(super) async fn probe(evidence: &mut Evidence, gateway: &AdminConnection) {
     let mut pairs = std::mem::take(&mut evidence.pairs);
+    let patience = with_travel(PATIENCE, evidence.slowest_round_trip());
     let mut by_source: BTreeMap<GatewayId, Vec<_>> = BTreeMap::new();
     for pair in &mut pairs {
         let Some((from, to)) = ends(evidence, pair) else { continue };
         by_source.entry(from.gateway.clone()).or_default().push(async move {
-            if let Some(proof) = probe_region(gateway, &from, to).await {
+            if let Some(proof) = probe_region(gateway, &from, to, patience).await {
                 pair.proof = proof;
             }
         });
@@ -53,9 +54,14 @@ fn ends(evidence: &Evidence, pair: &Pair) -> Option<(Target, RegionId)> {
     Some((from, pair.to.parse().ok()?))
 }
 
-async fn probe_region(gateway: &AdminConnection, from: &Target, to: RegionId) -> Option<Proof> {
+async fn probe_region(
+    gateway: &AdminConnection,
+    from: &Target,
+    to: RegionId,
+    patience: Duration,
+) -> Option<Proof> {
     let name = &from.gateway;
-    match gateway.trace(from, to, PATIENCE).await {
+    match gateway.trace(from, to, patience).await {
         Ok(Ok(trace)) => match trace.took {
             Some(took) if trace.is_good() => Some(Proof::Probe { took }),
             Some(_) | None => {

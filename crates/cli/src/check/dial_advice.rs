@@ -1,0 +1,137 @@
+//! The advice for a link that one of two gateways has refused, by the reason.
+
+use antiphon_admin::{DialFacts, Report, Settings};
+use antiphon_core::RegionId;
+use antiphon_gateway::link::reasons;
+
+use super::Advice;
+
+/// The start of the reason if the other gateway has refused.
+const BY_PEER: &str = "rejected by the peer: ";
+/// The alerts with which a gateway answers bytes that are not TLS.
+const GARBLED: [&str; 2] = ["TLS alert DecodeError", "TLS alert UnexpectedMessage"];
+
+/// The advice if one address leads to several gateways.
+pub(super) const OWN_ADDRESS: &str = "give each gateway an address of its own in [link] advertise; \
+    a load balancer must not spread one address over several gateways";
+
+/// A failed dial.
+pub(super) struct FailedDial<'a> {
+    /// The gateway that dialled.
+    pub(super) from: &'a str,
+    /// The subject of the CA of its certificate; empty if it is not known.
+    pub(super) ca: &'a str,
+    /// True if a host name identifies its region, and not a URI.
+    pub(super) by_host_name: bool,
+    pub(super) endpoint: &'a str,
+    pub(super) reason: &'a str,
+}
+
+/// Returns true if `[identity] names` has an entry for the gateway's own region.
+pub(super) fn is_named_by_host(settings: &Settings, region: &RegionId) -> bool {
+    settings.named_regions.contains(region)
+}
+
+/// Returns the advice for a failed dial in a report, if the reason shows more than that the other
+/// gateway does not answer.
+pub(super) fn of_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
+    let failed = FailedDial {
+        from: report.core.gateway.as_str(),
+        ca: &report.daemon.certificate.issuer,
+        by_host_name: is_named_by_host(&report.daemon.settings, &report.core.region),
+        endpoint: &dial.endpoint,
+        reason: &dial.reason,
+    };
+    failed.advice()
+}
+
+impl FailedDial<'_> {
+    pub(super) fn advice(&self) -> Option<Advice> {
+        let kind = |reason: &'_ str| reason.split(':').next().unwrap_or_default().to_owned();
+        match self.reason.strip_prefix(BY_PEER) {
+            Some(reason) => self.of_alert(reason).or_else(|| of_kind(&kind(reason), self.endpoint)),
+            None => of_kind(&kind(self.reason), self.from),
+        }
+    }
+
+    /// Returns the advice if the other gateway has rejected the certificate of the dialling one.
+    fn of_alert(&self, reason: &str) -> Option<Advice> {
+        let Self { from, endpoint, .. } = self;
+        let is = |start: &str| reason.starts_with(start);
+        Some(if is(reasons::NAME_REJECTED) {
+            let advice = Advice::hint("add the host name in the certificate of ").value(from);
+            advice.words(" to [identity] names of the gateway at ").value(endpoint)
+        } else if is(reasons::CERTIFICATE_REJECTED) {
+            self.of_untrusted()
+        } else if is(reasons::DATES_REJECTED) {
+            let advice = Advice::hint("compare the clocks of ").value(from).words(" and of ");
+            let advice = advice.value(endpoint).words(" with timedatectl; if they agree, ");
+            advice.words("antiphon status there shows whether a CA has expired")
+        } else if is(reasons::CERTIFICATE_EXPIRED) {
+            Advice::hint("renew the certificate of ").value(from)
+        } else if is(reasons::CA_EXPIRED) {
+            Advice::hint("replace the CA: docs/certificates.md#change-the-ca")
+        } else if is(reasons::CERTIFICATE_REVOKED) {
+            Advice::hint("stop ").value(from).words(", or give it a new key and certificate")
+        } else if GARBLED.into_iter().any(is) {
+            let advice = Advice::hint("a load balancer in front of ").value(endpoint);
+            advice.words(" must pass on TLS unchanged, without the PROXY protocol")
+        } else {
+            return None;
+        })
+    }
+
+    fn of_untrusted(&self) -> Advice {
+        let advice = match self.ca {
+            "" => Advice::hint("add the CA of "),
+            ca => Advice::hint("add ").value(ca).words(", the CA of "),
+        };
+        let advice = advice.value(self.from).words(", to [link] tls.ca or [identity] cas of ");
+        let advice = advice.words("the gateway at ").value(self.endpoint);
+        let advice = advice.words(", whose log has the exact reason");
+        if self.by_host_name {
+            return advice.words("; if it runs 0.1.0, its [identity] names may lack the host name");
+        }
+        advice
+    }
+}
+
+/// Returns the advice if the gateway `by` has refused a peer or its statement with this stable word.
+pub(super) fn of_kind(kind: &str, by: &str) -> Option<Advice> {
+    Some(match kind {
+        "unknown-region" => Advice::hint("add that name to [identity] names of ")
+            .value(by)
+            .words(", such as us = [\"us-1.example.net\"]"),
+        "untrusted" => {
+            Advice::hint("if that CA is one of the fabric's, add it to [link] tls.ca of ")
+                .value(by)
+                .words(", or bind it to its region in [identity] cas")
+        }
+        "foreign-ca" => {
+            Advice::hint("if that CA is the region's, add it to [identity] cas of ").value(by)
+        }
+        "revoked" => Advice::hint(
+            "the certificate was revoked: stop the gateway that has it, or give it a new key and \
+             certificate",
+        ),
+        "not-yet-valid" => Advice::hint("the clock of ")
+            .value(by)
+            .words(" is probably behind: run timedatectl on its host"),
+        "expired" => {
+            Advice::hint("renew what expired at that time: the certificate, or a CA that ")
+                .words("antiphon status lists at ")
+                .value(by)
+                .words("; if that time has not come yet, correct the clock there")
+        }
+        // The two connections of a link have reached different gateways, or not the dialled one.
+        "wrong-gateway" | "data-elsewhere" | "unknown-token" => Advice::hint(OWN_ADDRESS),
+        "wrong-fabric" => {
+            Advice::hint("correct the address, or fabric and certificate of one gateway")
+        }
+        "duplicate-gateway" => Advice::hint("give one of the two gateways another name"),
+        "version" => Advice::hint("upgrade the older gateway"),
+        "busy" => Advice::hint("nothing, unless it lasts: the gateway dials again"),
+        "tls" => Advice::hint("correct the address or the port: what answers is not a gateway"),
+        _ => return None,
+    })
+}

@@ -1,0 +1,112 @@
+//! The messages that gateways dropped in the last five minutes.
+//!
+//! Gateways count all of them, but keep the subjects only of the latest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_admin::Report;
+use antiphon_core::{DropReason, GatewayId, RegionId};
+
+use super::{
+    Evidence, Finding, Outcome,
+    evidence::{RECENT, is_recent},
+    refused::BY_POLICY,
+};
+use crate::{
+    output::human,
+    resource::{add_count, drops::meaning},
+};
+
+/// Drop reasons that other checks report in more detail.
+const REPORTED_ELSEWHERE: [DropReason; 3] =
+    [DropReason::Internal, DropReason::PublishDenied, DropReason::ReplySubjectRefused];
+/// Drop reasons of messages that are lost before they have a destination.
+const LOST_EARLY: [DropReason; 2] = [DropReason::OriginUnknown, DropReason::VerifierBusy];
+
+/// A drop reason and a destination.
+type Key<'a> = (DropReason, Option<&'a RegionId>);
+
+/// Dropped messages of which a gateway no longer has examples.
+pub(super) struct Unlisted<'a> {
+    pub(super) report: &'a Report,
+    pub(super) reason: DropReason,
+    count: u64,
+}
+
+impl Unlisted<'_> {
+    pub(super) fn text(&self) -> String {
+        let (gateway, count) = (&self.report.core.gateway, human::count(self.count, "message"));
+        format!(
+            "{gateway} dropped {count} in the last five minutes whose subjects it no longer knows: {}",
+            explained(self.reason)
+        )
+    }
+}
+
+/// Returns a drop reason with its meaning.
+pub(super) fn explained(reason: DropReason) -> String {
+    format!("{} ({reason})", meaning(reason))
+}
+
+/// Returns the number of recent drops of which a gateway has examples.
+fn listed(report: &Report) -> BTreeMap<Key<'_>, u64> {
+    let mut counts = BTreeMap::new();
+    for example in report.core.examples.iter().filter(|one| is_recent(report, one.at, RECENT)) {
+        let dropped = &example.dropped;
+        add_count(counts.entry((dropped.reason, dropped.to.as_ref())).or_default(), dropped.count);
+    }
+    counts
+}
+
+/// Returns the number of all recent drops of a gateway. Gateways of 0.1.0 count only those of the
+/// last minute, so their examples may show more.
+fn counted(report: &Report) -> BTreeMap<Key<'_>, u64> {
+    let mut counts = listed(report);
+    for view in report.core.drops.iter().filter(|view| view.last_five_minutes.max(view.recent) > 0)
+    {
+        let count = counts.entry((view.reason, view.to.as_ref())).or_default();
+        *count = view.last_five_minutes.max(view.recent).max(*count);
+    }
+    counts
+}
+
+/// Returns the recent drops with selected reasons that [`Evidence::recent_drops`] lacks.
+pub(super) fn unlisted(
+    evidence: &Evidence,
+    select: impl Fn(DropReason) -> bool,
+) -> impl Iterator<Item = Unlisted<'_>> {
+    evidence.reports().flat_map(move |report| {
+        let (listed, mut by_reason) = (listed(report), BTreeMap::new());
+        for (key, count) in counted(report).into_iter().filter(|((reason, _), _)| select(*reason)) {
+            let rest = count.saturating_sub(listed.get(&key).copied().unwrap_or_default());
+            add_count(by_reason.entry(key.0).or_default(), rest);
+        }
+        let some = by_reason.into_iter().filter(|(_, count)| *count > 0);
+        some.map(move |(reason, count)| Unlisted { report, reason, count })
+    })
+}
+
+/// Reports the messages that were lost on their way, by reason and destination.
+pub(super) fn recently(evidence: &Evidence) -> Outcome {
+    let is_lost = |(reason, to): &Key<'_>| {
+        let is_reported = REPORTED_ELSEWHERE.contains(reason) || BY_POLICY.contains(reason);
+        !is_reported && (to.is_some() || LOST_EARLY.contains(reason))
+    };
+    let mut counts: BTreeMap<Key<'_>, (u64, BTreeSet<&GatewayId>)> = BTreeMap::new();
+    for report in evidence.reports() {
+        for (key, count) in counted(report).into_iter().filter(|(key, _)| is_lost(key)) {
+            let (sum, gateways) = counts.entry(key).or_default();
+            add_count(sum, count);
+            gateways.insert(&report.core.gateway);
+        }
+    }
+    let findings = counts.iter().map(|((reason, to), (count, gateways))| {
+        let (count, by) = (human::count(*count, "message"), human::list(gateways));
+        let to = to.map(|to| format!(" for region {to}")).unwrap_or_default();
+        Finding::warning(format!(
+            "{by} dropped {count}{to} in the last five minutes: {}",
+            explained(*reason)
+        ))
+    });
+    Outcome::of(findings, "none in five minutes")
+}

@@ -1,0 +1,153 @@
+//! Findings and advice name the real cause of a fault.
+
+use std::time::Duration;
+
+use antiphon_admin::{RefusedPolicy, RevokedFacts};
+use antiphon_cli::{
+    check::{self, Evidence, facts::Proof},
+    output::{render, screen::Screen},
+    resource::status,
+};
+use antiphon_core::{Alarm, DropReason, DropView};
+use antiphon_gateway::link::reasons;
+
+use super::{
+    answer_of,
+    cases::{self, Break, NOW, first},
+    good,
+};
+
+/// Gives every gateway a revocation list of the fabric's CA, for links and for callers.
+fn revoke(evidence: &mut Evidence, next_update: Duration) {
+    for trust in evidence.asked.iter_mut().map(|asked| &mut asked.report.daemon.trust) {
+        let issuer = trust.link[0].name.clone();
+        trust.callers.as_mut().unwrap().revocation_lists = Some([issuer.clone()].into());
+        trust.revoked.push(RevokedFacts { issuer, revoked: 1, next_update: Some(next_update) });
+    }
+}
+
+/// Returns more faults, each with the code of the check that reports it.
+pub(crate) fn cases() -> Vec<(&'static str, Break)> {
+    vec![
+        ("IDENT-015", |evidence| {
+            revoke(evidence, NOW);
+            let callers = first(evidence).daemon.trust.callers.as_mut().unwrap();
+            callers.revocation_lists = Some([].into());
+        }),
+        ("IDENT-015", |evidence| {
+            revoke(evidence, NOW);
+            first(evidence).daemon.trust.revoked.clear();
+        }),
+        ("IDENT-016", |evidence| revoke(evidence, NOW - Duration::from_secs(7200))),
+        ("LINK-015", |evidence| {
+            for gateway in ["us-1", "us-2"] {
+                cases::of(evidence, gateway).daemon.endpoint = "us.example.net:7440".to_owned();
+            }
+        }),
+        ("POLI-026", |evidence| {
+            let refused = RefusedPolicy { source: "policy.toml".to_owned(), ..Default::default() };
+            first(evidence).daemon.policy.refused = Some(refused);
+        }),
+        ("VERS-006", |evidence| {
+            cases::raise(first(evidence), Alarm::OriginUnsigned { region: "us".parse().unwrap() });
+        }),
+        ("POLI-012", |evidence| drop_unlisted(evidence, DropReason::RateLimited)),
+        ("RUNT-005", |evidence| drop_unlisted(evidence, DropReason::QueueFull)),
+    ]
+}
+
+/// Counts drops whose examples have been displaced by others.
+fn drop_unlisted(evidence: &mut Evidence, reason: DropReason) {
+    let to = Some("us".parse().unwrap());
+    let view = DropView { reason, to, count: 9000, recent: 0, last_five_minutes: 5000 };
+    first(evidence).core.drops.push(view);
+}
+
+/// Returns the first finding of a check, with its own advice.
+fn line(evidence: &Evidence, code: &str) -> String {
+    let answers = check::run(evidence);
+    let finding = &answer_of(&answers, code).outcome.findings[0];
+    format!(
+        "{} -> {}",
+        finding.text,
+        finding.next.as_ref().map(ToString::to_string).unwrap_or_default()
+    )
+}
+
+#[test]
+fn losses_are_counted_beyond_the_examples() {
+    let mut evidence = good::evidence();
+    drop_unlisted(&mut evidence, DropReason::NoRoute);
+    cases::drop_now(first(&mut evidence), DropReason::NoRoute, Some("us"), "mcollective.node.n1");
+    let line = line(&evidence, "RUNT-005");
+    assert!(line.starts_with("eu-1 dropped 5000 messages for region us"), "{line}");
+}
+
+#[test]
+fn advice_for_a_refused_dial_follows_its_reason() {
+    let by_peer = |reason: &str| format!("rejected by the peer: {reason}");
+    for (reason, advice) in [
+        (by_peer(reasons::NAME_REJECTED), "to [identity] names of the gateway at"),
+        (by_peer(reasons::DATES_REJECTED), "compare the clocks"),
+        (by_peer(reasons::CERTIFICATE_REVOKED), "stop eu-1"),
+        (by_peer("unknown-token: sent by eu"), "an address of its own"),
+        (by_peer("TLS alert DecodeError"), "without the PROXY protocol"),
+        ("data-elsewhere: lb:7440 presented us/us-2".to_owned(), "an address of its own"),
+        (reasons::ANSWERED_ITSELF.to_owned(), "an address of its own"),
+        (
+            "not-yet-valid: certificate is not valid".to_owned(),
+            "the clock of eu-1 is probably behind",
+        ),
+    ] {
+        let mut evidence = good::evidence();
+        cases::dial(first(&mut evidence), None, true);
+        first(&mut evidence).daemon.troubles.dials[0].reason = reason;
+        let line = line(&evidence, "MEMB-007");
+        assert!(line.contains(advice) && !line.contains("tls.ca"), "{line}");
+    }
+}
+
+#[test]
+fn a_revoked_gateway_is_not_to_be_started() {
+    let mut evidence = good::evidence();
+    evidence.asked.retain(|asked| asked.report.core.gateway.as_str() != "us-1");
+    cases::everywhere(&mut evidence, "us-1", |member| member.route = None);
+    assert!(line(&evidence, "MEMB-005").contains("-> start us-1"));
+    cases::dial(first(&mut evidence), Some("us-1"), true);
+    first(&mut evidence).daemon.troubles.dials[0].reason = "revoked: certificate is revoked".into();
+    let line = line(&evidence, "MEMB-005");
+    assert!(line.contains("-> the certificate was revoked: stop"), "{line}");
+}
+
+#[test]
+fn a_link_that_was_never_up_has_no_age() {
+    let mut evidence = good::evidence();
+    for (us, them) in [("eu-1", "us-1"), ("us-1", "eu-1")] {
+        let mut links = cases::of(&mut evidence, us).core.links.iter_mut();
+        let link = links.find(|link| link.gateway.as_str() == them).unwrap();
+        (link.state, link.since) = ("down".to_owned(), Duration::ZERO);
+    }
+    assert!(line(&evidence, "LINK-001").starts_with("eu-1 has no link with us-1"));
+}
+
+#[test]
+fn a_ping_that_a_slow_line_outlasts_names_the_round_trip() {
+    let mut evidence = good::evidence();
+    for asked in &mut evidence.asked {
+        let links = asked.report.core.links.iter_mut();
+        links.for_each(|link| link.line.queueing = Duration::from_secs(4));
+    }
+    evidence.pairs[0].proof = Proof::Silence { known: 2 };
+    let line = line(&evidence, "E2E-001");
+    assert!(line.contains("a round trip there takes 4.0s -> raise discovery_timeout"), "{line}");
+}
+
+#[test]
+fn status_names_what_was_refused() {
+    let mut report = good::report("eu-1");
+    for (place, count) in [("link", 3), ("beacon", 8)] {
+        report.daemon.refusals.insert(place.to_owned(), [("expired".to_owned(), count)].into());
+    }
+    let text = render::table(&status::rows(&report), Screen { width: None, colour: false });
+    assert!(text.contains("8 beacons (expired), 3 links (expired) since the start"), "{text}");
+}
