@@ -19,9 +19,7 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Gateways of one region have different [events]. An event of a node is lost if \
                   the gateway that takes it does not send such events, or if the gateway that it \
                   arrives at does not receive them.",
-        next: Advice::hint(
-            "use the same [events] at every gateway of the region, and restart them one by one",
-        ),
+        next: Advice::hint("use the same [events] at every gateway of the region, and reload them"),
         test: Test::Running(exchanged),
     },
     Check {

@@ -17,7 +17,7 @@ pub(super) const CHECKS: &[Check] = &[Check {
               restarted, clients of the region reach only their own nodes.",
     next: Advice::hint(
         "remove the collective from observe in its configuration (observe = true means all), \
-         and restart the gateway",
+         and reload the gateway",
     ),
     test: Test::Running(until_restart),
 }];
@@ -33,7 +33,7 @@ fn until_restart(evidence: &Evidence) -> Outcome {
             "requests of {places} were turned on, but are only observed again since a restart"
         );
         let next =
-            "remove it from observe there and restart; to keep observing, run antiphon observe on";
+            "remove it from observe there and reload; to keep observing, run antiphon observe on";
         findings.push(Finding::warning(text).next(next));
     }
     Outcome::of(findings, evidence.gateways_asked())

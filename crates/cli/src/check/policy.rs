@@ -43,9 +43,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Gateways of one region export the same",
         meaning: "Gateways of one region have different [export] collectives. Whether a message is \
                   forwarded depends on which of them takes it.",
-        next: Advice::hint(
-            "use the same [export] at every gateway of the region, and restart them one by one",
-        ),
+        next: Advice::hint("use the same [export] at every gateway of the region, and reload them"),
         test: Test::Running(exports),
     },
     Check {
@@ -192,8 +190,8 @@ pub(super) const CHECKS: &[Check] = &[
                   observe them. Nothing is lost, but the observing ones do not share the work, and \
                   do not replace the others.",
         next: Advice::hint(
-            "use the same observe in the configuration of every gateway of the region, and restart \
-             them one by one",
+            "use the same observe in the configuration of every gateway of the region, and reload \
+             them",
         ),
         test: Test::Running(observed),
     },
