@@ -43,7 +43,7 @@ TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked \
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
-.PHONY: help build demo test test-quick check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events nats-server
+.PHONY: help build demo test test-quick check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
 
 # Lists the targets whose line ends with "## GROUP: description".
 list = printf '$(2)\n'; sed -n 's/^\([a-z-]*\):.*\#\# $(1): /  \1\t/p' Makefile | expand -t 22
@@ -313,6 +313,10 @@ bench-audit: ## measure: Measure what the audit log costs a gateway
 bench-events: ## measure: Measure the registration data of 2,000 nodes in each of three regions
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-events \
 	  && target/release/bench-events
+
+bench-hostile: ## measure: Measure requests while one node sends 10 MB/s of the most expensive messages
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-hostile \
+	  && target/release/bench-hostile
 
 nats-server: ## build: Print the path of nats-server, and fetch it if it is missing
 	@.ci/nats-server
