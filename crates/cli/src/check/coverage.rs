@@ -114,8 +114,7 @@ pub(super) fn unasked_brokers(evidence: &Evidence) -> Option<String> {
     let mut unasked = evidence.region_names();
     unasked.retain(|region| evidence.servers_of(region.as_str()).next().is_none());
     Some(format!(
-        "not checked in {}, where no monitoring port of a broker was asked: run antiphon check \
-         there, or add --all-monitors",
+        "not checked in {}, where no monitoring port of a broker was read: run antiphon check there",
         regions(unasked)?
     ))
 }
