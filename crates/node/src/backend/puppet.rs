@@ -287,7 +287,11 @@ mod tests {
         let puppet = Located::Machine(Paths::around(folder.path()));
         let run = |name: &str| {
             let mut command = std::process::Command::new("/bin/sh");
-            command.args(["-c", "read line", name]).stdin(Stdio::piped()).spawn().unwrap()
+            command.args(["-c", "echo; read line", name]);
+            let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+            // `spawn` may return before the kernel shows the arguments of the new program.
+            std::io::Read::read_exact(process.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+            process
         };
         for (name, applying) in [("puppet agent: applying configuration", true), ("cron", false)] {
             let mut process = run(name);
