@@ -66,7 +66,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon requests 4fd2", "one request, region by region"),
     ("antiphon requests --follow", "new requests as they arrive"),
     ("antiphon audit --caller alice --since 30d", "what Alice did"),
-    ("antiphon audit --node web-317 --agent service", "who changed a service there"),
+    ("antiphon audit --node web-317 --agent service", "who changed it"),
     ("antiphon audit --agent service --region us -o json", "for programs"),
     ("antiphon events", "of the last hour, and then live"),
     ("antiphon events --region us --no-follow", "the last hour in us"),
