@@ -364,7 +364,7 @@ async fn a_task_that_runs_when_the_process_is_killed_is_followed_and_not_run_aga
 
 #[test]
 fn the_latest_run_is_the_last_one_even_after_the_clock_was_set_back() {
-    let stage = Stage::new("");
+    let stage = Stage::new("again");
     let mut begun = stage.folder.begun().unwrap();
     for id in ["update-2", "update-3"] {
         begun.at_ms -= 3_600_000;
