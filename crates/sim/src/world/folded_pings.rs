@@ -77,7 +77,7 @@ impl World {
             return false;
         }
         if let Some(link) = self.links.get(id) {
-            link.ends.iter_mut().for_each(|end| end.lane(connection).segments += 1);
+            link.end(side).lane(connection).segments += 1;
         }
         let ping = LinkMessage::Ping(connection, nonce);
         let pong = LinkMessage::Pong(connection, nonce);
@@ -98,16 +98,19 @@ impl World {
         let mut due: Vec<FoldedPing> =
             process.folded.extract_if(.., |ping| ping.at <= now).collect();
         due.sort_by_key(|ping| ping.at);
-        for FoldedPing { at, link, what, .. } in due {
+        for FoldedPing { at, link, side, connection, what, .. } in due {
             let process = self.process_mut(slot);
             let clocks = process.clocks(at);
             let Some(machine) = &mut process.machine else { return };
             let actions = machine.handle(what.into_event(link), clocks);
             self.folded += 1;
             for action in actions {
-                // The answer to a folded ping is folded too, so it must not be sent again.
+                // The answer to a folded ping is folded too, so it must not be sent again. Its
+                // segment counts only now, because the ping could have been unfolded before.
                 if !matches!(action, Action::Link(LinkOrder::Pong { .. })) {
                     self.perform(slot, action);
+                } else if let Some(link) = self.links.get(link) {
+                    link.end(side).lane(connection).segments += 1;
                 }
             }
         }

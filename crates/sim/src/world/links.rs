@@ -180,6 +180,11 @@ impl World {
     /// Reports the counts of TCP to both ends of a link, as long as the link exists.
     pub(super) fn report_segments(&mut self, link: LinkId) {
         for side in 0..2 {
+            let Some(slot) = self.links.get(link).map(|link| link.end(side).slot) else { return };
+            if self.process(slot).paused.is_none() {
+                // The counts must include the answers to folded pings.
+                self.catch_up(slot);
+            }
             let Some(standing) = self.links.get(link) else { return };
             let end = standing.end(side);
             let (slot, generation, fact) = (end.slot, end.generation, end.segments(link));
