@@ -44,9 +44,12 @@ pub(crate) fn recording(bytes: &[u8], meter: Meter) -> bool {
 
 pub(crate) fn recording_seeds() -> Vec<Vec<u8>> {
     let recording = include_str!("../seeds/recording.jsonl");
-    // A time to which nothing can be added.
-    let late = recording.replace(r#""mono":{"secs":1,"#, r#""mono":{"secs":18446744073709551615,"#);
-    vec![recording.into(), late.into()]
+    // A time and a period to which nothing can be added.
+    let endless = |key: &str, secs: u64| {
+        let member = |secs: u64| format!(r#""{key}":{{"secs":{secs},"#);
+        recording.replace(&member(secs), &member(u64::MAX)).into_bytes()
+    };
+    vec![recording.into(), endless("mono", 1), endless("advert_expiry", 100)]
 }
 
 /// Restores the run of a playbook, as `antiphon playbook resume` does.

@@ -160,7 +160,20 @@ fn parse(bytes: &[u8]) -> Result<Line, serde_json::Error> {
     if now.is_some_and(|now| now.mono.max(now.unix) > TIME_MAX) {
         return Err(serde::de::Error::custom("its time is after the year 9999"));
     }
+    if let Line::Begin(begin) = &line
+        && has_endless_period(&serde_json::to_value(&begin.config)?)
+    {
+        return Err(serde::de::Error::custom("a period of its configuration is too long"));
+    }
     Ok(line)
+}
+
+/// Returns true if a serialized configuration contains a duration above [`TIME_MAX`].
+fn has_endless_period(value: &serde_json::Value) -> bool {
+    let Some(members) = value.as_object() else { return false };
+    let secs = members.get("secs").and_then(serde_json::Value::as_u64);
+    (members.contains_key("nanos") && secs > Some(TIME_MAX.as_secs()))
+        || members.values().any(has_endless_period)
 }
 
 /// Returns the error for a first line that is invalid or has another format.
