@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="127" failures="4" errors="0" skipped="98">
-  <testsuite name="identity" tests="16" failures="0" errors="0" skipped="16">
+<testsuites name="antiphon check" tests="131" failures="4" errors="0" skipped="102">
+  <testsuite name="identity" tests="17" failures="0" errors="0" skipped="17">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-003 All gateways trust the same CAs"><skipped message="not checked at us-2, which did not answer (the rest: 1 CA everywhere)"/></testcase>
@@ -17,6 +17,7 @@
     <testcase classname="antiphon.check.identity" name="IDENT-014 Each region has its own CA, if CAs are bound to regions"><skipped message="not checked at us-2, which did not answer (the rest: no CA is bound to several regions)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-015 Revocation lists apply wherever their CA is trusted"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-016 Revocation lists for links are current"><skipped message="not checked at us-2, which did not answer"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-017 Only the listed CAs prove callers"><skipped message="not checked at us-2, which did not answer (the rest: no gateway trusts other CAs below a shared root)"/></testcase>
   </testsuite>
   <testsuite name="membership" tests="16" failures="1" errors="0" skipped="10">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
@@ -88,7 +89,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-022 The lists of nodes are complete and current"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-023 Servers use renewed certificates"><system-out>the first expires in 60 days</system-out></testcase>
   </testsuite>
-  <testsuite name="policy" tests="24" failures="0" errors="0" skipped="22">
+  <testsuite name="policy" tests="25" failures="0" errors="0" skipped="23">
     <testcase classname="antiphon.check.policy" name="POLI-001 Every region exports a collective"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-002 Gateways of one region export the same"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-003 Gateways of one region expect replies on the same subjects"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
@@ -113,8 +114,9 @@
     <testcase classname="antiphon.check.policy" name="POLI-022 Gateways of one region trust the same other regions"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-023 Gateways of one region exchange the same events"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-024 [events.receive] names regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
+    <testcase classname="antiphon.check.policy" name="POLI-027 Gateways of one region agree on separate_teams"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
   </testsuite>
-  <testsuite name="runtime" tests="10" failures="0" errors="0" skipped="10">
+  <testsuite name="runtime" tests="12" failures="0" errors="0" skipped="12">
     <testcase classname="antiphon.check.runtime" name="RUNT-001 Gateways may open enough files"><skipped message="not checked at us-2, which did not answer (the rest: 60 open at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-002 Gateways have memory left"><skipped message="not checked at us-2, which did not answer (the rest: 60 MiB at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-003 No command was lost inside a gateway"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
@@ -125,6 +127,8 @@
     <testcase classname="antiphon.check.runtime" name="RUNT-008 No clock has jumped within the hour"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-009 Gateways answer quickly"><skipped message="not checked at us-2, which did not answer (the rest: 4.0ms at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-010 Audit logs are complete"><skipped message="not checked at us-2, which did not answer"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-020 Changed files are applied"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a changed file)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-021 Halts are stored"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports an error)"/></testcase>
   </testsuite>
   <testsuite name="versions" tests="6" failures="0" errors="0" skipped="4">
     <testcase classname="antiphon.check.versions" name="VERS-001 All gateways run one release"><skipped message="not checked at us-2, which did not answer (the rest: 0.1.0)"/></testcase>
