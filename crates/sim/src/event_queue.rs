@@ -9,6 +9,10 @@ pub(crate) struct EventQueue<T> {
     sequence: u64,
 }
 
+/// The position of an event among those at the same time.
+#[derive(Debug)]
+pub(crate) struct Turn(u64);
+
 #[derive(Debug)]
 struct Entry<T> {
     at: Duration,
@@ -25,8 +29,19 @@ impl<T> Default for EventQueue<T> {
 impl<T> EventQueue<T> {
     /// Adds an event.
     pub(crate) fn add(&mut self, at: Duration, what: T) {
+        let turn = self.reserve();
+        self.add_in_turn(at, turn, what);
+    }
+
+    /// Returns the position that an event would get now, for one that may be added later.
+    pub(crate) fn reserve(&mut self) -> Turn {
         self.sequence += 1;
-        self.heap.push(Entry { at, sequence: self.sequence, what });
+        Turn(self.sequence)
+    }
+
+    /// Adds an event at a position that was reserved.
+    pub(crate) fn add_in_turn(&mut self, at: Duration, Turn(sequence): Turn, what: T) {
+        self.heap.push(Entry { at, sequence, what });
     }
 
     /// Returns the time of the next event.

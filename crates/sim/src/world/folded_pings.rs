@@ -15,6 +15,7 @@ use antiphon_core::{Action, Connection, LinkId, LinkOrder};
 
 use super::{QueuedEvent, Slot, World};
 use crate::{
+    event_queue::Turn,
     link::{Link, LinkMessage},
     network::Path,
 };
@@ -23,6 +24,9 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct FoldedPing {
     at: Duration,
+    /// Its position in the queue if it is unfolded. Events at the same time draw their losses in
+    /// this order.
+    turn: Turn,
     link: LinkId,
     /// The receiving end.
     side: usize,
@@ -81,10 +85,13 @@ impl World {
         }
         let ping = LinkMessage::Ping(connection, nonce);
         let pong = LinkMessage::Pong(connection, nonce);
-        let quiet =
-            |at, side, what, from| FoldedPing { at, link: id, side, connection, what, from };
-        self.process_mut(other).folded.push(quiet(now + way, 1 - side, ping, now));
-        self.process_mut(slot).folded.push(quiet(now + trip, side, pong, now + way));
+        for (to, side, what, from, at) in
+            [(other, 1 - side, ping, now, now + way), (slot, side, pong, now + way, now + trip)]
+        {
+            let turn = self.queue.reserve();
+            let folded = FoldedPing { at, turn, link: id, side, connection, what, from };
+            self.process_mut(to).folded.push(folded);
+        }
         true
     }
 
@@ -130,12 +137,12 @@ impl World {
                 self.process_mut(slot).folded.extract_if(.., under_way).collect();
             // Only those that were already sent. The other end sends the rest itself.
             for ping in found.into_iter().filter(|ping| ping.from <= now) {
-                let FoldedPing { at, link, side, connection, what, .. } = ping;
+                let FoldedPing { at, turn, link, side, connection, what, .. } = ping;
                 if let Some(link) = self.links.get(id) {
                     let lane = link.other(side).lane(connection);
                     lane.last_arrival = lane.last_arrival.max(at);
                 }
-                self.queue.add(at, QueuedEvent::Arrive { link, side, what });
+                self.queue.add_in_turn(at, turn, QueuedEvent::Arrive { link, side, what });
             }
         }
     }
