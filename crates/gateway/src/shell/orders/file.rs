@@ -1,7 +1,7 @@
 //! The file that keeps halts and other orders while all gateways restart.
 //!
 //! It has two lines of JSON: a [`Header`], and the list of orders. A changed byte in a caller's name
-//! would lift a halt, so the header has a digest of the second line.
+//! would lift a halt, so the header has a digest.
 
 use std::{
     fs::{self, File},
@@ -23,7 +23,6 @@ const FORMAT: &str = "antiphon.orders-file.v1";
 pub(crate) struct OrdersFile {
     pub(super) path: PathBuf,
     fabric: RegionId,
-    region: RegionId,
 }
 
 /// The first line of the file.
@@ -31,8 +30,7 @@ pub(crate) struct OrdersFile {
 struct Header {
     format: String,
     fabric: RegionId,
-    region: RegionId,
-    /// SHA-256 of the rest of the file, in base64.
+    /// SHA-256 of the fabric's name and the rest of the file, in base64.
     sha256: String,
 }
 
@@ -52,10 +50,10 @@ pub struct OrdersFileError {
 impl OrdersFile {
     pub(crate) fn new(folder: &Path, config: &Config) -> Self {
         let path = folder.join(format!("{}.orders", config.gateway));
-        Self { path, fabric: config.fabric.clone(), region: config.region.clone() }
+        Self { path, fabric: config.fabric.clone() }
     }
 
-    /// Returns the stored orders. A missing file has none.
+    /// Returns the stored orders. A missing file has none, and so has that of another fabric.
     pub(crate) fn read(&self) -> Result<Vec<StoredOrder>, OrdersFileError> {
         use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied};
         let failed = |reason| OrdersFileError { path: self.path.clone(), reason };
@@ -82,13 +80,17 @@ impl OrdersFile {
         if let Some(found) = header.get("format").filter(|found| **found != FORMAT) {
             return Err(format!("expected the format {FORMAT}, found {found}"));
         }
-        let Header { fabric, region, sha256, .. } =
+        let Header { fabric, sha256, .. } =
             serde_json::from_value(header).map_err(|error| invalid(1, error))?;
-        if (&fabric, &region) != (&self.fabric, &self.region) {
-            return Err(format!("they belong to region {region} of the fabric {fabric}"));
-        }
-        if sha256 != checksum(orders) {
+        if sha256 != checksum(&fabric, orders) {
             return Err("the file is damaged or incomplete (wrong checksum)".to_owned());
+        }
+        // The halts of a trial must not stop the fabric that the gateway joins afterwards. A new name
+        // of the region changes nothing, because each order names the region that gave it.
+        if fabric != self.fabric {
+            let file = self.path.display();
+            tracing::warn!(%file, %fabric, "ignored the stored halts of another fabric");
+            return Ok(Vec::new());
         }
         serde_json::from_str(orders).map_err(|error| invalid(2, error))
     }
@@ -99,8 +101,7 @@ impl OrdersFile {
         let header = serde_json::to_string(&Header {
             format: FORMAT.to_owned(),
             fabric: self.fabric.clone(),
-            region: self.region.clone(),
-            sha256: checksum(&orders),
+            sha256: checksum(&self.fabric, &orders),
         })?;
         let beside = self.path.with_extension("orders.new");
         let mut file = File::create(&beside)?;
@@ -112,8 +113,8 @@ impl OrdersFile {
     }
 }
 
-fn checksum(text: &str) -> String {
-    STANDARD.encode(digest(&SHA256, text.as_bytes()))
+fn checksum(fabric: &RegionId, orders: &str) -> String {
+    STANDARD.encode(digest(&SHA256, format!("{fabric}\n{orders}").as_bytes()))
 }
 
 #[cfg(test)]
@@ -149,6 +150,14 @@ mod tests {
         file.write(&halt()).unwrap();
         assert_eq!(file.read().unwrap(), halt());
         assert_eq!(file.parse(V1).unwrap(), halt());
+    }
+
+    #[test]
+    fn orders_outlast_a_new_name_of_the_region_but_stay_in_their_fabric() {
+        let renamed = Config { region: "emea".parse().unwrap(), ..core_config() };
+        assert_eq!(OrdersFile::new(Path::new("state"), &renamed).parse(V1).unwrap(), halt());
+        let moved = Config { fabric: "other".parse().unwrap(), ..core_config() };
+        assert_eq!(OrdersFile::new(Path::new("state"), &moved).parse(V1).unwrap(), []);
     }
 
     #[test]
