@@ -88,8 +88,8 @@ fn all() -> Vec<Known> {
         LosesFrames, 1, "truthful";
         SkipsANumber, 1, "behaviour";
         AcceptsOldAdverts, 1, "liveness";
-        ResendsInANewEpoch, 2, "no-loop";
-        ForgetsVisited, 34, "no-loop";
+        ResendsInANewEpoch, 1, "no-loop";
+        ForgetsVisited, 35, "no-loop";
         TellsLies, 9, "truthful";
         NeverRejoins, 11, "liveness";
         RepublishesOnReconnect, 1, "at-most-once";
@@ -102,18 +102,18 @@ fn all() -> Vec<Known> {
         ForgetsTheMark, 1, "no-loop";
         IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
-        BelievesOrigins, 15, "truthful";
+        BelievesOrigins, 15, "no-loop";
         BelievesWeights, 15, "behaviour";
         BelievesNames, 27, "liveness";
         BelievesDates, 2, "behaviour";
         BelievesReports, 19, "truthful";
         BelievesDrops, 2, "truthful";
-        VouchesForPeers, 12, "truthful";
+        VouchesForPeers, 27, "truthful";
         RefusesItsOwn, 55, "liveness";
         PublishesTooSoon, 55, "at-most-once";
-        ClosesSilentLinks, 13, "slow-is-not-dead";
+        ClosesSilentLinks, 18, "slow-is-not-dead";
         TakesFarForNear, 138, "short-routes";
-        TrustsFilters, 4, "delivery";
+        TrustsFilters, 52, "delivery";
     }
     .into()
 }
