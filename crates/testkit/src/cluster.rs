@@ -11,8 +11,8 @@ use crate::{
 /// The one-way delay of the route between the first two servers.
 const ROUTE_DELAY: Duration = Duration::from_millis(50);
 
-/// Three servers. What one of the first two sends to the other arrives late. Clients are not told of
-/// the first one, so those of the third one move to the second.
+/// Three servers. What one of the first two sends to the other arrives late. Clients do not learn
+/// of the first one, so those of the third one move to the second.
 pub struct SlowCluster {
     pub first: NatsServer,
     pub second: NatsServer,
