@@ -73,7 +73,10 @@ def inside(folder):
     for one in regions:
         one.prepare(issuer.authority)
     before = {one: one.inventory() for one in regions}
-    install(regions)
+    try:
+        install(regions)
+    except (Failed, RuntimeError, chart.Refused) as error:
+        sys.exit(f"test-cluster: the installation failed: {error}\n{node.unready_pods()}")
     hosts = {one.name: one.broker for one in regions}
     asking = load.Load(hosts, eu.nodes + us.nodes, region.person(issuer.authority, load.CALLER), folder)
     until("every node answers every client", asking.is_answered)
@@ -121,8 +124,8 @@ def go_through(steps, asking):
         begun = time.monotonic()
         try:
             note = step() or ""
-        except (Failed, RuntimeError, chart.Refused) as error:
-            note, failed = f"FAILED: {error}", failed + 1
+        except (Failed, RuntimeError, OSError, chart.Refused) as error:
+            note, failed = f"FAILED: {error}\n{node.unready_pods()}", failed + 1
         took = time.monotonic() - begun
         asking.begin(None)
         seen = asking.result(name)
@@ -146,7 +149,7 @@ def names():
     """Returns the names of the images: Antiphon's own, those that the chart uses by default, and
     Vault's."""
     defaults = yaml.safe_load((chart.CHART / "values.yaml").read_text())
-    return f"{region.REGISTRY}:0.2.0", defaults["broker"]["image"], defaults["exposure"]["wait"]["image"], vault.IMAGE
+    return region.IMAGE, defaults["broker"]["image"], defaults["exposure"]["wait"]["image"], vault.IMAGE
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ import chart
 import yaml
 
 from cluster import region
-from cluster.node import kubectl
+from cluster.node import create_namespace, kubectl
 
 VALUES = chart.ROOT / "deploy/helm/nats-values.yaml"
 SERVERS = [f"nats-{number}.nats-headless.nats.svc.cluster.local" for number in range(3)]
@@ -22,8 +22,8 @@ def certificate():
 def install(package):
     """Installs the brokers, but not the chart's other programs, for which this machine has no
     images."""
-    space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "nats"}}
-    kubectl("apply", "-f", "-", text=yaml.safe_dump_all([space, certificate()]))
+    create_namespace("nats")
+    kubectl("apply", "-f", "-", text=yaml.safe_dump(certificate()))
     image = yaml.safe_load((chart.CHART / "values.yaml").read_text())["broker"]["image"]
     absent = "reloader.enabled=false,natsBox.enabled=false"
     chart.helm(

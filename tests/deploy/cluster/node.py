@@ -219,6 +219,30 @@ def kubectl(*arguments, text=None, check=True):
     return done
 
 
+def create_namespace(name: str, labels: dict[str, str] | None = None) -> None:
+    """Creates a namespace, and waits for its default account, without which pods are refused."""
+    space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels or {}}}
+    kubectl("apply", "-f", "-", text=yaml.safe_dump(space))
+    account = ("-n", name, "get", "serviceaccount", "default")
+    until(f"namespace {name} has its default account", lambda: kubectl(*account, check=False).returncode == 0)
+
+
+def unready_pods() -> str:
+    """Describes the pods that are not ready, each with its events and the end of its log."""
+    texts = []
+    for pod in ask("/api/v1/pods")["items"]:
+        if not is_ready(pod):
+            space, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
+            events = kubectl("-n", space, "events", "--for", f"pod/{name}", check=False)
+            log = kubectl("-n", space, "logs", name, "--all-containers", "--tail=20", check=False)
+            texts.append(f"Pod {space}/{name} is not ready:\n{events.stdout}{log.stdout}{log.stderr}")
+    return "\n".join(texts)
+
+
+def is_ready(pod):
+    return any(one["type"] == "Ready" and one["status"] == "True" for one in pod["status"].get("conditions", []))
+
+
 def ask(path, body=None, kind="application/json"):
     """Sends a request to the API server, which is faster than starting kubectl. With a body, it is
     a PATCH."""

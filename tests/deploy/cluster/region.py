@@ -9,10 +9,12 @@ import yaml
 
 from cluster import signer
 from cluster.load import CALLER
-from cluster.node import ask, kubectl
+from cluster.node import ask, create_namespace, kubectl
 from cluster.wait import until
 
 REGISTRY = "registry.example.net/antiphon"
+# The image that the chart uses by default.
+IMAGE = f"{REGISTRY}:{yaml.safe_load((chart.CHART / 'Chart.yaml').read_text())['appVersion']}"
 NODES = 2
 READY = "5m"
 # Ignores the proxies of the environment, which the cluster cannot reach.
@@ -56,9 +58,7 @@ class Region:
 
     def prepare(self, authority):
         """Creates the namespace, and the objects that README.md leaves to the operator."""
-        labels = {"pod-security.kubernetes.io/enforce": "restricted"}
-        space = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": self.name, "labels": labels}}
-        kubectl("apply", "-f", "-", text=yaml.safe_dump(space))
+        create_namespace(self.name, {"pod-security.kubernetes.io/enforce": "restricted"})
         signer.store(self.name, "alice", person(authority, CALLER))
         self.run_nodes(authority)
 
@@ -133,7 +133,7 @@ simulated = true
         security = {"allowPrivilegeEscalation": False, "runAsNonRoot": True, "capabilities": {"drop": ["ALL"]}}
         container = {
             "name": "nodes",
-            "image": f"{REGISTRY}:0.2.0",
+            "image": IMAGE,
             "command": ["/usr/bin/antiphon", "node", "run", *configs],
             "securityContext": {**security, "seccompProfile": {"type": "RuntimeDefault"}},
             # Without a request, a pod gets almost no CPU time on a busy machine.

@@ -13,8 +13,9 @@ def life(address, port):
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with socket.create_connection((address, port), timeout=5) as line:
         if port == 4222:  # a broker speaks first, and without TLS
-            while not line.recv(4096).endswith(b"\r\n"):
-                pass
+            while not (part := line.recv(4096)).endswith(b"\r\n"):
+                if not part:
+                    raise ConnectionError(f"{address}:{port} closed the connection before its INFO")
         with context.wrap_socket(line) as encrypted:
             shown = x509.load_der_x509_certificate(encrypted.getpeercert(binary_form=True))
     return shown.not_valid_after_utc - datetime.datetime.now(datetime.UTC)

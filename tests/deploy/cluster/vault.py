@@ -8,8 +8,8 @@ import yaml
 from chart import ROOT
 from cryptography.hazmat.primitives import serialization
 
-from cluster.node import kubectl
-from cluster.wait import until
+from cluster.node import create_namespace, kubectl
+from cluster.wait import PATIENCE_SECONDS, until
 
 IMAGE, TOKEN = "registry.example.net/vault:2", "root"
 HOST = "vault.vault.svc.cluster.local"
@@ -39,7 +39,11 @@ class Vault:
             "VAULT": PROGRAM,
         }
         files = {**authority.secret({"dnsNames": [HOST], "usages": ["server auth"]}), "vault.hcl": LISTENER}
+        create_namespace("vault")
         kubectl("apply", "-f", "-", text=yaml.safe_dump_all(objects(files)))
+        # The kubelet's probe comes first, because repeated starts of Vault's large program would take
+        # the CPU time that the server needs.
+        kubectl("-n", "vault", "wait", "--for=condition=Ready", "pod/vault", f"--timeout={PATIENCE_SECONDS}s")
         until("Vault answers", lambda: self.vault("status", check=False).returncode == 0)
 
     def set_up(self, region):
@@ -70,12 +74,16 @@ def objects(files):
         "name": "vault",
         "image": IMAGE,
         "command": COMMAND,
-        "resources": {"requests": {"cpu": "50m"}},
+        "resources": {"requests": {"cpu": "250m"}},
+        "readinessProbe": {
+            "httpGet": {"scheme": "HTTPS", "port": 8200, "path": "/v1/sys/health"},
+            "periodSeconds": 2,
+            "timeoutSeconds": 10,
+        },
         "volumeMounts": [{"name": "files", "mountPath": "/etc/vault"}],
     }
     spec = {"containers": [container], "volumes": [{"name": "files", "secret": {"secretName": "vault"}}]}
     return [
-        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "vault"}},
         {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": files},
         {
             "apiVersion": "v1",

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from cluster import nats, shown, vault
-from cluster.node import kubectl
+from cluster.node import is_ready, kubectl
 from cluster.wait import Failed, until
 
 # The codes of checks that pass only if gateways see every server of a region and all its
@@ -241,7 +241,3 @@ def uids(region):
 
 def restarts(pod):
     return sum(one["restartCount"] for one in pod["status"].get("containerStatuses", []))
-
-
-def is_ready(pod):
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in pod["status"].get("conditions", []))
