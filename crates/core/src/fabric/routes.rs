@@ -8,7 +8,8 @@
 //!
 //! Besides its next hops, a route names a *backup*: a peer whose own shortest paths do not lead
 //! back here (RFC 5286). The backup is used as soon as no next hop can be used, until the tables
-//! are computed again.
+//! are computed again. A frame that has visited the next hops and the backup takes an *escape*: any
+//! other peer that reaches its destination.
 
 mod graph;
 mod paths;

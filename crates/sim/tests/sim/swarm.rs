@@ -3,13 +3,17 @@
 use antiphon_sim::{Scenario, gateway, swarm};
 
 /// Seeds that revealed a defect, with its description. They use scenarios of the default size.
-const FOUND: [(u64, &str); 9] = [
+const FOUND: [(u64, &str); 10] = [
     (13, "a request for a service was dropped while the only link to it was suspect"),
     (25, "a federated request was expected to follow a node that had moved"),
     (34, "clients sent more than small windows can carry while reachability was checked"),
     (108, "a lossy line made a link suspect just before the gateways had to agree"),
     (138, "a distant region attracted all traffic, because its links were never measured"),
     (755, "a gateway that crashed after its clock was set back looked like a duplicate"),
+    (
+        943,
+        "costs changed under a frame, and the best routes then led through gateways that it had visited",
+    ),
     (956, "a gateway that was paused right after a link came up considered its sibling lost"),
     (3797, "a region whose last node had left still reported its service"),
     (2976, "a service was expected before its region had noticed it"),

@@ -49,7 +49,8 @@ pub(crate) fn next_step(frame: &Frame, here: &Here<'_, impl Fn(&GatewayId) -> bo
     let on = preferred
         .and_then(detour)
         .or_else(|| region.and_then(straight))
-        .or_else(|| region.and_then(detour));
+        .or_else(|| region.and_then(detour))
+        .or_else(|| region.and_then(|route| escape(route, frame, here)));
     // If all routes lead back, the gateways there have lost their routes, and ours will change
     // soon.
     on.map_or(Step::Wait, |peer| hop_or_limit(peer, frame))
@@ -68,6 +69,20 @@ fn pick(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Opti
 fn detour(route: &Route, frame: &Frame, open: impl Fn(&GatewayId) -> bool) -> Option<GatewayId> {
     let peer = &route.backup.as_ref()?.next_hop;
     (!has_visited(frame, peer) && open(peer)).then(|| peer.clone())
+}
+
+/// Returns another peer that reaches the destination, if the frame has visited all next hops.
+///
+/// Costs changed while the frame was on its way, so the best route now leads back through gateways
+/// that would drop it. That route is stable, and waiting would lose the frame.
+fn escape(
+    route: &Route,
+    frame: &Frame,
+    here: &Here<'_, impl Fn(&GatewayId) -> bool>,
+) -> Option<GatewayId> {
+    let leads_back = route.next_hops.iter().all(|peer| has_visited(frame, peer));
+    let mut peers = here.table.escapes(&frame.end.to).iter().filter(|_| leads_back);
+    peers.find(|peer| !has_visited(frame, peer) && (here.open)(peer)).cloned()
 }
 
 fn has_visited(frame: &Frame, peer: &GatewayId) -> bool {

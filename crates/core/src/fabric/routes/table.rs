@@ -4,13 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::graph::{Edge, Graph, Origin, Shift, UNREACHABLE};
 use crate::model::id::{GatewayId, RegionId};
-use crate::model::route::{Backup, Route};
+use crate::model::route::{Backup, Route, SUSPECT_COST};
+
+/// Limit on the escapes to one region: as many as the gateways that a frame may visit by default.
+const ESCAPES_MAX: usize = 8;
 
 /// The routes of one gateway for frames of one origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Table {
     gateways: BTreeMap<GatewayId, Route>,
     regions: BTreeMap<RegionId, Route>,
+    /// The peers besides the next hops that reach each region, in the order in which they are tried.
+    escapes: BTreeMap<RegionId, Vec<GatewayId>>,
 }
 
 impl Table {
@@ -19,12 +24,13 @@ impl Table {
         let mut table = Self::default();
         for (graph, destinations) in graph.by_carriers(origin) {
             let Some(distances) = PeerDistances::new(&graph, me, origin) else { continue };
-            let Self { gateways, regions } = distances.table(&graph);
+            let Self { gateways, regions, escapes } = distances.table(&graph);
             let is_there = |gateway: &GatewayId| {
                 graph.region_of(gateway).is_some_and(|region| destinations.contains(region))
             };
             table.gateways.extend(gateways.into_iter().filter(|(gateway, _)| is_there(gateway)));
             table.regions.extend(regions.into_iter().filter(|(to, _)| destinations.contains(to)));
+            table.escapes.extend(escapes.into_iter().filter(|(to, _)| destinations.contains(to)));
         }
         table
     }
@@ -58,13 +64,20 @@ impl Table {
             let changed =
                 regions.contains(&number) || ends.iter().any(|end| gateways.contains(end));
             if all || changed || leans(self.regions.get(region)) {
-                put(&mut self.regions, region, distances.route(graph, ends));
+                let paths = distances.paths(ends);
+                put(&mut self.escapes, region, escapes(graph, &paths));
+                put(&mut self.regions, region, distances.route_over(graph, ends, paths));
             }
         }
     }
 
     pub(crate) fn region(&self, region: &RegionId) -> Option<&Route> {
         self.regions.get(region)
+    }
+
+    /// Returns the peers to try if a frame for this region has already visited the next hops.
+    pub(super) fn escapes(&self, region: &RegionId) -> &[GatewayId] {
+        self.escapes.get(region).map_or(&[], Vec::as_slice)
     }
 
     pub(crate) fn gateway(&self, gateway: &GatewayId) -> Option<&Route> {
@@ -200,11 +213,19 @@ impl PeerDistances {
 
     /// Returns the route to the nearest of `ends`.
     pub(super) fn route(&self, graph: &Graph, ends: &[usize]) -> Option<Route> {
+        self.route_over(graph, ends, self.paths(ends))
+    }
+
+    /// Returns the path through each peer to the nearest of `ends`.
+    fn paths(&self, ends: &[usize]) -> Vec<Path<'_>> {
         let path = |peer| {
             let rest = ends.iter().map(|end| Peer::distance(peer, *end)).min()?;
             (rest != UNREACHABLE).then_some(Path { peer, rest })
         };
-        let paths: Vec<Path<'_>> = self.peers.iter().filter_map(path).collect();
+        self.peers.iter().filter_map(path).collect()
+    }
+
+    fn route_over(&self, graph: &Graph, ends: &[usize], paths: Vec<Path<'_>>) -> Option<Route> {
         let cost = paths.iter().map(Path::cost).min()?;
         let (best, others): (Vec<_>, Vec<_>) =
             paths.into_iter().partition(|path| path.cost() == cost);
@@ -295,13 +316,23 @@ fn touches(distances: &[u64], shift: &Shift, bound: u64) -> bool {
     was_on_path || shift.after.is_some_and(|cost| from + cost < to.min(bound))
 }
 
+/// Returns the peers of the paths that are not the shortest, or `None` if there are none. Gateways of
+/// the destination come before cheaper paths, because a frame cannot get stuck there again.
+fn escapes(graph: &Graph, paths: &[Path<'_>]) -> Option<Vec<GatewayId>> {
+    let shortest = paths.iter().map(Path::cost).min()?;
+    let mut others: Vec<&Path<'_>> = paths.iter().filter(|path| path.cost() > shortest).collect();
+    others.sort_by_key(|path| (path.cost() >= u64::from(SUSPECT_COST), path.rest > 0, path.cost()));
+    let peers = others.iter().filter_map(|path| graph.gateway(path.peer.number));
+    (!others.is_empty()).then(|| peers.take(ESCAPES_MAX).cloned().collect())
+}
+
 fn names(graph: &Graph, numbers: impl Iterator<Item = usize>) -> BTreeSet<GatewayId> {
     numbers.filter_map(|number| graph.gateway(number)).cloned().collect()
 }
 
-fn put<K: Ord + Clone>(table: &mut BTreeMap<K, Route>, key: &K, route: Option<Route>) {
-    match route {
-        Some(route) => drop(table.insert(key.clone(), route)),
+fn put<K: Ord + Clone, V>(table: &mut BTreeMap<K, V>, key: &K, value: Option<V>) {
+    match value {
+        Some(value) => drop(table.insert(key.clone(), value)),
         None => drop(table.remove(key)),
     }
 }

@@ -156,6 +156,22 @@ proptest! {
         prop_assert_eq!(once.len(), frame.hop.visited.len());
     }
 
+    /// Whichever gateways a frame has visited, it takes a link that leads straight to its destination
+    /// instead of waiting.
+    #[test]
+    fn frame_never_waits_beside_its_destination(
+        plan in plans(), mut draft in drafts(), visited in prop::collection::btree_set(0..12usize, 0..7)
+    ) {
+        draft.from %= plan.count();
+        let (graph, at) = (plan.graph(), draft.from);
+        let mut frame = draft.frame(&plan);
+        frame.hop.visited = visited.iter().copied().map(name).collect();
+        let is_exit = |peer: usize| plan.home(peer) == draft.to && plan.is_usable(peer);
+        if plan.neighbours(at).any(|peer| is_exit(peer) && !visited.contains(&peer)) {
+            prop_assert_ne!(decide(&frame, at, &plan, &graph, |_| true), Step::Wait);
+        }
+    }
+
     /// While the other gateways do not know yet that a link, or the gateway behind it, is gone,
     /// frames arrive over the backup that protects against this loss.
     #[test]
