@@ -93,7 +93,12 @@ impl Gateway {
             // Only an open link may still deliver frames that the peer sent before it knew of the
             // new link.
             if handover && old.phase == Phase::Open {
+                self.actions.extend(peer.close_previous(REPLACED));
                 peer.previous = Some(old.id);
+                // After a silence, TCP may still have to repeat receipts. They cannot be sent again
+                // on the new link, because an account would count some of them twice.
+                let wait = old.health.was_suspect().then_some(self.config.periods.link_close);
+                peer.previous_until = now + wait.unwrap_or_default();
             } else {
                 peer.closed = Some(old.id);
                 self.actions.push(close(old.id, REPLACED));
@@ -292,7 +297,9 @@ impl Gateway {
                 peer.review_cost(&self.config.costs, self.now.mono);
             }
         }
-        self.actions.extend(peer.close_previous(REPLACED));
+        if peer.is_previous_over(self.now.mono) {
+            self.actions.extend(peer.close_previous(REPLACED));
+        }
         self.actions.extend(
             again
                 .into_iter()
@@ -369,6 +376,9 @@ impl Gateway {
         }
         self.update_health(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
+        if peer.is_previous_over(self.now.mono) {
+            self.actions.extend(peer.close_previous(REPLACED));
+        }
         if let Some((link, ack)) = peer.take_ack(self.now.mono) {
             self.actions.push(send(link, Control::Ack(ack)));
         }

@@ -24,8 +24,10 @@ pub(crate) struct Peer {
     pub(crate) since: Duration,
     pub(crate) link: Option<Link>,
     /// The open link that the current one replaces. No more frames are sent over it, but receipts
-    /// still arrive. It is closed when the new link is open, or together with the new link.
+    /// still arrive. It is closed once the new link is open and `previous_until` has passed, or
+    /// together with the new link.
     pub(crate) previous: Option<LinkId>,
+    pub(crate) previous_until: Duration,
     /// The link that was closed last. Messages that the peer sent before it noticed still arrive.
     pub(crate) closed: Option<LinkId>,
     pub(crate) outbox: Outbox,
@@ -93,6 +95,7 @@ impl Peer {
             since: now,
             link: None,
             previous: None,
+            previous_until: Duration::ZERO,
             closed: None,
             outbox: Outbox::new(epoch),
             window: SendWindow::default(),
@@ -116,6 +119,11 @@ impl Peer {
         let old = self.previous.take()?;
         self.closed = Some(old);
         Some(close(old, reason))
+    }
+
+    /// Returns true if the link that the current one replaced is no longer needed.
+    pub(crate) fn is_previous_over(&self, now: Duration) -> bool {
+        self.open_link().is_some() && self.previous_until <= now
     }
 
     /// Returns the link if frames may be sent over it.

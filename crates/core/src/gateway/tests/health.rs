@@ -126,7 +126,22 @@ fn new_link_replaces_a_suspect_one_whoever_dialled() {
     // The peer has the higher name, and was too late to abandon its setup.
     let actions = bench.greet_over(NEW, peer, Vec::new());
 
-    assert!(closes(&actions, LINK) && !closes(&actions, NEW), "{actions:?}");
+    assert!(!closes(&actions, NEW), "{actions:?}");
+    assert!(closes(&pass(&mut bench, 61, &[NEW]), LINK));
+}
+
+#[test]
+fn replaced_suspect_link_stays_open_for_its_receipts() {
+    let mut bench = pair();
+    pass(&mut bench, 4, &[]);
+
+    let mut actions = bench.greet_over(NEW, hello("us", "us-1", 5), Vec::new());
+    actions.extend(pass(&mut bench, 50, &[NEW]));
+
+    assert!(!closes(&actions, LINK), "{actions:?}");
+    assert_eq!(link_of_request(&mut bench), Some(NEW));
+    let actions = bench.greet_over(LinkId(4), hello("us", "us-1", 5), Vec::new());
+    assert!(closes(&actions, LINK) && closes(&actions, NEW), "at most one stays: {actions:?}");
 }
 
 #[test]
