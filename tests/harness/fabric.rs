@@ -4,14 +4,14 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     process::Output,
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
 use antiphon_lab::{
     Gateway, Lab, Options, http,
     names::FABRIC,
-    pki::{Pki, Profile, TlsFiles},
+    pki::{KeyCache, Pki, Profile, TlsFiles},
     progress::Terminal,
     wait,
 };
@@ -20,6 +20,9 @@ use tempfile::TempDir;
 
 /// The time limit for each operation of the lab.
 const PATIENCE: Duration = Duration::from_secs(30);
+
+/// The keys of all labs. Each lab would otherwise spend a second on RSA keys.
+static KEYS: LazyLock<KeyCache> = LazyLock::new(KeyCache::default);
 
 /// A running lab. All its processes stop when this is dropped.
 pub struct Fabric {
@@ -37,6 +40,7 @@ impl Fabric {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let mut options = Options::new(&folder.path().join("lab"), &program());
         options.nodes = 2;
+        options.key_cache = Some(&*KEYS);
         adjust(&mut options);
         let progress = Arc::new(Terminal::new());
         let lab = Lab::up(&options, progress).await.expect("a lab");

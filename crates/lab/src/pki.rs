@@ -22,6 +22,7 @@ use std::time::{Duration, SystemTime};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 
 pub use error::PkiError;
+pub use key::KeyCache;
 pub use profile::Profile;
 pub use tokens::{ORGANISATION, ServerCredentials, Tokens, UserCredentials};
 
@@ -90,6 +91,10 @@ impl Pki {
         write(&self.ca(), &certificate.map_err(named)?.pem())
     }
 
+    pub(crate) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// Returns the path of the CA's certificate (PEM).
     #[must_use]
     pub fn ca(&self) -> PathBuf {
@@ -124,11 +129,25 @@ impl Pki {
         profiles: &[Profile],
         done: &(dyn Fn(usize) + Sync),
     ) -> Result<(), PkiError> {
+        self.issue_with(None, profiles, done)
+    }
+
+    /// Issues certificates like [`Pki::issue`], with the keys that a cache has for a CA of this name.
+    pub(crate) fn issue_with(
+        &self,
+        cache: Option<&KeyCache>,
+        profiles: &[Profile],
+        done: &(dyn Fn(usize) + Sync),
+    ) -> Result<(), PkiError> {
         let workers = thread::available_parallelism().map_or(1, usize::from).min(profiles.len());
         let (next, finished) = (AtomicUsize::new(0), AtomicUsize::new(0));
         let work = || {
             while let Some(profile) = profiles.get(next.fetch_add(1, Ordering::Relaxed)) {
-                self.issue_one(profile)?;
+                let key = match cache {
+                    Some(cache) => cache.key(format!("{}/{}", self.name, profile.name()))?,
+                    None => key::generate()?,
+                };
+                self.issue_one(profile, &key)?;
                 done(finished.fetch_add(1, Ordering::Relaxed) + 1);
             }
             Ok(())
@@ -141,13 +160,12 @@ impl Pki {
         })
     }
 
-    fn issue_one(&self, profile: &Profile) -> Result<(), PkiError> {
+    fn issue_one(&self, profile: &Profile, key: &KeyPair) -> Result<(), PkiError> {
         let named = |source| PkiError::Certificate { name: profile.name().to_owned(), source };
-        let key = key::generate()?;
         let mut params = profile.params().map_err(named)?;
         let (age, left) = (profile.age.unwrap_or(BACKDATE), profile.lifetime.unwrap_or(VALIDITY));
         set_validity(&mut params, age, left);
-        let certificate = params.signed_by(&key, &self.issuer).map_err(named)?;
+        let certificate = params.signed_by(key, &self.issuer).map_err(named)?;
         let files = self.files(profile.name());
         write_secret(&files.key, &key.serialize_pem())?;
         write(&files.certificate, &certificate.pem())

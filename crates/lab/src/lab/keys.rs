@@ -8,7 +8,7 @@ use super::Options;
 use super::files::Files;
 use crate::manifest::{ClientFiles, PkiFiles};
 use crate::names;
-use crate::pki::{Pki, PkiError, Profile, Tokens, UserCredentials};
+use crate::pki::{KeyCache, Pki, PkiError, Profile, Tokens, UserCredentials};
 use crate::progress::Progress;
 
 /// A CA and an issuer of tokens, and a user with credentials from both.
@@ -31,18 +31,19 @@ pub(super) struct VouchKeys {
 }
 
 /// The numbers of regions, gateways and nodes that need keys.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) struct Plan {
     regions: usize,
     gateways: usize,
     nodes: usize,
     own_cas: bool,
+    key_cache: Option<&'static KeyCache>,
 }
 
 impl Plan {
     pub(super) fn of(options: &Options) -> Self {
-        let Options { regions, gateways, own_cas, .. } = *options;
-        Self { regions, gateways, nodes: options.all_nodes(), own_cas }
+        let Options { regions, gateways, own_cas, key_cache, .. } = *options;
+        Self { regions, gateways, nodes: options.all_nodes(), own_cas, key_cache }
     }
 }
 
@@ -58,7 +59,8 @@ pub(super) fn make(
     progress.begin("Creating keys and certificates", count);
     if !plan.own_cas {
         let all: Vec<_> = regions.iter().flat_map(profiles).collect();
-        let keys = Keys::make(files.pki(), "Antiphon lab CA", all, &|done| progress.done(done))?;
+        let pki = Pki::create(&files.pki())?;
+        let keys = Keys::make(pki, plan, all, &|done| progress.done(done))?;
         let keys = Arc::new(keys);
         return Ok(regions.into_iter().map(|region| (region, Arc::clone(&keys))).collect());
     }
@@ -71,7 +73,8 @@ pub(super) fn make(
         profiles.push(Profile::client(&certificate));
         let name = format!("Antiphon lab CA of {region}");
         let done = |done| progress.done(finished + done);
-        let mut keys = Keys::make(files.pki().join(&region), &name, profiles, &done)?;
+        let pki = Pki::create_named(&files.pki().join(&region), &name)?;
+        let mut keys = Keys::make(pki, plan, profiles, &done)?;
         keys.vouch = Some(VouchKeys {
             certificate,
             signer: keys.tokens.delegator("gateways")?,
@@ -101,15 +104,14 @@ pub(super) fn broker_certificate(region: &str) -> String {
 
 impl Keys {
     fn make(
-        folder: PathBuf,
-        name: &str,
+        pki: Pki,
+        plan: &Plan,
         mut profiles: Vec<Profile>,
         done: &(dyn Fn(usize) + Sync),
     ) -> Result<Self, PkiError> {
-        let pki = Pki::create_named(&folder, name)?;
-        let tokens = Tokens::create(&folder)?;
+        let tokens = Tokens::create(pki.folder())?;
         profiles.push(Profile::client(names::USER));
-        pki.issue(&profiles, done)?;
+        pki.issue_with(plan.key_cache, &profiles, done)?;
         let user = tokens.user(names::TOKEN_USER)?;
         Ok(Self { pki, tokens, user, vouch: None })
     }

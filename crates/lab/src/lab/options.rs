@@ -7,6 +7,7 @@ use std::pin::Pin;
 
 use super::UpError;
 use crate::manifest::Manifest;
+use crate::pki::KeyCache;
 use crate::process::Lifetime;
 
 /// A function that checks whether all gateways see each other. Its error names what is missing, for
@@ -34,6 +35,9 @@ pub struct Options {
     /// True if each region has its own CA and issuer, which the nodes of other regions do not
     /// trust. The gateways then vouch for callers from other regions.
     pub own_cas: bool,
+    /// The keys of other labs, which this one uses too. Its CAs are new in any case, so that labs do
+    /// not trust each other.
+    pub key_cache: Option<&'static KeyCache>,
     /// The connections that pass through relays.
     pub relayed: Relayed,
     /// Settings that are merged into the configuration of every gateway.
@@ -84,6 +88,7 @@ impl Options {
             v2_nodes: 0,
             brokers: 1,
             own_cas: false,
+            key_cache: None,
             relayed: Relayed::Nothing,
             gateway_settings: toml::Table::new(),
             broker_pending: None,

@@ -102,3 +102,12 @@ fn tokens_verify_with_the_issuers_public_key() {
     assert_eq!(server.identity, "v1.eu.example.net");
     assert_eq!(server.collectives, ["choria"]);
 }
+
+#[test]
+fn key_cache_gives_each_name_one_key() {
+    let cache = KeyCache::default();
+    let key = |name: &str| cache.key(name.to_owned()).unwrap().serialize_der();
+    let first = key("eu-1");
+    assert_eq!(key("eu-1"), first);
+    assert_ne!(key("eu-2"), first);
+}
