@@ -27,10 +27,18 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn applied(evidence: &Evidence) -> Outcome {
-    let findings = evidence.findings(|fault| {
+    let reloadable = evidence.findings(|fault| {
         matches!(fault, Fault::ConfigNotApplied { .. } | Fault::PolicyNotApplied(_))
+            && !is_beyond_reload(fault)
     });
-    Outcome::of(findings, "no gateway reports a changed file")
+    let others = evidence.findings(is_beyond_reload);
+    let others = others.map(|finding| finding.next(Advice::hint("do that, or undo the change")));
+    Outcome::of(reloadable.chain(others), "no gateway reports a changed file")
+}
+
+/// Returns true for a changed configuration that a reload would refuse.
+fn is_beyond_reload(fault: &Fault<'_>) -> bool {
+    matches!(fault, Fault::ConfigNotApplied { changes, .. } if changes.invalid || !changes.restart.is_empty())
 }
 
 fn stored(evidence: &Evidence) -> Outcome {

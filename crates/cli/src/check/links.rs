@@ -269,7 +269,9 @@ fn flapping(evidence: &Evidence) -> Outcome {
         }
     });
     let silent = bad_lines(evidence, |fault| matches!(fault, LineFault::FallsSilent { .. }));
-    Outcome::of(findings.chain(silent.findings), "none")
+    let next = "run mtr between the two hosts to find where the line is interrupted";
+    let silent = silent.findings.into_iter().map(|finding| finding.next(Advice::hint(next)));
+    Outcome::of(findings.chain(silent), "none")
 }
 
 fn bad_lines(evidence: &Evidence, select: fn(LineFault) -> bool) -> Outcome {

@@ -13,7 +13,7 @@ pub(super) const CHECKS: &[Check] = &[Check {
     meaning: "Gateways of one region have different [broker] joined or [transit] trust. One of \
               them exchanges messages with a region, and another does not, so that some requests \
               get no answer.",
-    next: Advice::hint("use the same two settings at every gateway of the region, and reload them"),
+    next: Advice::hint("use the same value at every gateway of the region, and reload them"),
     test: Test::Running(settings),
 }];
 

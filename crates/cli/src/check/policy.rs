@@ -51,7 +51,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Gateways of one region expect replies on the same subjects",
         meaning: "Gateways of one region have different [broker] reply_subject or [export] \
                   reply_subjects. A reply may arrive at a gateway that does not expect it.",
-        next: Advice::hint("use the same two settings at every gateway of the region"),
+        next: Advice::hint("use the same values at every gateway of the region"),
         test: Test::Running(reply_settings),
     },
     Check {

@@ -198,7 +198,8 @@ fn audit_logs(evidence: &Evidence) -> Outcome {
             .or_else(lost)
             .or_else(|| {
                 let full = Finding::of(&Fault::AuditDisplaced(audit.displaced?));
-                Some(Finding::warning(format!("{name}: {}", full.text)))
+                let next = Advice::hint("raise [audit] bytes_max of ").value(name);
+                Some(Finding::warning(format!("{name}: {}", full.text)).next(next))
             })
     });
     if regions.is_empty() {

@@ -231,6 +231,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn link_shows_round_trip_and_packet_loss() {
+        let link = Link {
+            ends: ["eu-1", "us-1"].map(|name| name.parse().unwrap()),
+            regions: ["eu", "us"].map(|name| name.parse().unwrap()),
+            state: crate::drawing::LinkState::Up,
+            round_trip: Some(std::time::Duration::from_millis(80)),
+            loss_permille: Some(100),
+            rate: None,
+            reason: String::new(),
+        };
+        let on_map = crate::console::page::fabric::line(&[&link]).words(None);
+        for text in [list(&[&link]).into_string(), on_map] {
+            assert!(text.contains("80ms, 10% packet loss"), "{text}");
+        }
+    }
+
+    #[test]
     fn a_lost_gateway_is_listed_with_its_state_and_not_with_what_it_last_reported() {
         let mut gateway = Gateway {
             name: "us-1".parse().unwrap(),

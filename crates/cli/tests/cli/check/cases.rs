@@ -730,7 +730,10 @@ fn runtime() -> Vec<(&'static str, Break)> {
             let displaced = Some(Duration::from_secs(3600));
             first(evidence).daemon.audit = Some(AuditFacts { displaced, ..AuditFacts::default() });
         }),
-        ("RUNT-020", |evidence| first(evidence).daemon.files.policy_changed = true),
+        ("RUNT-020", |evidence| {
+            first(evidence).daemon.policy.file = "policy.toml".to_owned();
+            first(evidence).daemon.files.policy_changed = true;
+        }),
         ("RUNT-020", |evidence| {
             let changes = first(evidence).daemon.files.config.insert(Default::default());
             changes.restart.push("link.listen".to_owned());
