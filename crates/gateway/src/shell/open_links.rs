@@ -40,6 +40,8 @@ const STAGGER: Duration = Duration::from_millis(20);
 pub(super) struct OpenLinks {
     links: BTreeMap<LinkId, OpenLink>,
     handovers: u64,
+    /// When the next link needs an action. It is stored, because the shell asks after each input.
+    next_deadline: Option<Duration>,
 }
 
 /// One of these links.
@@ -80,10 +82,13 @@ impl OpenLinks {
         let end = Some(certificates.not_after);
         let renewal = dialled.then(|| renewal(&certificates, now));
         self.links.insert(link, OpenLink { hello, dialled, certificates, renewal, dials: 0, end });
+        self.review_deadline();
     }
 
     pub(super) fn remove(&mut self, link: LinkId) -> Option<GatewayId> {
-        self.links.remove(&link).map(|peer| peer.hello.gateway)
+        let removed = self.links.remove(&link)?;
+        self.review_deadline();
+        Some(removed.hello.gateway)
     }
 
     /// Returns true if a link to this gateway is up.
@@ -129,11 +134,17 @@ impl OpenLinks {
             peer.renewal = Some(at);
             at += STAGGER;
         }
+        self.review_deadline();
     }
 
     /// Returns when the next link needs an action, since 1970-01-01 UTC.
     pub(super) fn next_deadline(&self) -> Option<Duration> {
-        self.links.values().flat_map(|peer| [peer.renewal, peer.end]).flatten().min()
+        self.next_deadline
+    }
+
+    fn review_deadline(&mut self) {
+        let deadlines = self.links.values().flat_map(|peer| [peer.renewal, peer.end]);
+        self.next_deadline = deadlines.flatten().min();
     }
 
     /// Returns the links that need an action at `now`. A link to close is returned once. A link to
@@ -141,6 +152,9 @@ impl OpenLinks {
     /// enough time left.
     pub(super) fn due(&mut self, now: Duration) -> DueActions {
         let mut due = DueActions::default();
+        if self.next_deadline.is_none_or(|deadline| now < deadline) {
+            return due;
+        }
         for (link, peer) in &mut self.links {
             if peer.end.is_some_and(|end| end <= now) {
                 (peer.end, peer.renewal) = (None, None);
@@ -152,6 +166,7 @@ impl OpenLinks {
                 due.renew.push((peer.hello.gateway.clone(), peer.hello.endpoint.clone()));
             }
         }
+        self.review_deadline();
         due
     }
 
@@ -180,6 +195,7 @@ impl OpenLinks {
                 peer.end = Some(end.min(now + GRACE));
             }
         }
+        self.review_deadline();
         untrusted
     }
 }

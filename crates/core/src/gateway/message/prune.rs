@@ -75,10 +75,14 @@ impl Gateway {
         }
         let expected = found.into_iter().filter(|candidate| candidate.is_accepted());
         let expected = expected.map(|candidate| candidate.region.clone()).collect();
+        let is_joined = |(candidate, _): &&(&Candidate, Hint)| {
+            matches!(candidate.verdict, Verdict::Rejected(Rejection::HeardThrough { .. }))
+        };
+        let joined: Vec<(&Candidate, Hint)> = hinted.iter().filter(is_joined).copied().collect();
         let ruled_out: Vec<Option<Hint>> = hinted
             .iter()
             .map(|(candidate, hint)| {
-                candidate.is_accepted().then(|| reached(candidate, *hint, &hinted))
+                candidate.is_accepted().then(|| reached(candidate, *hint, &joined))
             })
             .map(|hint| hint.filter(|hint| hint.holding == Holding::No))
             .collect();
@@ -183,10 +187,10 @@ impl Gateway {
 
 /// Returns what the hints report about all nodes that a request to this region reaches: its own
 /// nodes, and those of regions that hear its broker natively.
-fn reached(candidate: &Candidate, own: Hint, hinted: &[(&Candidate, Hint)]) -> Hint {
+fn reached(candidate: &Candidate, own: Hint, joined: &[(&Candidate, Hint)]) -> Hint {
     let through = Verdict::Rejected(Rejection::HeardThrough { through: candidate.region.clone() });
     let others =
-        hinted.iter().filter(|(candidate, _)| candidate.verdict == through).map(|(_, hint)| *hint);
+        joined.iter().filter(|(candidate, _)| candidate.verdict == through).map(|(_, hint)| *hint);
     others.fold(own, |all, hint| match (all.holding, hint.holding) {
         (Holding::No, Holding::No) | (Holding::Yes, _) => all,
         (Holding::No | Holding::Unknown, Holding::Yes | Holding::Unknown) => hint,

@@ -195,8 +195,10 @@ impl Gateway {
         }
         let waiting = std::mem::take(&mut self.traffic.receipts).waiting;
         for (key, batch) in waiting {
+            // The hold depends on all peers, so it is computed only if the shortest one has passed.
+            let waited = self.now.mono.saturating_sub(batch.since);
             let region = self.region_of(&key.to).unwrap_or(&self.me.region);
-            let may_wait = batch.since + self.hold_for(region) > self.now.mono;
+            let may_wait = waited < self.config.periods.hold || waited < self.hold_for(region);
             // Receipts are lost with their link, and a suspect link may be replaced soon.
             let from = match &key.reporter {
                 Reporter::OurRegion { .. } => None,
