@@ -28,6 +28,7 @@ pub(crate) mod question;
 pub(crate) mod return_address;
 pub(crate) mod route;
 pub(crate) mod snapshot;
+pub(crate) mod spokes;
 pub(crate) mod steady_clock;
 pub(crate) mod subject_pattern;
 pub(crate) mod tally;

@@ -11,13 +11,14 @@
 //! are computed again. A frame that has visited the next hops and the backup takes an *escape*: any
 //! other peer that reaches its destination.
 
+mod distances;
 mod graph;
 mod paths;
 mod step;
 mod table;
 mod what_if;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::paths::{PathUse, PeerPath, RegionPaths};
 use self::{
@@ -36,13 +37,15 @@ use crate::{
 
 /// The routing tables, one for each kind of origin. A table is computed when it is first needed.
 ///
-/// All regions that allow transit share one table. Limit: one table more than there are regions in
+/// All spokes and all regions that allow transit share one table. Limit: one table more than there are regions in
 /// the graph. [`UPDATABLE_MAX`] of them keep their intermediate results, eight bytes for each peer
 /// and gateway.
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
     graph: Graph,
     tables: BTreeMap<graph::Origin, KeptTable>,
+    /// The other regions that are spokes. Limit: the regions in the graph.
+    spokes: BTreeSet<RegionId>,
     /// The version of the graph, which grows with each change.
     version: u64,
     /// True if the graph was only partly updated and has to be built again.
@@ -101,7 +104,9 @@ impl Routes {
     /// Returns the routes of `me` for frames created in `origin`.
     pub(crate) fn table(&mut self, me: &GatewayId, origin: &RegionId) -> &Table {
         let graph = &self.graph;
-        let origin = graph.origin(origin);
+        // A table of its own would only add paths that return to the spoke and leave it again.
+        let is_shared = self.spokes.contains(origin) && !graph.names_carriers(origin);
+        let origin = if is_shared { None } else { graph.origin(origin) };
         let room = self.tables.len() < UPDATABLE_MAX;
         &self.tables.entry(origin).or_insert_with(|| KeptTable::new(graph, me, origin, room)).table
     }
@@ -111,7 +116,7 @@ impl Routes {
         let origin = self.graph.origin(origin);
         let mut all = Vec::new();
         for (graph, destinations) in self.graph.by_carriers(origin) {
-            let paths = paths::paths(&graph, me, origin).into_iter();
+            let paths = paths::paths(&graph, me, origin, &self.spokes).into_iter();
             all.extend(paths.filter(|paths| destinations.contains(&paths.region)));
         }
         all.sort_by(|paths, other| paths.region.cmp(&other.region));
@@ -121,6 +126,11 @@ impl Routes {
     /// Returns the same routes as [`Self::table`], if they have been computed.
     pub(crate) fn peek(&self, origin: &RegionId) -> Option<&Table> {
         self.tables.get(&self.graph.origin(origin)).map(|kept| &kept.table)
+    }
+
+    /// Sets the other regions that are spokes.
+    pub(crate) fn set_spokes(&mut self, spokes: BTreeSet<RegionId>) {
+        self.spokes = spokes;
     }
 
     pub(crate) fn graph(&self) -> &Graph {

@@ -60,6 +60,7 @@ const STEPS: &[Step] = &[
         Due(|gateway| gateway.traffic.reply_batches.next_deadline()),
     ),
     step(Gateway::update_routes, Changed(|gateway| !gateway.fabric.stale.is_empty())),
+    step(Gateway::update_routes, Due(|gateway| gateway.fabric.stale.next_deadline())),
     step(Gateway::update_queue_groups, When::Task(|gateway| &gateway.local.joining)),
     step(Gateway::update_siblings, When::Task(|gateway| &gateway.local.siblings.task)),
     step(Gateway::advertise, When::Task(|gateway| &gateway.fabric.adverts.task)),

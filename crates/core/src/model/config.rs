@@ -14,6 +14,7 @@ use crate::model::{
     id::{Endpoint, GatewayId, Incarnation, RegionId},
     node_event::NodeEventsConfig,
     policy::Rate,
+    spokes::Spokes,
 };
 
 /// The default of [`Config::reply_template`].
@@ -70,6 +71,10 @@ pub struct Config {
     /// The gateways that can dial this one.
     #[serde(default, skip_serializing_if = "Reach::is_all")]
     pub reach: Reach,
+    /// The regions that are not meant to reach each other. Never contains our region: see
+    /// [`Spokes::around`].
+    #[serde(default, skip_serializing_if = "Spokes::is_empty")]
+    pub spokes: Spokes,
     /// The configured costs of links, by the region of the peer. Other costs are measured.
     pub costs: BTreeMap<RegionId, u32>,
     /// Settings for hints and for requests to service agents.
@@ -152,6 +157,7 @@ impl Config {
             seeds: Vec::new(),
             peers: None,
             reach: Reach::All,
+            spokes: Spokes::default(),
             costs: BTreeMap::new(),
             hints: HintsConfig::default(),
             origin_key: None,

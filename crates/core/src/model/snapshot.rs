@@ -34,6 +34,9 @@ pub struct Snapshot {
     pub gateways: Vec<MemberView>,
     /// All known regions, including ours.
     pub regions: Vec<RegionView>,
+    /// The patterns for spokes: those of the configuration at a hub, those of its hubs at a spoke.
+    #[serde(default, skip_serializing_if = "crate::Spokes::is_empty")]
+    pub spokes: crate::Spokes,
     /// The queues by destination region.
     pub queues: Vec<QueueView>,
     /// The hints by region and collective.
@@ -294,6 +297,9 @@ pub struct RegionView {
     pub native: bool,
     /// True if it carries traffic of other regions.
     pub transit: bool,
+    /// True if it is a spoke: it is not meant to reach other spokes, and does not know them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spoke: bool,
 }
 
 /// The hints about one collective of one region.

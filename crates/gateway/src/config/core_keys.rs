@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_config::Table;
-use antiphon_core::{Config as Core, Limits, RegionId, WantedEvents};
+use antiphon_core::{
+    Config as Core, Limits, RegionId, SPOKE_PATTERNS_MAX, Spokes, WantedEvents, policy::Pattern,
+};
 use antiphon_wire::{Cluster, Collective};
 use serde::Deserialize;
 
@@ -56,6 +58,7 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     admin::answer(&root.section("admin").section("answer"), teams, core);
 
     link(&root.section("link"), core);
+    core.spokes = spokes(&root.section("spokes")).around(&core.region);
     hints(&root.section("hints"), core);
     events(&root.section("events"), core);
     limits(&root.section("limits"), &mut core.limits);
@@ -77,6 +80,31 @@ fn link(table: &Table<'_>, core: &mut Core) {
             "is missing, but gateways of other regions cannot dial this one: name one of them";
         table.warn("seeds", reason);
     }
+}
+
+fn spokes(table: &Table<'_>) -> Spokes {
+    let patterns = |name: &str| {
+        let patterns: BTreeSet<Pattern> = table.each(name).or_default();
+        for pattern in &patterns {
+            if !RegionId::is_legal(&pattern.as_str().replace('*', "x")) {
+                let reason =
+                    "matches no region: expected A-Z a-z 0-9 - _, and * for any characters";
+                table.problem(name, format_args!("{pattern:?} {reason}"));
+            }
+        }
+        // The gateway may have to add its own region to the exceptions.
+        if patterns.len() >= SPOKE_PATTERNS_MAX {
+            let reason =
+                format!("must have fewer than {SPOKE_PATTERNS_MAX} entries: use * in them");
+            table.problem(name, reason);
+        }
+        patterns
+    };
+    let spokes = Spokes { regions: patterns("regions"), except: patterns("except") };
+    if spokes.is_empty() && !spokes.except.is_empty() {
+        table.warn("except", "has no effect without spokes.regions");
+    }
+    spokes
 }
 
 fn hints(table: &Table<'_>, core: &mut Core) {

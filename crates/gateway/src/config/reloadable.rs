@@ -46,6 +46,8 @@ const RELOADABLE: &[&str] = &[
     "link.tls",
     "log.filter",
     "policy",
+    "spokes.except",
+    "spokes.regions",
     "transit.allow",
     "transit.trust",
     "vouch",

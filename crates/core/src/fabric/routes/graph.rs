@@ -6,7 +6,7 @@ mod change;
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, BinaryHeap},
+    collections::{BTreeMap, BTreeSet, BinaryHeap, btree_map::Entry},
 };
 
 pub(super) use self::change::{Delta, Shift};
@@ -125,7 +125,7 @@ impl Graph {
         self.vertices.get(number)
     }
 
-    pub(super) fn vertex_count(&self) -> usize {
+    pub(crate) fn vertex_count(&self) -> usize {
         self.vertices.len()
     }
 
@@ -197,6 +197,28 @@ impl Graph {
         }
         search.distances
     }
+
+    /// Returns the number of a gateway's region, if frames of this origin cannot leave that region
+    /// again.
+    pub(super) fn dead_end(&self, gateway: usize, origin: Origin) -> Option<usize> {
+        let region = self.vertex(gateway)?.region;
+        (self.transit.get(region) == Some(&false) && origin != Some(region)).then_some(region)
+    }
+
+    /// Returns the distances from a gateway in a [dead end](Self::dead_end) to those that it reaches.
+    /// The work does not depend on the size of the fabric.
+    pub(super) fn distances_in_dead_end(&self, from: usize) -> BTreeMap<usize, u64> {
+        let mut distances = BTreeMap::new();
+        let mut frontier = BinaryHeap::from([Reverse((0, from))]);
+        while let Some(Reverse((distance, at))) = frontier.pop() {
+            let Entry::Vacant(entry) = distances.entry(at) else { continue };
+            entry.insert(distance);
+            let vertex = self.vertices.get(at).filter(|vertex| vertex.passable);
+            let edges = vertex.into_iter().flat_map(|vertex| self.edges_for(vertex, None));
+            frontier.extend(edges.map(|edge| Reverse((distance + edge.cost, edge.to))));
+        }
+        distances
+    }
 }
 
 /// The state of Dijkstra's algorithm.
@@ -230,13 +252,13 @@ impl Search {
 
 /// Returns the adjacencies that a gateway advertises with known gateways, sorted by number.
 fn edges(gateways: &[GatewayId], topology: &Topology) -> Vec<Edge> {
-    let mut edges = Vec::with_capacity(topology.adjacencies.len());
-    // Both lists are sorted, so one pass is enough.
-    let mut known = gateways.iter().enumerate().peekable();
+    let mut edges: Vec<Edge> = Vec::with_capacity(topology.adjacencies.len());
     for (end, cost) in &topology.adjacencies {
-        while known.next_if(|(_, gateway)| *gateway < end).is_some() {}
-        let Some((to, _)) = known.next_if(|(_, gateway)| *gateway == end) else { continue };
-        edges.push(Edge { to, cost: u64::from(*cost).max(1) });
+        // Both lists are sorted. In a mesh and at a hub, the next gateway is the one to look for.
+        let next = edges.last().map_or(0, |edge| edge.to + 1);
+        let found =
+            if gateways.get(next) == Some(end) { Ok(next) } else { gateways.binary_search(end) };
+        edges.extend(found.map(|to| Edge { to, cost: u64::from(*cost).max(1) }));
     }
     edges
 }

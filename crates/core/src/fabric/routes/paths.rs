@@ -1,6 +1,6 @@
 //! The paths through each peer to a region, with the use of each: for operators.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,8 @@ use crate::model::route::Route;
 pub struct RegionPaths {
     /// The region.
     pub region: RegionId,
-    /// One path for each peer, the cheapest first.
+    /// One path for each peer, the cheapest first. Peers in other regions that are spokes are left
+    /// out.
     pub ways: Vec<PeerPath>,
 }
 
@@ -60,7 +61,12 @@ impl PeerPath {
 }
 
 /// Returns the paths to every other region through each peer.
-pub(super) fn paths(graph: &Graph, me: &GatewayId, origin: Origin) -> Vec<RegionPaths> {
+pub(super) fn paths(
+    graph: &Graph,
+    me: &GatewayId,
+    origin: Origin,
+    spokes: &BTreeSet<RegionId>,
+) -> Vec<RegionPaths> {
     let Some(distances) = PeerDistances::new(graph, me, origin) else { return Vec::new() };
     let home = graph.vertex(distances.me).map(|vertex| vertex.region);
     let mut ends: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
@@ -70,13 +76,19 @@ pub(super) fn paths(graph: &Graph, me: &GatewayId, origin: Origin) -> Vec<Region
             ends.push(number);
         }
     }
+    let is_spoke =
+        |peer: &&Peer| graph.place(peer.number).is_some_and(|(_, its)| spokes.contains(its));
+    let dead_ends = distances.dead_ends.values().flatten().filter(|peer| !is_spoke(peer));
+    let always: Vec<&Peer> = distances.carriers.iter().chain(dead_ends).collect();
     let others = graph.regions().filter(|(number, _)| Some(*number) != home);
     others
         .map(|(number, region)| {
             let ends = ends.get(&number).map_or(&[][..], Vec::as_slice);
             let route = distances.route(graph, ends);
             let path = |peer: &Peer| path(graph, peer, ends, route.as_ref());
-            let mut paths: Vec<PeerPath> = distances.peers.iter().filter_map(path).collect();
+            let there = distances.dead_ends.get(&number).into_iter().flatten().filter(is_spoke);
+            let peers = always.iter().copied().chain(there);
+            let mut paths: Vec<PeerPath> = peers.filter_map(path).collect();
             paths.sort_by_key(|path| (path.usage, path.cost(), path.via.clone()));
             RegionPaths { region: region.clone(), ways: paths }
         })

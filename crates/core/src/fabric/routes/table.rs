@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::graph::{Edge, Graph, Origin, Shift, UNREACHABLE};
+use super::{
+    distances::Distances,
+    graph::{Edge, Graph, Origin, Shift, UNREACHABLE},
+};
 use crate::model::id::{GatewayId, RegionId};
 use crate::model::route::{Backup, Route, SUSPECT_COST};
 
@@ -64,7 +67,7 @@ impl Table {
             let changed =
                 regions.contains(&number) || ends.iter().any(|end| gateways.contains(end));
             if all || changed || leans(self.regions.get(region)) {
-                let paths = distances.paths(ends);
+                let paths = distances.paths(graph, ends);
                 put(&mut self.escapes, region, escapes(graph, &paths));
                 put(&mut self.regions, region, distances.route_over(graph, ends, paths));
             }
@@ -104,15 +107,17 @@ pub(super) struct PeerDistances {
     pub(super) me: usize,
     /// `None` if other gateways may not send through this one.
     own: Option<OwnDistances>,
-    pub(super) peers: Vec<Peer>,
+    /// The peers that may lead to any region.
+    pub(super) carriers: Vec<Peer>,
+    /// The peers that lead only to their own region, by the number of that region.
+    pub(super) dead_ends: BTreeMap<usize, Vec<Peer>>,
 }
 
 /// The distances from this gateway to all others.
 #[derive(Debug)]
 struct OwnDistances {
     me: usize,
-    /// The distances, by the number of the other gateway.
-    distances: Vec<u64>,
+    distances: Distances,
 }
 
 /// A peer to which frames may be sent.
@@ -124,7 +129,7 @@ pub(super) struct Peer {
     /// The cost that the peer advertises for its link with us, if it may send over it.
     back: Option<u64>,
     /// The distances from the peer to each gateway, by number, on paths that avoid us.
-    distances: Vec<u64>,
+    distances: Distances,
 }
 
 /// A path to a destination through one peer.
@@ -140,15 +145,26 @@ impl PeerDistances {
         let me = graph.number(me)?;
         let vertex = graph.vertex(me)?;
         let own = vertex.passable.then(|| {
-            let distances = graph.distances(me, origin, graph.no_bounds());
+            let distances = Distances::Fabric(graph.distances(me, origin, graph.no_bounds()));
             OwnDistances { me, distances }
         });
-        let peers = graph.edges_for(vertex, origin).map(|edge| {
+        let mut carriers = Vec::new();
+        let mut dead_ends: BTreeMap<usize, Vec<Peer>> = BTreeMap::new();
+        for edge in graph.edges_for(vertex, origin) {
             let mut peer = Peer::new(graph, edge, me, origin);
-            peer.search(graph, origin, own.as_ref());
-            peer
-        });
-        Some(Self { me, peers: peers.collect(), own })
+            // A sibling may send frames back to us, even if our region is a dead end.
+            match graph.dead_end(edge.to, origin).filter(|region| *region != vertex.region) {
+                Some(region) => {
+                    peer.distances = Distances::Region(graph.distances_in_dead_end(edge.to));
+                    dead_ends.entry(region).or_default().push(peer);
+                }
+                None => {
+                    peer.search(graph, origin, own.as_ref());
+                    carriers.push(peer);
+                }
+            }
+        }
+        Some(Self { me, own, carriers, dead_ends })
     }
 
     /// Updates the distances after changes in the graph. Returns the gateways, by number, to which
@@ -181,12 +197,19 @@ impl PeerDistances {
         }
         let mut changed = BTreeSet::new();
         let own = self.own.as_ref();
-        for peer in &mut self.peers {
+        for peer in &mut self.carriers {
             let bound = |shift: &Shift| peer.bound(own, shift.to);
             if shifts.iter().any(|shift| touches(&peer.distances, shift, bound(shift))) {
                 let before = peer.search(graph, origin, own);
-                let both = before.iter().zip(&peer.distances).enumerate();
-                changed.extend(both.filter(|(_, (was, is))| was != is).map(|(number, _)| number));
+                peer.distances.compare(&before, &mut changed);
+            }
+        }
+        let regions = shifts.iter().filter_map(|shift| graph.dead_end(shift.from, origin));
+        for region in regions.collect::<BTreeSet<_>>() {
+            for peer in self.dead_ends.get_mut(&region).into_iter().flatten() {
+                let after = Distances::Region(graph.distances_in_dead_end(peer.number));
+                let before = std::mem::replace(&mut peer.distances, after);
+                peer.distances.compare(&before, &mut changed);
             }
         }
         Some(changed)
@@ -211,18 +234,20 @@ impl PeerDistances {
         ends
     }
 
-    /// Returns the route to the nearest of `ends`.
+    /// Returns the route to the nearest of `ends`, which are in one region.
     pub(super) fn route(&self, graph: &Graph, ends: &[usize]) -> Option<Route> {
-        self.route_over(graph, ends, self.paths(ends))
+        self.route_over(graph, ends, self.paths(graph, ends))
     }
 
     /// Returns the path through each peer to the nearest of `ends`.
-    fn paths(&self, ends: &[usize]) -> Vec<Path<'_>> {
+    fn paths(&self, graph: &Graph, ends: &[usize]) -> Vec<Path<'_>> {
         let path = |peer| {
             let rest = ends.iter().map(|end| Peer::distance(peer, *end)).min()?;
             (rest != UNREACHABLE).then_some(Path { peer, rest })
         };
-        self.peers.iter().filter_map(path).collect()
+        let first = ends.first().and_then(|end| graph.vertex(*end));
+        let there = first.and_then(|end| self.dead_ends.get(&end.region));
+        self.carriers.iter().chain(there.into_iter().flatten()).filter_map(path).collect()
     }
 
     fn route_over(&self, graph: &Graph, ends: &[usize], paths: Vec<Path<'_>>) -> Option<Route> {
@@ -259,7 +284,7 @@ impl Peer {
         let vertex = graph.vertex(edge.to).filter(|vertex| vertex.passable);
         let back = vertex.and_then(|peer| graph.edges_for(peer, origin).find(|edge| edge.to == me));
         let back = back.map(|edge| edge.cost);
-        Self { number: edge.to, link: edge.cost, back, distances: Vec::new() }
+        Self { number: edge.to, link: edge.cost, back, distances: Distances::Fabric(Vec::new()) }
     }
 
     /// Computes the distances from this peer. `own` contains our distances, if other gateways may
@@ -268,7 +293,7 @@ impl Peer {
     /// The search leaves out gateways to which the peer's path through us is as short as any other.
     /// The peer is not an alternate for them, and no shortest path of an alternate leads through
     /// them. With many links, this leaves little to search.
-    fn search(&mut self, graph: &Graph, origin: Origin, own: Option<&OwnDistances>) -> Vec<u64> {
+    fn search(&mut self, graph: &Graph, origin: Origin, own: Option<&OwnDistances>) -> Distances {
         let bounds = (0..graph.vertex_count()).map(|to| self.bound(own, to)).collect();
         let mut distances = graph.distances(self.number, origin, bounds);
         if let (Some(own), Some(back)) = (own, self.back)
@@ -276,7 +301,7 @@ impl Peer {
         {
             *home = back.min(*home);
         }
-        std::mem::replace(&mut self.distances, distances)
+        std::mem::replace(&mut self.distances, Distances::Fabric(distances))
     }
 
     /// Returns the length of the peer's path through us to a gateway. It bounds the search for
@@ -284,11 +309,11 @@ impl Peer {
     fn bound(&self, own: Option<&OwnDistances>, to: usize) -> u64 {
         let (Some(own), Some(back)) = (own, self.back) else { return UNREACHABLE };
         // A gateway that we cannot reach cannot be reached by a peer.
-        own.distances.get(to).and_then(|distance| distance.checked_add(back)).unwrap_or(0)
+        own.distances.to(to).checked_add(back).unwrap_or(0)
     }
 
     pub(super) fn distance(&self, to: usize) -> u64 {
-        self.distances.get(to).copied().unwrap_or(UNREACHABLE)
+        self.distances.to(to)
     }
 }
 
@@ -306,9 +331,8 @@ impl Path<'_> {
 
 /// Returns true if a changed edge may change the result of a search: it was on a shortest path, or
 /// makes a path shorter. The search ignored paths to the end of the edge that reach `bound`.
-fn touches(distances: &[u64], shift: &Shift, bound: u64) -> bool {
-    let at = |number: usize| distances.get(number).copied().unwrap_or(UNREACHABLE);
-    let (from, to) = (at(shift.from), at(shift.to));
+fn touches(distances: &Distances, shift: &Shift, bound: u64) -> bool {
+    let (from, to) = (distances.to(shift.from), distances.to(shift.to));
     if from == UNREACHABLE {
         return false;
     }

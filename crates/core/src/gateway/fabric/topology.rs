@@ -1,6 +1,9 @@
 //! Our place in the topology, changes in the places of other gateways, and the routes that follow.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use crate::{
     AdvertContent, AdvertDraft, Gateway, GatewayId, GatewayState, SUSPECT_COST, Topology,
@@ -9,6 +12,12 @@ use crate::{
 
 /// Extra cost of a flapping adjacency. Any other route is better, but this one is better than none.
 const SUPPRESSED_COST: u32 = 1_000_000;
+
+/// The number of gateways above which routes are not updated after each change.
+const LARGE_FABRIC: u32 = 64;
+/// The pause between two updates of the routes in a large fabric, for each of its gateways. Without
+/// it, a hub would compute a thousand routes several times for each site that returns.
+const PAUSE_PER_GATEWAY: Duration = Duration::from_micros(100);
 
 /// The gateways whose place in the topology has changed since routes were last computed. Limit:
 /// gateways in the database.
@@ -20,6 +29,8 @@ pub(crate) struct StaleTopology {
     others: BTreeSet<GatewayId>,
     /// True if gateways are gone, so that the graph has to be rebuilt.
     pub(crate) all: bool,
+    /// The time before which routes are not updated again; `None` in a small fabric.
+    paused_until: Option<Duration>,
 }
 
 impl StaleTopology {
@@ -30,6 +41,11 @@ impl StaleTopology {
 
     pub(crate) fn is_empty(&self) -> bool {
         !self.ours && self.others.is_empty() && !self.all
+    }
+
+    /// Returns when changes that wait for the end of a pause are due.
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+        self.paused_until.filter(|_| !self.is_empty())
     }
 }
 
@@ -62,10 +78,11 @@ impl Gateway {
 
     /// Updates the routes after changes in the topology.
     pub(crate) fn update_routes(&mut self) {
-        let stale = std::mem::take(&mut self.fabric.stale);
-        if stale.is_empty() {
+        let stale = &mut self.fabric.stale;
+        if stale.is_empty() || stale.paused_until.is_some_and(|until| self.now.mono < until) {
             return;
         }
+        let stale = std::mem::take(stale);
         if stale.ours {
             self.fabric.adverts.task.wake();
         }
@@ -74,10 +91,17 @@ impl Gateway {
         self.review_native();
         self.review_joins();
         self.verify_waiting_frames();
-        if self.update_graph(&stale) {
+        let regions = self.fabric.database.topologies().map(|(_, region, _)| region);
+        let spokes = regions.filter(|region| self.config.spokes.contains(region));
+        self.fabric.routes.set_spokes(spokes.cloned().collect());
+        // A link that was lost and came back during a pause changes no route, but frames wait for it.
+        if self.update_graph(&stale) || stale.paused_until.is_some() {
             let _ = self.fabric.routes.table(&self.me.gateway, &self.me.region);
             self.reroute();
         }
+        let gateways = u32::try_from(self.fabric.routes.graph().vertex_count()).unwrap_or(u32::MAX);
+        self.fabric.stale.paused_until =
+            (gateways > LARGE_FABRIC).then(|| self.now.mono + PAUSE_PER_GATEWAY * gateways);
     }
 
     /// Updates the graph. Returns true if it has changed.

@@ -38,6 +38,7 @@ impl Gateway {
             links: self.link_views(now),
             gateways: self.member_views(now),
             regions: self.region_views(),
+            spokes: self.config.spokes.clone(),
             queues: self
                 .traffic
                 .queues
@@ -351,6 +352,7 @@ impl Gateway {
             suspect: route.is_some_and(Route::is_suspect),
             native: *region != self.me.region && self.is_native(region),
             transit: self.fabric.routes.graph().allows_transit(region),
+            spoke: self.config.spokes.contains(region),
         }
     }
 }

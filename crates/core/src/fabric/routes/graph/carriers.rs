@@ -21,6 +21,12 @@ impl Graph {
         !self.carriers.is_empty()
     }
 
+    /// Returns true if a gateway of this region names its carriers.
+    pub(in crate::fabric::routes) fn names_carriers(&self, region: &RegionId) -> bool {
+        let mut places = self.carriers.keys().filter_map(|gateway| self.place(*gateway));
+        places.any(|(_, home)| home == region)
+    }
+
     /// Groups the destinations of frames from this origin by the regions that may carry them. Returns
     /// each group with a graph in which only these regions allow transit.
     pub(in crate::fabric::routes) fn by_carriers(

@@ -16,7 +16,7 @@ proptest! {
         let graph = plan.graph();
         let origin = graph.origin(&region(origin));
         let table = Table::new(&graph, &name(from), origin);
-        for ways in paths(&graph, &name(from), origin) {
+        for ways in paths(&graph, &name(from), origin, &[region(0), region(1)].into()) {
             let of = |usage| ways.ways.iter().filter(move |way| way.usage == usage);
             let names = |usage| of(usage).map(|way| way.via.clone()).collect::<Vec<GatewayId>>();
             let route = table.region(&ways.region);

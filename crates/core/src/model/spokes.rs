@@ -1,0 +1,67 @@
+//! Spokes: regions that are meant to reach their hubs, but not each other.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::{id::RegionId, policy::Pattern};
+
+/// Limit on the patterns in each list of [`Spokes`].
+pub const SPOKE_PATTERNS_MAX: usize = 256;
+
+/// The regions that are spokes, by patterns for their names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Spokes {
+    /// The regions that are spokes.
+    pub regions: BTreeSet<Pattern>,
+    /// The regions that are not spokes, although `regions` matches them.
+    pub except: BTreeSet<Pattern>,
+}
+
+impl Spokes {
+    /// Returns true if there are no patterns for spokes.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.regions.is_empty()
+    }
+
+    /// Returns true if a region is a spoke.
+    #[must_use]
+    pub fn contains(&self, region: &RegionId) -> bool {
+        let matches = |pattern: &Pattern| pattern.matches(region.as_str());
+        self.regions.iter().any(matches) && !self.except.iter().any(matches)
+    }
+
+    /// Returns true if these are two different spokes, which are not meant to reach each other.
+    #[must_use]
+    pub fn separates(&self, region: &RegionId, other: &RegionId) -> bool {
+        region != other && self.contains(region) && self.contains(other)
+    }
+
+    /// Returns the same spokes without the region of the hub that names them.
+    #[must_use]
+    pub fn around(mut self, hub: &RegionId) -> Self {
+        if self.contains(hub) {
+            self.except.extend(hub.as_str().parse::<Pattern>());
+        }
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hub_and_the_exceptions_are_not_spokes() {
+        let pattern = |text: &str| BTreeSet::from([text.parse().unwrap()]);
+        let [hub, dc, shop, ship] =
+            ["hub", "dc-eu", "shop-1", "ship-1"].map(|name| name.parse().unwrap());
+        let spokes = Spokes { regions: pattern("*"), except: pattern("dc-*") }.around(&hub);
+        assert!(spokes.separates(&shop, &ship));
+        for other in [&hub, &dc, &shop] {
+            assert!(!spokes.separates(&shop, other), "{other}");
+        }
+    }
+}
