@@ -1,38 +1,54 @@
 //! Metrics in the OpenMetrics text format, created from a [`Report`] at each scrape. Each event is
 //! counted in one place only, where it occurs.
 //!
-//! The number of label values is limited: regions and gateways by the fabric, collectives by the
-//! export list, reasons and kinds by closed lists.
+//! The number of label values is limited: regions and gateways by the module `regions`, collectives by
+//! the export list, reasons and kinds by closed lists.
 
 mod alarms;
 mod certificates;
 mod page;
+mod regions;
 mod resources;
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, PoisonError},
+};
 
 use antiphon_admin::{Connection, Report};
-use antiphon_core::{DropReason, GatewayState, Priority, RegionId, UnitKind};
+use antiphon_core::{DropReason, GatewayState, LinkView, Priority, RegionId, UnitKind};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
-use self::page::{Page, Row};
+use self::{
+    page::{Page, Row},
+    regions::{
+        Counters, Named,
+        Shared::{self, Max, Min, Sum},
+    },
+};
 
 /// The values that are collected between scrapes.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     /// The time that the broker takes to confirm a barrier, in seconds.
     pub(crate) barrier: Histogram,
+    /// The counters that the regions of a large fabric share.
+    shared: Mutex<Counters>,
 }
 
 impl Metrics {
     /// Creates the histogram for barriers, from half a millisecond to sixteen seconds.
     pub(crate) fn new() -> Self {
-        Self { barrier: Histogram::new(exponential_buckets(0.0005, 2.0, 16)) }
+        Self {
+            barrier: Histogram::new(exponential_buckets(0.0005, 2.0, 16)),
+            shared: Mutex::default(),
+        }
     }
 
     /// Returns the whole page.
     pub(crate) fn text(&self, report: &Report) -> String {
-        let mut page = Page::new();
+        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut page = Page::new(Named::of(&report.core), std::mem::take(&mut *shared));
         process(&mut page, report);
         broker(&mut page, report);
         page.histogram(
@@ -50,7 +66,9 @@ impl Metrics {
         certificates::show(&mut page, report);
         alarms::show(&mut page, report);
         resources::show(&mut page, report);
-        page.text()
+        let text = page.text();
+        *shared = page.into_shared();
+        text
     }
 }
 
@@ -124,57 +142,67 @@ fn links(page: &mut Page, report: &Report) {
             (link, [("gateway", link.gateway.to_string()), ("region", link.region.to_string())])
         })
     };
-    let gauge = |page: &mut Page, name, help, value: fn(&antiphon_core::LinkView) -> f64| {
-        page.gauge(name, help, links().map(|(link, labels)| Row::new(labels, value(link))));
+    let gauge = |page: &mut Page, name, help, shared: Shared, value: fn(&LinkView) -> f64| {
+        let rows = links().map(|(link, labels)| Row::new(labels, value(link)));
+        page.gauge_by_region(name, help, shared, rows);
     };
-    gauge(page, "link_up", "1 while the link is up", |link| flag(link.state == "up"));
+    gauge(page, "link_up", "1 while the link is up", Min, |link| flag(link.state == "up"));
     gauge(
         page,
         "link_suspect",
         "1 while the link is open, but one end does not hear the other",
+        Max,
         |link| flag(link.suspect),
     );
-    gauge(page, "link_cost", "Cost of the link in the adverts of this gateway", |link| {
+    gauge(page, "link_cost", "Cost of the link in the adverts of this gateway", Max, |link| {
         link.cost.into()
     });
     gauge(
         page,
         "link_credit_bytes",
         "Bytes that may be sent before the peer grants more",
+        Min,
         |link| link.credit as f64,
     );
-    gauge(page, "link_queue_bytes", "Bytes that wait for the link", |link| link.queued as f64);
-    gauge(page, "link_unacknowledged_bytes", "Sent bytes that are not acknowledged yet", |link| {
-        link.unacknowledged as f64
-    });
+    gauge(page, "link_queue_bytes", "Bytes that wait for the link", Max, |link| link.queued as f64);
+    gauge(
+        page,
+        "link_unacknowledged_bytes",
+        "Sent bytes that are not acknowledged yet",
+        Max,
+        |link| link.unacknowledged as f64,
+    );
     gauge(
         page,
         "link_suppressed",
         "1 while the link fails so often that it is only a last resort",
+        Max,
         |link| flag(link.suppressed),
     );
     gauge(
         page,
         "link_held_down",
         "1 while the link is out of use by order of an operator",
+        Max,
         |link| flag(link.held_down),
     );
     let trips = links()
         .filter_map(|(link, labels)| link.rtt.map(|rtt| Row::new(labels, rtt.as_secs_f64())));
-    page.gauge("link_rtt_seconds", "Smoothed round-trip time of the link", trips);
+    page.gauge_by_region("link_rtt_seconds", "Smoothed round-trip time of the link", Max, trips);
     let losses = links().filter_map(|(link, labels)| {
         Some(Row::new(labels, f64::from(link.line.loss_permille?) / 1000.0))
     });
-    page.gauge(
+    page.gauge_by_region(
         "link_loss_ratio",
         "Share of the sent packets that TCP repeated in the last 30 s",
+        Max,
         losses,
     );
     let again = links().map(|(link, labels)| Row::new(labels, link.retransmissions));
-    page.counter("link_retransmissions", "Frames sent again after a reconnection", again);
+    page.counter_by_region("link_retransmissions", "Frames sent again after a reconnection", again);
     let frames =
         links().flat_map(|(link, labels)| directions(&labels, link.frames_in, link.frames_out));
-    page.counter("link_frames", "Frames sent and received over links", frames);
+    page.counter_by_region("link_frames", "Frames sent and received over links", frames);
     let overflows = report.daemon.link_overflows;
     page.total("link_overflows", "Commands lost because the queue of a link was full", overflows);
 }
@@ -191,7 +219,7 @@ fn traffic(page: &mut Page, report: &Report) {
             directions(&labels, bytes_in, bytes_out)
         })
     });
-    page.counter(
+    page.counter_by_region(
         "link_bytes",
         "Bytes sent and received over the current connections, including TLS",
         rows,
@@ -206,7 +234,7 @@ fn fabric(page: &mut Page, report: &Report) {
     let reach = regions.map(|region| {
         Row::new([("region", region.region.to_string())], flag(region.route.is_some()))
     });
-    page.gauge("region_reachable", "1 while there is a route to the region", reach);
+    page.gauge_by_region("region_reachable", "1 while there is a route to the region", Min, reach);
     // Regions without waiting data are included, because a row that comes and goes is hard to
     // monitor.
     let waiting = |is_counted: fn(Priority) -> bool| {
@@ -221,10 +249,15 @@ fn fabric(page: &mut Page, report: &Report) {
         queues.into_iter().map(row).collect::<Vec<_>>()
     };
     let messages = waiting(|priority| priority == Priority::Message);
-    page.gauge("queue_bytes", "Bytes of requests and replies that wait for the region", messages);
+    page.gauge_by_region(
+        "queue_bytes",
+        "Bytes of requests and replies that wait for the region",
+        Max,
+        messages,
+    );
     let events = waiting(|priority| priority != Priority::Message);
     let help = "Bytes of events and registration data that wait for the region";
-    page.gauge("event_queue_bytes", help, events);
+    page.gauge_by_region("event_queue_bytes", help, Max, events);
     page.total("route_changes", "Changes of the routing table", core.table_version);
 }
 
@@ -261,9 +294,9 @@ fn units(page: &mut Page, report: &Report) {
         })
     };
     let created = tallies().map(|(view, labels)| Row::new(labels, view.tally.created));
-    page.counter("units_created", "Messages routed to a region", created);
+    page.counter_by_region("units_created", "Messages routed to a region", created);
     let delivered = tallies().map(|(view, labels)| Row::new(labels, view.tally.delivered));
-    page.counter(
+    page.counter_by_region(
         "units_delivered",
         "Messages that were published in the region and confirmed",
         delivered,
@@ -274,12 +307,21 @@ fn units(page: &mut Page, report: &Report) {
             Row::new(labels.clone().into_iter().chain(reason), count)
         })
     });
-    page.counter("units_dropped", "Messages that were dropped on the way to the region", dropped);
+    page.counter_by_region(
+        "units_dropped",
+        "Messages that were dropped on the way to the region",
+        dropped,
+    );
     // A late receipt reduces the number of units in doubt, so this is not a counter.
     let doubt = tallies().map(|(view, labels)| Row::new(labels, view.tally.in_doubt as f64));
-    page.gauge("units_in_doubt", "Messages whose outcome cannot be determined", doubt);
+    page.gauge_by_region(
+        "units_in_doubt",
+        "Messages whose outcome cannot be determined",
+        Sum,
+        doubt,
+    );
     let pending = tallies().map(|(view, labels)| Row::new(labels, view.pending as f64));
-    page.gauge("units_pending", "Messages whose outcome is not known yet", pending);
+    page.gauge_by_region("units_pending", "Messages whose outcome is not known yet", Sum, pending);
 }
 
 fn drops(page: &mut Page, report: &Report) {
@@ -297,7 +339,7 @@ fn drops(page: &mut Page, report: &Report) {
     let local = || report.core.local.iter().map(|local| (local.reason, local.count));
     let also = local().map(|(reason, count)| row(reason, String::new(), count));
     let help = "Messages that this gateway dropped, and those counted in local_requests";
-    page.counter("drops", help, none.chain(rows).chain(also));
+    page.counter_by_region("drops", help, none.chain(rows).chain(also));
     let none = DropReason::ALL.iter().filter(|reason| reason.is_local()).map(|reason| (*reason, 0));
     let rows = none.chain(local());
     let rows = rows.map(|(reason, count)| Row::new([("reason", reason.label().to_owned())], count));

@@ -29,7 +29,7 @@ pub(super) fn show(page: &mut Page, report: &Report) {
         .vouched
         .iter()
         .map(|(region, count)| Row::new([("origin", region.to_string())], *count));
-    page.counter(
+    page.counter_by_region(
         "vouched_requests",
         "Requests signed for callers of regions with another CA",
         rows,

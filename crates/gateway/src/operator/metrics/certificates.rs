@@ -7,6 +7,7 @@ use antiphon_admin::{OwnCertificate, Report};
 use super::{
     flag,
     page::{Page, Row},
+    regions::Shared,
 };
 
 /// Adds our own certificates by purpose, and those of peers by gateway.
@@ -30,7 +31,12 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     let renewals = renewals.map(|certificate| Row::new(label(certificate), certificate.renewals));
     page.counter("certificate_renewals", "Renewed certificates that were taken into use", renewals);
     let help = "When the certificate of the peer expires, in seconds since 1970";
-    page.gauge("peer_certificate_expiry_timestamp_seconds", help, peers(report));
+    page.gauge_by_region(
+        "peer_certificate_expiry_timestamp_seconds",
+        help,
+        Shared::Min,
+        peers(report),
+    );
     let help = "When a CA in use expires, in seconds since 1970; needed is false for a CA that \
                 the gateway only trusts beside a newer one";
     page.gauge("ca_expiry_timestamp_seconds", help, cas(report));

@@ -8,22 +8,27 @@ use prometheus_client::{
     registry::Registry,
 };
 
+use super::regions::{Counters, Named, Shared};
+
 /// Prefix of all names, except for the metrics that every process has.
 const PREFIX: &str = "antiphon";
 
-type Labels = Vec<(&'static str, String)>;
+pub(super) type Labels = Vec<(&'static str, String)>;
 
 /// The metrics of one page.
 pub(super) struct Page {
     registry: Registry,
     /// Metrics that every process has, under their usual names.
     process: Registry,
+    /// The regions that have their own series; `None` if all have.
+    named: Option<Named>,
+    shared: Counters,
 }
 
 /// A value with its labels.
 pub(super) struct Row<T> {
-    labels: Labels,
-    value: T,
+    pub(super) labels: Labels,
+    pub(super) value: T,
 }
 
 impl<T> Row<T> {
@@ -33,8 +38,43 @@ impl<T> Row<T> {
 }
 
 impl Page {
-    pub(super) fn new() -> Self {
-        Self { registry: Registry::with_prefix(PREFIX), process: Registry::with_prefix("process") }
+    pub(super) fn new(named: Option<Named>, shared: Counters) -> Self {
+        let (registry, process) = (Registry::with_prefix(PREFIX), Registry::with_prefix("process"));
+        Self { registry, process, named, shared }
+    }
+
+    /// Returns the shared counters, for the next page.
+    pub(super) fn into_shared(self) -> Counters {
+        self.shared
+    }
+
+    /// Adds a gauge with rows for other regions or their gateways.
+    pub(super) fn gauge_by_region(
+        &mut self,
+        name: &str,
+        help: &str,
+        shared: Shared,
+        rows: impl IntoIterator<Item = Row<f64>>,
+    ) {
+        let mut rows = rows.into_iter().collect();
+        if let Some(named) = &self.named {
+            rows = named.gauge(shared, rows);
+        }
+        self.gauge(name, help, rows);
+    }
+
+    /// Adds a counter with rows for other regions or their gateways.
+    pub(super) fn counter_by_region(
+        &mut self,
+        name: &'static str,
+        help: &str,
+        rows: impl IntoIterator<Item = Row<u64>>,
+    ) {
+        let mut rows = rows.into_iter().collect();
+        if let Some(named) = &self.named {
+            rows = named.counter(&mut self.shared, name, rows);
+        }
+        self.counter(name, help, rows);
     }
 
     /// Adds a gauge that every process has. Its name gets the prefix `process_`.

@@ -3,6 +3,8 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_admin::{LinkTraffic, RevokedFacts};
 use antiphon_core::{Alarm, DropReason, DropView, LocalView, Tally, TallyKey, TallyView};
 
+use serde_json::json;
+
 use super::*;
 use crate::testing::report;
 
@@ -173,4 +175,67 @@ fn common_process_metrics_have_their_usual_names() {
     assert_line(&page, "process_open_fds 12.0");
     assert_line(&page, "process_start_time_seconds 40.0");
     assert!(!page.contains("process_max_fds"), "an unknown limit is left out");
+}
+
+/// Returns the report of a hub with a link, a request and a collective for each site. The first
+/// `lost` sites cannot be reached.
+fn hub(sites: usize, lost: usize) -> Report {
+    let mut report = report();
+    for number in 0..sites {
+        let (region, gateway) = (format!("s{number:04}"), format!("s{number:04}-1"));
+        let route = json!({ "cost": 1, "next_hops": [gateway], "ends": [gateway] });
+        let view = json!({
+            "region": region, "ours": false, "gateways": 1, "usable": 1, "collectives": [],
+            "route": (number >= lost).then_some(route), "native": false, "transit": false,
+        });
+        let link = json!({
+            "gateway": gateway, "region": region, "version": "", "endpoint": "", "dialed": "them",
+            "state": if number < lost { "down" } else { "up" }, "since": Duration::ZERO,
+            "rtt": Duration::from_millis(number as u64), "cost": 1, "credit": 1, "queued": 0,
+            "unacknowledged": 0, "retransmissions": 0, "frames_in": 2, "frames_out": 2,
+            "reason": "", "draining": false,
+        });
+        let tally = json!({
+            "to": region, "kind": "request", "collective": region, "created": 3, "delivered": 2,
+            "dropped": {}, "in_doubt": 1, "pending": 0,
+        });
+        report.core.regions.push(serde_json::from_value(view).unwrap());
+        report.core.links.push(serde_json::from_value(link).unwrap());
+        report.core.tallies.push(serde_json::from_value(tally).unwrap());
+    }
+    report
+}
+
+#[test]
+fn series_do_not_grow_with_a_large_fabric() {
+    let series =
+        |report| metrics_page(&report).lines().filter(|line| !line.starts_with('#')).count();
+    assert_eq!(series(hub(1000, 0)), series(hub(100, 0)));
+    assert_eq!(series(hub(1000, 1000)), series(hub(100, 20)));
+    assert!(series(hub(1000, 1000)) < 500, "{}", series(hub(1000, 1000)));
+    assert!(!metrics_page(&hub(63, 0)).contains("\"*\""), "64 regions keep their series");
+}
+
+#[test]
+fn large_fabric_names_faulty_regions_and_shows_the_worst_of_the_others() {
+    let page = metrics_page(&hub(100, 2));
+    assert_line(&page, "antiphon_region_reachable{region=\"s0001\"} 0.0");
+    assert_line(&page, "antiphon_link_up{gateway=\"s0001-1\",region=\"s0001\"} 0.0");
+    assert_line(&page, "antiphon_region_reachable{region=\"*\"} 1.0");
+    assert_line(&page, "antiphon_link_rtt_seconds{gateway=\"*\",region=\"*\"} 0.099");
+    let labels = "from=\"eu\",to=\"*\",kind=\"request\",collective=\"*\"";
+    assert_line(&page, &format!("antiphon_units_created_total{{{labels}}} 300"));
+    assert_line(&page, &format!("antiphon_units_in_doubt{{{labels}}} 100.0"));
+    assert_line(&metrics_page(&hub(100, 17)), "antiphon_region_reachable{region=\"*\"} 0.0");
+}
+
+#[test]
+fn shared_counter_does_not_fall_when_a_link_starts_again() {
+    let (metrics, mut report) = (Metrics::new(), hub(100, 0));
+    let frames = "antiphon_link_frames_total{gateway=\"*\",region=\"*\",direction=\"in\"}";
+    assert_line(&metrics.text(&report), &format!("{frames} 200"));
+    report.core.links.pop();
+    report.core.links[0].frames_in = 1;
+    report.core.links[1].frames_in += 5;
+    assert_line(&metrics.text(&report), &format!("{frames} 206"));
 }
