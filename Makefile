@@ -12,7 +12,9 @@ TEST_LIMIT ?= 20m
 FABRIC_FLAGS ?=
 # More arguments for bench-wan, for example --only outage burst.
 WAN_FLAGS ?=
-# The program that bench-wan measures. Without it, bench-wan builds one.
+# More arguments for bench-sites, for example --only few many.
+SITES_FLAGS ?=
+# The program that bench-wan and bench-sites measure. Without it, they build one.
 ANTIPHON ?=
 # More arguments for the benchmark harness, for example --quick or a part of a name.
 BENCH_FLAGS ?=
@@ -22,7 +24,7 @@ FUZZ_SECONDS ?= 600
 PROFILE ?= release
 # The name and tag in the container image's file.
 IMAGE ?= antiphon:latest
-# More arguments for bench-growth, for example --quick.
+# More arguments for bench-state, for example --quick.
 GROWTH_FLAGS ?=
 # Builds the command with the profile and the features of its tests, so that nothing is compiled twice.
 COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon-tests/as-tested
@@ -248,7 +250,7 @@ SCRIPTS = $$(git grep --untracked -lE '^\#!.*\b(ba|da)?sh\b' -- ':!*.md' ':!*.rs
 check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
-	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/wan.py tests/network/lines
+	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py tests/network/lines
 
 check: check-scripts ## start: Check format, lints, documentation and dependencies
 	$(CARGO) fmt --all --check
@@ -295,7 +297,17 @@ bench-wan: ## measure: Compare the fabric with NATS gateways and a leaf node on 
 	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/wan.py --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(WAN_FLAGS)
 
-bench-growth: ## measure: Measure how cost grows with nodes, regions, collectives and identities
+.PHONY: bench-state bench-sites
+# One after the other, because both measure CPU time.
+bench-growth: bench-state ## measure: Measure how cost grows: bench-state, then bench-sites (root)
+	$(MAKE) bench-sites
+
+bench-sites: ## measure: Measure an idle hub with 10 and 100 sites, its restart, and a mesh of 32 (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/sites.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(SITES_FLAGS)
+
+bench-state: ## measure: Measure one gateway as nodes, regions, collectives and identities grow
 	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)
 
 bench-nodes: ## measure: Measure 2,000 emulated nodes on one broker

@@ -1,5 +1,5 @@
 //! Measures what a gateway costs as the number of nodes, regions, collectives and known identities
-//! grows. Run it with `make bench-growth`.
+//! grows. Run it with `make bench-state`.
 //!
 //! One gateway state machine, with a peer in each other region, runs in this process. `Gateway::handle`
 //! drives it, as in the daemon. Time is the CPU time of the thread, so that other work on the machine
