@@ -5,6 +5,7 @@ mod dot;
 pub(crate) mod map;
 mod matrix;
 mod mermaid;
+mod roles;
 mod svg;
 mod text;
 mod topology;
@@ -12,7 +13,7 @@ mod topology;
 pub use dot::dot;
 pub use mermaid::mermaid;
 pub use svg::svg;
-pub use text::tables;
+pub use text::{summary, tables};
 pub use topology::{Bundle, Gateway, Link, LinkState, Mark, Region, Topology};
 
 use std::f64::consts::TAU;

@@ -1,6 +1,7 @@
-//! The output of commands: everything in `antiphon-output`, and filters and sorting for it.
+//! The output of commands: everything in `antiphon-output`, and filters, sorting and summaries.
 
 pub mod pick;
+pub mod summary;
 
 pub use antiphon_output::{
     CommandLine, Format, document, human, quoted, render, screen, table, text,

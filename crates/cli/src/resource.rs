@@ -36,9 +36,13 @@ use crate::{
         document::sorted,
         human,
         screen::message,
+        summary::Detail,
         table::{Cell, Table, Tone},
     },
-    source::{Extra, view::View},
+    source::{
+        Extra,
+        view::{Scope, View},
+    },
     suggest::did_you_mean,
 };
 
@@ -154,6 +158,29 @@ impl Resource {
             | Self::Policy
             | Self::Halts
             | Self::Drops { .. } => None,
+        }
+    }
+
+    /// Returns the short table for a large fabric, if this is one and the resource has such a table.
+    #[must_use]
+    pub fn brief(&self, view: &View) -> Option<Table> {
+        let report = view.reports().next().filter(|_| view.detail() == Detail::Summary)?;
+        match (self, view.scope) {
+            (Self::Status { .. }, Scope::One) => Some(status::rows_with(report, Detail::Summary)),
+            (Self::Status { .. }, Scope::All) => Some(status::brief_summary(view)),
+            (Self::Regions, Scope::One) => Some(regions::brief(&report.core)),
+            (Self::Regions, Scope::All)
+            | (
+                Self::Gateways
+                | Self::Links
+                | Self::Routes { .. }
+                | Self::Collectives
+                | Self::Policy
+                | Self::Halts
+                | Self::Observe
+                | Self::Drops { .. },
+                _,
+            ) => None,
         }
     }
 

@@ -7,6 +7,7 @@ pub(crate) mod node_changes;
 pub mod nodes;
 pub(crate) mod patience;
 pub mod reach;
+pub mod spokes;
 pub mod target;
 pub mod view;
 
@@ -183,6 +184,9 @@ pub(crate) async fn query_all(
         async move { asked.ask(&target, &ReportQuery, patience).await }
     })
     .await?;
+    for report in &mut reports {
+        spokes::hide_other_spokes(&own.core, report);
+    }
     let first = own.core.gateway.clone();
     reports.push(own);
     Ok(Archive::new(first, reports, silent))

@@ -10,6 +10,7 @@
 mod draw;
 mod keys;
 mod matrix;
+mod regions;
 mod state;
 
 pub use draw::draw;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::{AuthorityFacts, CallerFacts, Fault, Severity};
+use antiphon_admin::{AuthorityFacts, CallerFacts, Fault, Report, Severity, Use};
 
 use super::{Evidence, Finding, Outcome, coverage};
 use crate::{output::human, resource::certificates};
@@ -42,7 +42,8 @@ pub(super) fn of_links(evidence: &Evidence) -> Outcome {
     let holders = evidence
         .reports()
         .map(|report| (report.core.gateway.as_str(), report.daemon.trust.link.as_slice()));
-    differing(holders.collect(), |ca, gateways| {
+    let exempt = Exempt::new(evidence, |report| report.core.gateway.as_str(), Use::Link);
+    differing(holders.collect(), &exempt, |ca, gateways| {
         format!(
             "the CA {ca} is missing in [link] tls.ca of {gateways}, but other gateways trust it"
         )
@@ -62,7 +63,8 @@ pub(super) fn of_callers(evidence: &Evidence) -> Outcome {
         return Outcome::inapplicable("no region verifies callers");
     }
     let holders = verifying.iter().map(|(region, trust)| (*region, trust.authorities.as_slice()));
-    let mut outcome = differing(holders.collect(), |ca, regions| {
+    let exempt = Exempt::new(evidence, |report| report.core.region.as_str(), Use::Broker);
+    let mut outcome = differing(holders.collect(), &exempt, |ca, regions| {
         format!(
             "the CA {ca} is missing in [policy.callers] of {regions}, but other gateways trust it"
         )
@@ -83,8 +85,34 @@ pub(super) fn of_callers(evidence: &Evidence) -> Outcome {
     Outcome { good: format!("{}, {issuers}", outcome.good), ..outcome }
 }
 
+/// The CAs that spokes need not trust, because only spokes have certificates of them.
+struct Exempt<'a> {
+    /// The holders that are spokes.
+    spokes: BTreeSet<&'a str>,
+    /// The fingerprints of the CAs.
+    cas: BTreeSet<&'a str>,
+}
+
+impl<'a> Exempt<'a> {
+    fn new(evidence: &'a Evidence, holder: fn(&Report) -> &str, of: Use) -> Self {
+        let (spokes, hubs): (Vec<&Report>, Vec<&Report>) =
+            evidence.reports().partition(|report| evidence.is_spoke(&report.core.region));
+        let issuers = |reports: &[&'a Report]| -> BTreeSet<&'a str> {
+            let own = reports.iter().flat_map(|report| &report.daemon.certificates);
+            let issuers = own.filter(|own| own.of == of).flat_map(|own| &own.issuers);
+            issuers.map(|ca| ca.fingerprint.as_str()).collect()
+        };
+        let cas = &issuers(&spokes) - &issuers(&hubs);
+        Self { spokes: spokes.into_iter().map(holder).collect(), cas }
+    }
+}
+
 /// Reports each CA that some holders lack. `text` gets its name and the list of these holders.
-fn differing(holders: Vec<(&str, &[AuthorityFacts])>, text: fn(&str, &str) -> String) -> Outcome {
+fn differing(
+    holders: Vec<(&str, &[AuthorityFacts])>,
+    exempt: &Exempt<'_>,
+    text: fn(&str, &str) -> String,
+) -> Outcome {
     let names: BTreeMap<&str, &str> = holders
         .iter()
         .flat_map(|(_, trusted)| *trusted)
@@ -93,8 +121,14 @@ fn differing(holders: Vec<(&str, &[AuthorityFacts])>, text: fn(&str, &str) -> St
     let findings = names.iter().filter_map(|(fingerprint, name)| {
         let lacks =
             |trusted: &[AuthorityFacts]| !trusted.iter().any(|ca| ca.fingerprint == **fingerprint);
-        let without: BTreeSet<_> =
-            holders.iter().filter(|(_, trusted)| lacks(trusted)).map(|(name, _)| name).collect();
+        let is_of_spokes = exempt.cas.contains(fingerprint);
+        let without: BTreeSet<_> = holders
+            .iter()
+            .filter(|(name, trusted)| {
+                !(is_of_spokes && exempt.spokes.contains(name)) && lacks(trusted)
+            })
+            .map(|(name, _)| name)
+            .collect();
         (!without.is_empty()).then(|| Finding::warning(text(name, &human::list(&without))))
     });
     Outcome::of(findings, format!("{} everywhere", human::count(names.len() as u64, "CA")))

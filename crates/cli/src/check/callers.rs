@@ -5,10 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_admin::{AuthorityFacts, Report, VouchedFacts};
 use antiphon_core::RegionId;
 
-use super::{
-    Advice, Evidence, Finding, Outcome, coverage,
-    facts::{Pair, Proof},
-};
+use super::{Advice, Evidence, Finding, Outcome, coverage, facts::Proof};
 use crate::output::human;
 
 /// Callers of one region whose requests the nodes of another region reject.
@@ -41,11 +38,14 @@ pub(super) fn accepted(evidence: &Evidence) -> Outcome {
     if cas.is_empty() {
         return Outcome::inapplicable("no gateway uses TLS to its broker");
     }
+    let silent = evidence.pairs.iter().filter(|pair| matches!(pair.proof, Proof::Silence { .. }));
+    let silent: BTreeSet<(&str, &str)> = silent.map(|pair| (&*pair.from, &*pair.to)).collect();
     let findings = rejected(evidence).into_iter().map(|rejected| {
         let text = rejected.text();
-        let finding = match rejected.is_proven(evidence) {
-            true => Finding::problem(text),
-            false => Finding::warning(text),
+        let finding = if silent.contains(&(rejected.from.as_str(), rejected.to.as_str())) {
+            Finding::problem(text)
+        } else {
+            Finding::warning(text)
         };
         finding.next(rejected.advice())
     });
@@ -59,22 +59,15 @@ pub(super) fn accepted(evidence: &Evidence) -> Outcome {
     )
 }
 
-/// Returns true if nodes of the second region reject callers of the first.
-pub(super) fn are_rejected(evidence: &Evidence, pair: &Pair) -> bool {
-    rejected(evidence).iter().any(|rejected| rejected.is_for(pair))
+/// Returns the pairs of regions in which nodes of the second reject callers of the first.
+pub(super) fn rejected_pairs(evidence: &Evidence) -> BTreeSet<(&str, &str)> {
+    rejected(evidence)
+        .iter()
+        .map(|rejected| (rejected.from.as_str(), rejected.to.as_str()))
+        .collect()
 }
 
 impl Rejected<'_> {
-    fn is_for(&self, pair: &Pair) -> bool {
-        self.from.as_str() == pair.from && self.to.as_str() == pair.to
-    }
-
-    /// Returns true if a ping between the two regions got no answer.
-    fn is_proven(&self, evidence: &Evidence) -> bool {
-        let mut pairs = evidence.pairs.iter().filter(|pair| self.is_for(pair));
-        pairs.any(|pair| matches!(pair.proof, Proof::Silence { .. }))
-    }
-
     fn text(&self) -> String {
         let Self { from, to, ca, reason } = self;
         match reason {
@@ -132,10 +125,13 @@ fn rejected(evidence: &Evidence) -> BTreeSet<Rejected<'_>> {
     let cas = callers_cas(evidence);
     let all = cas.iter().flat_map(|(from, cas)| cas.iter().map(move |ca| (*from, *ca)));
     let serving = evidence.reports().filter(|report| !report.daemon.trust.broker.is_empty());
+    let spokes = &evidence.spokes();
     let rejected = serving.flat_map(|report| {
         all.clone().filter_map(move |(from, ca)| {
             let reason = reason(report, from, ca)?;
-            Some(Rejected { from, to: &report.core.region, ca: &ca.name, reason })
+            let to = &report.core.region;
+            let is_meant = !spokes.separates(from.as_str(), to.as_str());
+            is_meant.then_some(Rejected { from, to, ca: &ca.name, reason })
         })
     });
     rejected.collect()

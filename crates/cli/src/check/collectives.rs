@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::RegionId;
 
-use super::{Advice, Evidence, Finding, Outcome, coverage, facts::Pair};
+use super::{Advice, Evidence, Finding, Outcome, coverage};
 use crate::output::human;
 
 /// Returns the number of nodes in each collective, by region. Each node is given as its region,
@@ -129,21 +129,13 @@ pub(super) fn observing<'a>(evidence: &'a Evidence, collective: &str) -> BTreeSe
     observing.map(|view| &view.region).collect()
 }
 
-/// Returns true if one of the two regions only observes the collective that the client asks. Then
-/// no answer is expected.
-pub(super) fn is_observed(evidence: &Evidence, pair: &Pair) -> bool {
-    let observing = observing(evidence, &evidence.client.collective);
-    observing.iter().any(|region| [&*pair.from, &*pair.to].contains(&region.as_str()))
-}
-
-/// Returns true if a check reports that one of the two regions does not export the collective that
-/// the client asks.
-pub(super) fn is_unexported(evidence: &Evidence, pair: &Pair) -> bool {
-    let is_of_pair = |region: &str| region == pair.from || region == pair.to;
+/// Returns the regions that exchange no requests in the client's collective: those that only observe
+/// it, and those of which a check reports that they do not export it.
+pub(super) fn not_forwarding(evidence: &Evidence) -> BTreeSet<&str> {
     let collective = evidence.client.collective.as_str();
-    let exports = exports(evidence);
-    exports.iter().any(|(region, ours)| ours.is_empty() && is_of_pair(region))
-        || unexported(evidence)
-            .iter()
-            .any(|nodes| nodes.collective == collective && is_of_pair(nodes.region))
+    let observing = observing(evidence, collective).into_iter().map(RegionId::as_str);
+    let empty = exports(evidence).into_iter().filter(|(_, ours)| ours.is_empty());
+    let missing = unexported(evidence).into_iter().filter(|nodes| nodes.collective == collective);
+    let unexported = empty.map(|(region, _)| region).chain(missing.map(|nodes| nodes.region));
+    observing.chain(unexported).collect()
 }

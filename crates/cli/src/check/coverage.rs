@@ -7,21 +7,7 @@ use antiphon_admin::Report;
 use antiphon_core::{GatewayState, RegionId};
 
 use super::{Evidence, facts::ServerFacts};
-use crate::output::human;
-
-/// The most names in one text.
-const NAMES_MAX: usize = 6;
-
-/// Returns the first names and the number of the others, or `None` if there are none.
-pub(super) fn names<T: ToString>(all: impl IntoIterator<Item = T>) -> Option<String> {
-    let mut all = all.into_iter().peekable();
-    all.peek()?;
-    let shown = human::list(all.by_ref().take(NAMES_MAX));
-    Some(match all.count() {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    })
-}
+pub(super) use crate::output::summary::names;
 
 /// Returns `region eu` or `regions ap, eu`, or `None` if there are none.
 pub(super) fn regions<T: ToString>(all: impl IntoIterator<Item = T>) -> Option<String> {
@@ -40,12 +26,13 @@ fn joined<const N: usize>(gaps: [Option<String>; N]) -> Option<String> {
 pub(super) fn silent_gateways(evidence: &Evidence) -> Option<String> {
     let (members, answered) = (evidence.members(), evidence.by_region());
     let mut silent: BTreeSet<&str> = evidence.silent.keys().map(String::as_str).collect();
+    let reports = evidence.by_gateway();
     let mut stopped = evidence.region_names();
     stopped.retain(|region| !answered.contains_key(region));
     for member in members.values() {
         if member.state == Some(GatewayState::Left) {
             silent.remove(member.gateway.as_str());
-        } else if evidence.report_of(&member.gateway).is_none() {
+        } else if !reports.contains_key(&member.gateway) {
             silent.insert(member.gateway.as_str());
             stopped.remove(&member.region);
         }

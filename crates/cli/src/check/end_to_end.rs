@@ -11,7 +11,7 @@ use super::{
     quorum, refused,
 };
 use crate::{
-    output::{CommandLine, human},
+    output::{CommandLine, human, summary::Detail},
     source::patience,
 };
 
@@ -46,7 +46,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every pair of regions was tested by a real ping",
         meaning: "A ping needs a client's certificate and broker in the region where it starts, \
                   and a list of the nodes that should answer. Between other regions the gateways \
-                  send a probe: it shows that the route works, not that nodes trust the caller.",
+                  send a probe: it shows that the route works, not that nodes trust the caller. \
+                  In a large fabric, tests start only where the command runs or has a client.",
         next: Advice::hint("run antiphon check --client client.conf in the other regions too"),
         test: Test::Running(proven),
     },
@@ -131,7 +132,10 @@ fn unpinged(evidence: &Evidence) -> Outcome {
 
 /// Returns the pairs that were pinged, without those whose silence another check explains.
 fn tested(evidence: &Evidence) -> impl Iterator<Item = (&Pair, u64, Option<u64>, Duration)> {
-    pinged(evidence).filter(move |(pair, nodes, ..)| *nodes > 0 || !is_explained(evidence, pair))
+    let explained = explained(evidence);
+    pinged(evidence).filter(move |(pair, nodes, ..)| {
+        *nodes > 0 || !explained.contains(&(&*pair.from, &*pair.to))
+    })
 }
 
 /// Returns the result of a check that needs answers when no node could answer.
@@ -191,13 +195,33 @@ fn answered(evidence: &Evidence) -> Outcome {
     of_pings(evidence, Outcome::of(findings, human::count(tested.len() as u64, "pair")))
 }
 
-/// Returns true if another check reports why the nodes did not answer.
-fn is_explained(evidence: &Evidence, pair: &Pair) -> bool {
-    callers::are_rejected(evidence, pair)
-        || collectives::is_unexported(evidence, pair)
-        || collectives::is_observed(evidence, pair)
-        || refused::stopped(evidence, pair)
-        || [&pair.from, &pair.to].into_iter().any(|region| quorum::is_cut_off(evidence, region))
+/// Returns the pairs without an answer for which another check reports the reason.
+fn explained(evidence: &Evidence) -> BTreeSet<(&str, &str)> {
+    let silent = pinged(evidence).filter(|(_, nodes, ..)| *nodes == 0).map(|(pair, ..)| pair);
+    let silent: Vec<&Pair> = silent.collect();
+    if silent.is_empty() {
+        return BTreeSet::new();
+    }
+    let rejected = callers::rejected_pairs(evidence);
+    let mut closed = collectives::not_forwarding(evidence);
+    closed.extend(quorum::with_working(evidence, 0));
+    let explained = silent.into_iter().filter(|pair| {
+        let (from, to) = (pair.from.as_str(), pair.to.as_str());
+        rejected.contains(&(from, to))
+            || closed.contains(from)
+            || closed.contains(to)
+            || refused::stopped(evidence, pair)
+    });
+    explained.map(|pair| (pair.from.as_str(), pair.to.as_str())).collect()
+}
+
+/// Describes the regions of a large fabric from which no test was started.
+fn other_sources(evidence: &Evidence) -> Option<String> {
+    let sources: BTreeSet<&str> = evidence.pairs.iter().map(|pair| pair.from.as_str()).collect();
+    let others =
+        evidence.region_names().into_iter().filter(|name| !sources.contains(name.as_str()));
+    let others = coverage::regions(others).filter(|_| evidence.detail() == Detail::Summary)?;
+    Some(format!("nothing was tested from {others}: run antiphon check there"))
 }
 
 fn complete(evidence: &Evidence) -> Outcome {
@@ -251,7 +275,8 @@ fn proven(evidence: &Evidence) -> Outcome {
     });
     let pings = pinged(evidence).count() as u64;
     let good = if pings == 0 { String::new() } else { human::count(pings, "pair") };
-    untested.fold(Outcome::good(good).lacking(probed), Outcome::lacking).independent()
+    let outcome = untested.fold(Outcome::good(good).lacking(probed), Outcome::lacking);
+    outcome.lacking(other_sources(evidence)).independent()
 }
 
 fn probes(evidence: &Evidence) -> Outcome {
@@ -285,7 +310,8 @@ fn probes(evidence: &Evidence) -> Outcome {
     if tried == 0 {
         return Outcome::inapplicable("no probe was sent").lacking(untried).independent();
     }
-    Outcome::of(findings, human::count(tried, "pair")).lacking(untried).independent()
+    let outcome = Outcome::of(findings, human::count(tried, "pair"));
+    outcome.lacking(untried).lacking(other_sources(evidence)).independent()
 }
 
 fn copies(evidence: &Evidence) -> Outcome {

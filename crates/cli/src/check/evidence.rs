@@ -1,4 +1,7 @@
 //! The facts that the checks of a running fabric use.
+//!
+//! Each report may list every gateway of the fabric. So a check calls the functions that read all
+//! reports once, not for each region or finding.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,14 +10,17 @@ use std::{
 
 use antiphon_admin::{Fault, Report, nodes::NodeState};
 use antiphon_core::{
-    Alarm, Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView,
+    Alarm, Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView, Snapshot,
 };
 
 use super::{
     Finding,
     facts::{ClientFacts, Pair, ServerFacts},
 };
-use crate::source::{nodes::FabricNodes, patience};
+use crate::{
+    output::summary::Detail,
+    source::{nodes::FabricNodes, patience},
+};
 
 /// Age up to which drops and policy refusals count as recent.
 pub(super) const RECENT: Duration = Duration::from_secs(300);
@@ -60,6 +66,16 @@ pub struct GatewayAnswer {
     pub took: Option<Duration>,
     /// Our own clock halfway between question and answer; `None` from an archive.
     pub here: Option<Duration>,
+}
+
+/// The regions that are meant to reach their hubs, but not each other.
+pub(crate) struct Spokes<'a>(BTreeSet<&'a str>);
+
+impl Spokes<'_> {
+    /// Returns true if the two regions are not meant to reach each other.
+    pub(crate) fn separates(&self, region: &str, other: &str) -> bool {
+        region != other && self.0.contains(region) && self.0.contains(other)
+    }
 }
 
 impl Evidence {
@@ -168,17 +184,39 @@ impl Evidence {
     }
 
     /// Returns every gateway of the fabric, with the newest advert that any report holds. Of equal
-    /// adverts, one that lists links is preferred, because only one report may contain them.
+    /// adverts, one that lists links is preferred, because only one report may contain them. What a
+    /// spoke knows about other regions counts last.
     pub(super) fn members(&self) -> BTreeMap<&GatewayId, &MemberView> {
-        let content = |member: &MemberView| (member.advert, !member.adjacencies.is_empty());
-        let mut newest: BTreeMap<&GatewayId, &MemberView> = BTreeMap::new();
-        for member in self.reports().flat_map(|report| &report.core.gateways) {
-            let known = newest.entry(&member.gateway).or_insert(member);
-            if content(member) > content(known) {
-                *known = member;
+        let mut newest = BTreeMap::new();
+        for core in self.reports().map(|report| &report.core) {
+            for member in &core.gateways {
+                let is_whole = has_all_links(core, &member.region);
+                let rank = (is_whole, member.advert, !member.adjacencies.is_empty());
+                let known = newest.entry(&member.gateway).or_insert((rank, member));
+                if rank > known.0 {
+                    *known = (rank, member);
+                }
             }
         }
-        newest
+        newest.into_iter().map(|(gateway, (_, member))| (gateway, member)).collect()
+    }
+
+    /// Returns true if the gateway that the command asked knows this region as a spoke.
+    pub(super) fn is_spoke(&self, region: &RegionId) -> bool {
+        self.asked.first().is_some_and(|asked| asked.report.core.spokes.contains(region))
+    }
+
+    /// Returns true if the command runs at a spoke and this is the name of another one. The reports
+    /// then do not show whether that region exists.
+    pub(super) fn is_hidden(&self, region: &RegionId) -> bool {
+        let own = self.asked.first().map(|asked| &asked.report.core);
+        own.is_some_and(|core| core.spokes.separates(&core.region, region))
+    }
+
+    /// Returns the spokes.
+    pub(crate) fn spokes(&self) -> Spokes<'_> {
+        let regions = self.region_names().into_iter().filter(|region| self.is_spoke(region));
+        Spokes(regions.map(RegionId::as_str).collect())
     }
 
     /// Returns the names of all regions that any report mentions.
@@ -193,14 +231,25 @@ impl Evidence {
         self.reports().find(|report| report.core.gateway == *gateway)
     }
 
-    /// Returns true if a gateway did not answer and no other gateway has a route to it: it is dead
+    /// Returns the reports by gateway. Of two with the same name, the first counts.
+    pub(super) fn by_gateway(&self) -> BTreeMap<&GatewayId, &Report> {
+        self.asked.iter().rev().map(|asked| (&asked.report.core.gateway, &asked.report)).collect()
+    }
+
+    /// Returns the amount of detail that suits the size of the fabric.
+    pub(crate) fn detail(&self) -> Detail {
+        Detail::of(self.reports().map(|report| report.core.regions.len()).max().unwrap_or_default())
+    }
+
+    /// Returns the gateways that answered, or to which another one has a route. All others are dead
     /// or cut off. Checks use this to report the cause only, and not its consequences.
-    pub(super) fn is_unreachable(&self, gateway: &GatewayId) -> bool {
-        self.report_of(gateway).is_none()
-            && !self.reports().any(|report| {
-                let of = |member: &&MemberView| member.gateway == *gateway;
-                report.core.gateways.iter().find(of).is_some_and(|member| member.route.is_some())
-            })
+    pub(super) fn reachable_gateways(&self) -> BTreeSet<&GatewayId> {
+        let mut reachable: BTreeSet<_> =
+            self.reports().map(|report| &report.core.gateway).collect();
+        let members = self.reports().flat_map(|report| &report.core.gateways);
+        reachable
+            .extend(members.filter(|member| member.route.is_some()).map(|member| &member.gateway));
+        reachable
     }
 
     /// Returns true if gateways of this region answered and none of them has a broker connection.
@@ -210,16 +259,15 @@ impl Evidence {
         first.into_iter().chain(ours).all(|report| !report.core.broker.up) && first.is_some()
     }
 
-    /// Returns true if the region has a gateway that can publish there. MEMB-013 reports regions
-    /// without one.
-    pub(crate) fn has_working_gateway(&self, region: &str) -> bool {
-        let members = self.members();
-        let mut ours = members.values().filter(|member| member.region.as_str() == region);
-        ours.any(|member| {
+    /// Returns the regions with a gateway that can publish there. MEMB-013 reports the others.
+    pub(crate) fn working_regions(&self) -> BTreeSet<&str> {
+        let reachable = self.reachable_gateways();
+        let working = self.members().into_values().filter(|member| {
             accepts_frames(member)
                 && member.broker == Some(true)
-                && !self.is_unreachable(&member.gateway)
-        })
+                && reachable.contains(&member.gateway)
+        });
+        working.map(|member| member.region.as_str()).collect()
     }
 
     /// Returns the gateways that only their siblings can dial.
@@ -256,6 +304,12 @@ impl Evidence {
         }
         all
     }
+}
+
+/// Returns true if a snapshot has all links of a region's gateways. A spoke does not learn of its
+/// hub's links with other spokes.
+pub(crate) fn has_all_links(core: &Snapshot, region: &RegionId) -> bool {
+    *region == core.region || !core.spokes.contains(&core.region)
 }
 
 /// Returns true if the gateway accepts frames, according to its advert. One that only observes

@@ -1,6 +1,9 @@
 //! Checks of the links between gateways.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_admin::{Fault, LineFault, Report};
 use antiphon_core::{Alarm, GatewayId, LinkView, MemberView, RegionId};
@@ -184,11 +187,11 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn down(evidence: &Evidence) -> Outcome {
-    let members = evidence.members();
+    let (members, reachable) = (evidence.members(), evidence.reachable_gateways());
     let down = evidence.links().filter(|(_, link)| link.state == "down" && !link.draining);
     let down = down.filter(|(report, link)| {
         let expected = members.get(&link.gateway).is_some_and(|member| accepts_frames(member))
-            && !evidence.is_unreachable(&link.gateway);
+            && reachable.contains(&link.gateway);
         let up_again = evidence.report_of(&link.gateway).is_some_and(|other| {
             let back = |link: &&LinkView| link.gateway == report.core.gateway;
             other.core.links.iter().find(back).is_some_and(|link| link.state == "up")
@@ -234,7 +237,7 @@ fn opening(evidence: &Evidence) -> Outcome {
 }
 
 fn one_sided(evidence: &Evidence) -> Outcome {
-    let members = evidence.members();
+    let (members, reachable) = (evidence.members(), evidence.reachable_gateways());
     let pairs = members.values().filter(|member| accepts_frames(member)).flat_map(|member| {
         let others = member.adjacencies.keys().filter_map(|name| members.get(name));
         others.map(move |other| (*member, *other))
@@ -242,7 +245,7 @@ fn one_sided(evidence: &Evidence) -> Outcome {
     let one_sided = pairs.filter(|(member, other)| {
         accepts_frames(other)
             && !other.adjacencies.contains_key(&member.gateway)
-            && ![member, other].iter().any(|end| evidence.is_unreachable(&end.gateway))
+            && [member, other].iter().all(|end| reachable.contains(&end.gateway))
     });
     let findings = one_sided.map(|(member, other)| {
         let text = format!(
@@ -322,7 +325,9 @@ fn dials(evidence: &Evidence, refused: bool) -> Outcome {
         let dials = report.daemon.troubles.dials.iter().filter(move |dial| dial.refused == refused);
         dials.filter_map(move |dial| Some((report, dial.gateway.as_ref()?, dial)))
     });
-    let failed = failed.filter(|(_, gateway, _)| is_expected(evidence, gateway));
+    let members = evidence.members();
+    let failed = failed
+        .filter(|(_, gateway, _)| members.get(gateway).is_some_and(|member| is_expected(member)));
     let failed = failed.filter(|(report, gateway, _)| !was_linked(report, gateway));
     let findings = failed.map(|(report, gateway, dial)| {
         let (from, at, why) = (&report.core.gateway, &dial.endpoint, human::reason(&dial.reason));
@@ -338,9 +343,8 @@ fn dials(evidence: &Evidence, refused: bool) -> Outcome {
 
 /// Returns true if other gateways should be able to link with this one: not if it has left, or died
 /// so long ago that its adverts have expired.
-fn is_expected(evidence: &Evidence, gateway: &GatewayId) -> bool {
-    let member = evidence.members().get(gateway).copied();
-    member.is_some_and(|member| accepts_frames(member) || member.state.is_none())
+fn is_expected(member: &MemberView) -> bool {
+    accepts_frames(member) || member.state.is_none()
 }
 
 /// Returns true if the report lists a link with this gateway that is up or was recently. LINK-001
@@ -350,7 +354,7 @@ fn was_linked(report: &Report, gateway: &GatewayId) -> bool {
 }
 
 fn missing(evidence: &Evidence) -> Outcome {
-    let closed = evidence.closed_gateways();
+    let (closed, reports) = (evidence.closed_gateways(), evidence.by_gateway());
     let mut findings = Vec::new();
     for report in evidence.reports() {
         let core = &report.core;
@@ -360,7 +364,7 @@ fn missing(evidence: &Evidence) -> Outcome {
             let tried = dialled.clone().any(|dial| dial.gateway.as_ref() == Some(&member.gateway));
             if !was_linked(report, &member.gateway)
                 && !tried
-                && wants(evidence, &closed, report, member)
+                && wants(&reports, &closed, report, member)
             {
                 let (gateway, other) = order(&core.gateway, &member.gateway);
                 findings.push(Finding::warning(format!(
@@ -379,7 +383,7 @@ fn order<'a>(gateway: &'a GatewayId, other: &'a GatewayId) -> (&'a GatewayId, &'
 /// Returns true if one of the two gateways dials the other. Gateways of other regions do not dial
 /// those in `closed`.
 fn wants(
-    evidence: &Evidence,
+    reports: &BTreeMap<&GatewayId, &Report>,
     closed: &BTreeSet<&GatewayId>,
     report: &Report,
     member: &MemberView,
@@ -389,7 +393,7 @@ fn wants(
         let listed = peers.is_none_or(|peers| peers.contains(region));
         report.core.region == *region || (listed && !closed.contains(other))
     };
-    let (us, theirs) = (&report.core, evidence.report_of(&member.gateway));
+    let (us, theirs) = (&report.core, reports.get(&member.gateway));
     dials(report, &member.gateway, &member.region)
         || theirs.is_some_and(|other| dials(other, &us.gateway, &us.region))
 }

@@ -1,6 +1,6 @@
 //! Checks of the fabric's members and their states.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{DialFacts, Fault, Report};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
@@ -144,9 +144,12 @@ fn unheard(evidence: &Evidence) -> Outcome {
 }
 
 fn unknown_to_gossip(evidence: &Evidence) -> Outcome {
-    let missed = evidence.reports().flat_map(|report| {
+    // Hubs do not gossip with spokes.
+    let reports = evidence.reports().filter(|report| !evidence.is_spoke(&report.core.region));
+    let missed = reports.flat_map(|report| {
         let core = &report.core;
         let others = core.gateways.iter().filter(|member| member.gateway != core.gateway);
+        let others = others.filter(|member| !evidence.is_spoke(&member.region));
         let missed = others
             .filter(|member| accepts_frames(member) && member.route.is_some() && !member.gossip);
         missed.map(move |member| (core, member))
@@ -160,26 +163,25 @@ fn unknown_to_gossip(evidence: &Evidence) -> Outcome {
 fn out_of_reach(evidence: &Evidence) -> Outcome {
     let lost = evidence.reports().flat_map(|report| {
         let core = &report.core;
-        let reached = move |member: &&MemberView| {
-            core.regions.iter().any(|region| {
-                region.region == member.region && (region.ours || region.route.is_some())
-            })
-        };
+        let reached = core.regions.iter().filter(|view| view.ours || view.route.is_some());
+        let reached: BTreeSet<&RegionId> = reached.map(|view| &view.region).collect();
         let others = core.gateways.iter().filter(|member| member.gateway != core.gateway);
         let lost = others.filter(|member| accepts_frames(member) && member.route.is_none());
-        lost.filter(reached).map(move |member| (core, member))
+        lost.filter(move |member| reached.contains(&member.region))
+            .map(move |member| (core, member))
     });
     let mut missing: BTreeMap<&GatewayId, Vec<&GatewayId>> = BTreeMap::new();
     for (core, member) in lost {
         missing.entry(&member.gateway).or_default().push(&core.gateway);
     }
+    let reachable = evidence.reachable_gateways();
     let findings = missing.into_iter().map(|(gateway, without)| {
         let failed = failed_dial(evidence, gateway);
         let why = because(failed);
-        let finding = if evidence.is_unreachable(gateway) {
-            Finding::problem(format!("no gateway can reach {gateway}{why}"))
-        } else {
+        let finding = if reachable.contains(gateway) {
             Finding::warning(format!("{} cannot reach {gateway}{why}", human::list(without)))
+        } else {
+            Finding::problem(format!("no gateway can reach {gateway}{why}"))
         };
         finding.next(advice_for_lost(evidence, gateway))
     });
@@ -281,9 +283,10 @@ fn no_seeds(evidence: &Evidence) -> Outcome {
     });
     let closed = evidence.closed_regions();
     let names = evidence.region_names();
-    // A region needs no seeds if it can dial none of the others.
+    // A region needs no seeds if it can dial none of the others. Spokes dial their hubs.
     let needs_seeds = |region: &RegionId| {
-        names.len() == 1 || names.iter().any(|other| *other != region && !closed.contains(other))
+        let is_dialled = |other: &RegionId| !closed.contains(other) && !evidence.is_spoke(other);
+        names.len() == 1 || names.iter().any(|other| *other != region && is_dialled(other))
     };
     let findings = without
         .filter(|(region, _)| needs_seeds(region))

@@ -371,7 +371,8 @@ pub(super) fn unknown_regions(
     let named = reported(evidence).flat_map(|(report, settings)| {
         of(settings).into_iter().map(move |region| (report, region))
     });
-    let unknown = named.filter(|(_, region)| !known.contains(region));
+    let unknown =
+        named.filter(|(_, region)| !known.contains(region) && !evidence.is_hidden(region));
     let findings = unknown.map(|(report, region)| {
         let hint = did_you_mean(region.as_str(), known.iter().map(|known| known.as_str()));
         let gateway = &report.core.gateway;
@@ -394,7 +395,9 @@ fn policy_regions(evidence: &Evidence) -> Outcome {
                 .chain(&rule.to)
                 .map(|region| (format!("the policy rule {}", rule.name), region))
         });
-        for (place, region) in named.filter(|(_, region)| !known.contains(region)) {
+        for (place, region) in
+            named.filter(|(_, region)| !known.contains(region) && !evidence.is_hidden(region))
+        {
             let hint = did_you_mean(region.as_str(), known.iter().map(|known| known.as_str()));
             let text =
                 format!("{place} at {gateway} names region {region}, which is unknown{hint}");
@@ -424,14 +427,20 @@ fn policies(evidence: &Evidence) -> Outcome {
 }
 
 fn no_dialler(evidence: &Evidence) -> Outcome {
+    let mut gateways: BTreeMap<&RegionId, Vec<&Settings>> = BTreeMap::new();
+    for (report, settings) in reported(evidence) {
+        gateways.entry(&report.core.region).or_default().push(settings);
+    }
     let dials = |region: &RegionId, other: &RegionId| {
-        let mut peers = reported(evidence).filter(|(report, _)| report.core.region == *region);
-        peers.any(|(_, settings)| settings.peers.as_ref().is_none_or(|peers| peers.contains(other)))
+        let mut all = gateways.get(region).into_iter().flatten();
+        all.any(|settings| settings.peers.as_ref().is_none_or(|peers| peers.contains(other)))
     };
-    let regions: BTreeSet<_> = reported(evidence).map(|(report, _)| &report.core.region).collect();
+    let regions: Vec<&RegionId> = gateways.keys().copied().collect();
+    let hubs: Vec<_> = regions.iter().copied().filter(|name| !evidence.is_spoke(name)).collect();
     let mut findings = Vec::new();
     for region in &regions {
-        for other in regions.iter().filter(|other| *other > region) {
+        let others = if evidence.is_spoke(region) { &hubs } else { &regions };
+        for other in others.iter().filter(|other| *other > region) {
             if !dials(region, other) && !dials(other, region) {
                 let text = format!(
                     "regions {region} and {other} never link, because neither has the other in [link] peers"

@@ -1,11 +1,12 @@
 //! Checks of the number of regions and gateways, and of whether the gateways agree about them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_admin::usable_gateways;
 use antiphon_core::{GatewayId, GatewayState, RegionId};
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames};
-use crate::{output::human, resource::regions};
+use crate::output::human;
 
 /// Most versions by which an advert may be outdated without a warning. Each change of an advert
 /// increments its version and reaches all gateways within seconds, and the reports are not taken at
@@ -91,15 +92,10 @@ fn expected_gateways(evidence: &Evidence) -> Outcome {
     let Some(expected) = evidence.expect_gateways else {
         return Outcome::inapplicable("needs --expect-gateways N").independent();
     };
-    let members = evidence.members();
-    let there = members.values().filter(|member| {
-        accepts_frames(member)
-            && (evidence.report_of(&member.gateway).is_some()
-                || evidence.reports().any(|report| {
-                    let of = |known: &&antiphon_core::MemberView| known.gateway == member.gateway;
-                    report.core.gateways.iter().find(of).is_some_and(|known| known.route.is_some())
-                }))
-    });
+    let (members, reachable) = (evidence.members(), evidence.reachable_gateways());
+    let there = members
+        .values()
+        .filter(|member| accepts_frames(member) && reachable.contains(&member.gateway));
     expected_count(there.count() as u64, expected, "gateway")
 }
 
@@ -114,56 +110,74 @@ fn expected_count(found: u64, expected: u64, what: &str) -> Outcome {
     Outcome::of(finding, human::count(found, what)).independent()
 }
 
-/// Returns the highest number of working gateways that any report shows for a region.
-fn usable(evidence: &Evidence, region: &RegionId) -> u64 {
-    evidence.reports().map(|report| regions::usable(&report.core, region)).max().unwrap_or_default()
+/// Returns the highest number of working gateways that any report shows for each region.
+fn usable(evidence: &Evidence) -> BTreeMap<&RegionId, u64> {
+    let mut most: BTreeMap<_, u64> =
+        evidence.region_names().into_iter().map(|region| (region, 0)).collect();
+    for report in evidence.reports() {
+        let mut counts: BTreeMap<&RegionId, u64> = BTreeMap::new();
+        for member in usable_gateways(&report.core) {
+            *counts.entry(&member.region).or_default() += 1;
+        }
+        for (region, count) in counts {
+            most.entry(region).and_modify(|most| *most = count.max(*most));
+        }
+    }
+    most
 }
 
-/// Returns true if exactly one gateway of a region works. MEMB-012 reports this.
-pub(super) fn is_single(evidence: &Evidence, region: &RegionId) -> bool {
-    usable(evidence, region) == 1
-}
-
-/// Returns true if no gateway of the region with this name works. MEMB-013 reports this.
-pub(super) fn is_cut_off(evidence: &Evidence, name: &str) -> bool {
-    let names = evidence.region_names();
-    names.iter().any(|region| region.as_str() == name && usable(evidence, region) == 0)
+/// Returns the regions in which exactly this number of gateways works. MEMB-012 reports those with
+/// one, and MEMB-013 those with none.
+pub(super) fn with_working(evidence: &Evidence, gateways: u64) -> BTreeSet<&str> {
+    let regions = usable(evidence).into_iter().filter(|(_, count)| *count == gateways);
+    regions.map(|(region, _)| region.as_str()).collect()
 }
 
 fn single(evidence: &Evidence) -> Outcome {
-    let names = evidence.region_names();
-    let single = names.iter().filter(|region| is_single(evidence, region));
-    let findings = single
+    let findings = with_working(evidence, 1)
+        .into_iter()
         .map(|region| Finding::warning(format!("region {region} has a single working gateway")));
-    let (none, some): (Vec<&RegionId>, Vec<&RegionId>) =
-        names.iter().copied().partition(|region| usable(evidence, region) == 0);
+    let none = with_working(evidence, 0);
+    let some = evidence.region_names().len() - none.len();
     let none =
         coverage::regions(none).map(|names| format!("no gateway works in {names}: see MEMB-013"));
-    Outcome::of(findings, human::count(some.len() as u64, "region")).lacking(none).independent()
+    Outcome::of(findings, human::count(some as u64, "region")).lacking(none).independent()
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {
-    let names = evidence.region_names();
-    let none = names.iter().filter(|region| usable(evidence, region) == 0);
-    let findings =
-        none.map(|region| Finding::problem(format!("region {region} has no working gateway")));
-    Outcome::of(findings, human::count(names.len() as u64, "region")).independent()
+    let findings = with_working(evidence, 0)
+        .into_iter()
+        .map(|region| Finding::problem(format!("region {region} has no working gateway")));
+    Outcome::of(findings, human::count(evidence.region_names().len() as u64, "region"))
+        .independent()
 }
 
 fn same_view(evidence: &Evidence) -> Outcome {
     if evidence.asked.len() < 2 {
         return Outcome::inapplicable("a single gateway was asked");
     }
-    let all: BTreeSet<&GatewayId> = evidence
-        .members()
-        .into_iter()
-        .filter(|(_, member)| accepts_frames(member))
-        .map(|(name, _)| name)
-        .collect();
+    let members = evidence.members().into_values().filter(|member| accepts_frames(member));
+    let mut of_spokes: BTreeMap<&RegionId, Vec<&GatewayId>> = BTreeMap::new();
+    let (mut all, mut of_hubs) = (Vec::new(), Vec::new());
+    for member in members {
+        all.push(&member.gateway);
+        if evidence.is_spoke(&member.region) {
+            of_spokes.entry(&member.region).or_default().push(&member.gateway);
+        } else {
+            of_hubs.push(&member.gateway);
+        }
+    }
     let findings = evidence.reports().filter_map(|report| {
         let known: BTreeSet<&GatewayId> =
             report.core.gateways.iter().map(|member| &member.gateway).collect();
-        let missing: Vec<_> = all.difference(&known).collect();
+        let region = &report.core.region;
+        let (common, siblings) = if evidence.is_spoke(region) {
+            (&of_hubs, of_spokes.get(region))
+        } else {
+            (&all, None)
+        };
+        let expected = common.iter().chain(siblings.into_iter().flatten()).copied();
+        let missing: Vec<_> = expected.filter(|name| !known.contains(name)).collect();
         (!missing.is_empty()).then(|| {
             let missing = human::list(missing);
             Finding::warning(format!(
@@ -179,11 +193,14 @@ fn stale_adverts(evidence: &Evidence) -> Outcome {
     if evidence.asked.len() < 2 {
         return Outcome::inapplicable("a single gateway was asked");
     }
+    let own = evidence.by_gateway().into_iter().filter_map(|(gateway, report)| {
+        let member = report.core.gateways.iter().find(|member| member.gateway == *gateway)?;
+        Some((gateway, member.advert?))
+    });
+    let own = &own.collect::<BTreeMap<_, _>>();
     let findings = evidence.reports().flat_map(|report| {
         report.core.gateways.iter().filter_map(move |member| {
-            let own = evidence.report_of(&member.gateway)?;
-            let newest = own.core.gateways.iter().find(|known| known.gateway == member.gateway)?;
-            let (held, newest) = (member.advert?, newest.advert?);
+            let (held, newest) = (member.advert?, own.get(&member.gateway)?);
             let old_life = held.incarnation < newest.incarnation;
             let behind = held.incarnation == newest.incarnation
                 && newest.version.saturating_sub(held.version) > VERSIONS_BEHIND_MAX;

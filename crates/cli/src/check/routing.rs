@@ -105,9 +105,10 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn reach(evidence: &Evidence) -> Outcome {
+    let working = evidence.working_regions();
     let lost = evidence.faults().filter_map(|(report, fault)| {
         let Fault::NoRoute(region) = fault else { return None };
-        evidence.has_working_gateway(region.region.as_str()).then_some((report, region))
+        working.contains(region.region.as_str()).then_some((report, region))
     });
     let closed = evidence.closed_regions();
     let observing = observing_transit(evidence, &closed);
@@ -182,8 +183,9 @@ fn second_way(evidence: &Evidence) -> Outcome {
     // Skips regions with a single working gateway that is the next hop itself. Any other route
     // would lead through that gateway too, and whether it counts as a backup depends on round trips
     // only.
+    let single = quorum::with_working(evidence, 1);
     let only = only.filter(|(_, region, route)| {
-        !(quorum::is_single(evidence, &region.region) && route.next_hops == route.ends)
+        !(single.contains(region.region.as_str()) && route.next_hops == route.ends)
     });
     let findings = only.map(|(report, region, route)| {
         let (us, them) = (&report.core.gateway, &region.region);
@@ -218,26 +220,25 @@ fn detour(evidence: &Evidence) -> Outcome {
     let transit: BTreeMap<&RegionId, bool> = evidence
         .reports()
         .flat_map(|report| report.core.regions.iter().map(|view| (&view.region, view.transit)))
+        .filter(|(region, _)| !evidence.is_spoke(region))
         .collect();
     let (regions, closed) = (evidence.region_names(), evidence.closed_regions());
     if regions.len() < 3 {
         return Outcome::inapplicable("there is no third region that could help").independent();
     }
+    let carriers: Vec<_> = regions.into_iter().filter(|name| !evidence.is_spoke(name)).collect();
     // A region that cannot be dialled has no link with a third one of this kind.
     let has_third = |region: &RegionId, other: &RegionId| {
         let needs_open = closed.contains(region) || closed.contains(other);
-        let mut third = regions.iter().filter(|third| **third != region && **third != other);
+        let mut third = carriers.iter().filter(|third| **third != region && **third != other);
         third.any(|third| !needs_open || !closed.contains(third))
     };
     let pairs = linked.iter().filter(|(region, other)| region < other && has_third(region, other));
-    let alone = pairs.filter(|(region, other)| {
-        let rest: Pairs<'_> = linked
-            .iter()
-            .copied()
-            .filter(|pair| *pair != (*region, *other) && *pair != (*other, *region))
-            .collect();
-        !connected(region, other, &rest, &transit)
-    });
+    let mut neighbours: BTreeMap<&RegionId, Vec<&RegionId>> = BTreeMap::new();
+    for (region, other) in &linked {
+        neighbours.entry(region).or_default().push(other);
+    }
+    let alone = pairs.filter(|(region, other)| !has_detour(region, other, &neighbours, &transit));
     let findings = alone.map(|(region, other)| {
         Finding::warning(format!(
             "no third region would carry the traffic between {region} and {other} if their links failed"
@@ -249,18 +250,21 @@ fn detour(evidence: &Evidence) -> Outcome {
     )
 }
 
-/// Returns true if `to` can be reached from `from` over these pairs, through regions that allow
-/// transit.
-fn connected(
+/// Returns true if `to` can be reached from `from` without their direct links, through regions that
+/// allow transit.
+fn has_detour(
     from: &RegionId,
     to: &RegionId,
-    pairs: &Pairs<'_>,
+    neighbours: &BTreeMap<&RegionId, Vec<&RegionId>>,
     transit: &BTreeMap<&RegionId, bool>,
 ) -> bool {
     let mut seen = BTreeSet::from([from]);
     let mut next = vec![from];
     while let Some(here) = next.pop() {
-        for (_, there) in pairs.iter().filter(|(from, _)| *from == here) {
+        for there in neighbours.get(here).into_iter().flatten() {
+            if *there == to && here == from {
+                continue;
+            }
             if *there == to {
                 return true;
             }

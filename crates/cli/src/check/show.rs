@@ -1,5 +1,7 @@
 //! Output of `antiphon check` for people.
 
+mod brief;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::Severity;
@@ -8,11 +10,14 @@ use super::{Advice, Answer, Finding, State, facts::Pair, order};
 use crate::output::{
     human, render,
     screen::Screen,
+    summary::{Detail, shorten_lists},
     table::{Cell, Column, Table, Tone},
 };
 
 /// The most codes in one line about checks without a result.
 const CODES_MAX: usize = 12;
+/// The most findings of one check in the short form of a summary.
+const SHORT_FINDINGS_MAX: usize = 3;
 
 /// The results of all checks, with the fabric and gateway that they are about.
 #[derive(Clone, Debug)]
@@ -33,6 +38,8 @@ pub struct Checked {
     pub pairs: Vec<Pair>,
     /// Results of the checks.
     pub answers: Vec<Answer>,
+    /// The amount of detail for people.
+    pub detail: Detail,
 }
 
 impl Checked {
@@ -75,11 +82,13 @@ impl Checked {
     }
 
     /// Returns the results of all checks as a table, with advice for each fault, and the summary.
-    /// Faults come first.
+    /// Faults come first. The table of a large fabric has only the faults.
     #[must_use]
     pub fn table(&self, screen: Screen) -> String {
-        let columns = vec![Column::words("CHECK"), Column::words("STATE"), Column::words("RESULT")];
-        let mut table = Table::new(columns);
+        if self.detail == Detail::Summary {
+            return brief::table(self, screen);
+        }
+        let mut table = Table::new(columns());
         let others = self.answers.iter().filter(|answer| answer.outcome.findings.is_empty());
         table.rows = self.faults().into_iter().chain(others).flat_map(rows).collect();
         format!("{}\n{}", render::table(&table, screen), self.summary())
@@ -90,11 +99,25 @@ impl Checked {
     pub fn short(&self) -> String {
         let mut text = String::new();
         for answer in self.faults() {
-            for finding in &answer.outcome.findings {
-                let (code, next) = (answer.check.code, next_of(answer, finding));
-                let state = state_of(finding.severity).label();
-                let line = Cell::from(format!("{code} {state}: {} -> {next}", finding.text));
+            let (code, all) = (answer.check.code, &answer.outcome.findings);
+            let listed = match self.detail {
+                Detail::Whole => all.len(),
+                Detail::Summary => SHORT_FINDINGS_MAX,
+            };
+            for finding in all.iter().take(listed) {
+                let (state, next) = (state_of(finding.severity).label(), next_of(answer, finding));
+                let found = match self.detail {
+                    Detail::Whole => finding.text.clone(),
+                    Detail::Summary => shorten_lists(&finding.text),
+                };
+                let line = Cell::from(format!("{code} {state}: {found} -> {next}"));
                 text += &format!("{}\n", line.text);
+            }
+            if let Some(next) = all.get(listed) {
+                let (state, more) = (state_of(next.severity).label(), all.len() - listed);
+                text += &format!(
+                    "{code} {state}: {more} more of this kind -> antiphon check -o wide\n"
+                );
             }
         }
         text + &self.unknown() + &self.summary()
@@ -120,6 +143,10 @@ impl Checked {
         };
         reasons.iter().map(line).collect()
     }
+}
+
+fn columns() -> Vec<Column> {
+    vec![Column::words("CHECK"), Column::words("STATE"), Column::words("RESULT")]
 }
 
 /// Returns the advice of the finding, or else that of the check.

@@ -12,6 +12,8 @@ pub mod topology;
 pub mod trace;
 mod watch;
 
+use std::collections::BTreeMap;
+
 use antiphon_admin::Report;
 use anyhow::anyhow;
 use serde_json::{Map, Value};
@@ -25,6 +27,7 @@ use crate::{
         human,
         pick::PickArgs,
         screen::{Screen, message},
+        summary::{Detail, names},
         table::{Column, Table},
     },
     resource::{Resource, document::AllGateways},
@@ -70,7 +73,7 @@ pub enum ReportFormat {
     #[default]
     #[value(alias = "text")]
     Table,
-    /// Tables with all columns, of any width
+    /// Tables with all rows and columns, of any width
     Wide,
     /// JSON for programs
     Json,
@@ -128,16 +131,37 @@ async fn once(resource: &Resource, args: &ReadArgs, lines: Lines) -> Result<Exit
             Lines::Indented => format.show(&document)?,
             Lines::One => format.show_next(&document)?,
         }
+    } else if args.output == ReportFormat::Table
+        && args.pick.is_empty()
+        && let Some(brief) = resource.brief(&view)
+    {
+        show_summary(brief)?;
     } else {
         args.output.screen().show_tables(&tables(resource, &view, &args.pick)?)?;
     }
     Ok(if print_unanswered(&view) { exit.max(Exit::Problem) } else { exit })
 }
 
+/// Prints the table that summarises a large fabric, and how to see all of it.
+fn show_summary(table: Table) -> Result<(), Failure> {
+    Screen::detect().show_tables(&[table])?;
+    message("-o wide lists everything");
+    Ok(())
+}
+
 /// Prints which gateways did not answer. Returns true if there are any.
 pub(super) fn print_unanswered(view: &View) -> bool {
+    let mut by_reason: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for silent in &view.silent {
-        message(format_args!("{} of {}: {}", silent.gateway, silent.region, silent.reason));
+        match view.detail() {
+            Detail::Whole => {
+                message(format_args!("{} of {}: {}", silent.gateway, silent.region, silent.reason));
+            }
+            Detail::Summary => by_reason.entry(&silent.reason).or_default().push(&silent.gateway),
+        }
+    }
+    for (reason, gateways) in by_reason {
+        message(format_args!("{}: {reason}", names(gateways).unwrap_or_default()));
     }
     !view.silent.is_empty()
 }

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 pub(super) use self::links::Frames;
 use crate::{
     drawing::{LinkState, Mark, Topology},
-    resource::finding::{Finding, findings},
+    output::summary::Detail,
+    resource::finding::{Finding, brief_findings, findings},
     source::view::View,
 };
 
@@ -89,7 +90,9 @@ impl Fabric {
     /// from the earlier counts in `before`.
     pub(super) fn new(now: &View, before: &Frames) -> Self {
         let topology = Topology::new(now.reports().map(|report| &report.core));
-        let by_name = |name: &GatewayId| now.reports().find(|report| report.core.gateway == *name);
+        let reports: BTreeMap<&GatewayId, &Report> =
+            now.reports().map(|report| (&report.core.gateway, report)).collect();
+        let detail = now.detail();
         let first = now.reports.first();
         let members = first.map(|report| report.core.gateways.as_slice()).unwrap_or_default();
         let regions = topology.regions.iter().map(|region| {
@@ -100,7 +103,10 @@ impl Fabric {
                 let member = members.iter().find(|member| member.gateway == drawn.name);
                 let silent = now.silent.iter().find(|silent| silent.gateway == drawn.name);
                 let silent = silent.map(|silent| silent.reason.clone());
-                Gateway { silent, ..gateway(drawn, by_name(&drawn.name), member) }
+                Gateway {
+                    silent,
+                    ..gateway(drawn, reports.get(&drawn.name).copied(), member, detail)
+                }
             });
             Region {
                 name: region.name.clone(),
@@ -116,6 +122,21 @@ impl Fabric {
             alarms: alarms(now, |_| true),
             name: topology.fabric,
         }
+    }
+
+    /// Returns true if the pages count what is healthy, instead of listing it.
+    pub(super) fn is_large(&self) -> bool {
+        Detail::of(self.regions.len()) == Detail::Summary
+    }
+
+    /// Returns the links by their regions, which are ordered by name.
+    pub(super) fn bundles(&self) -> BTreeMap<[&RegionId; 2], Vec<&Link>> {
+        let mut bundles: BTreeMap<_, Vec<&Link>> = BTreeMap::new();
+        for link in &self.links {
+            let [region, other] = link.regions.each_ref();
+            bundles.entry([region.min(other), region.max(other)]).or_default().push(link);
+        }
+        bundles
     }
 
     /// Returns all links between two regions, or within one.
@@ -168,7 +189,12 @@ fn gateway(
     drawn: &crate::drawing::Gateway,
     report: Option<&Report>,
     member: Option<&MemberView>,
+    detail: Detail,
 ) -> Gateway {
+    let findings = match detail {
+        Detail::Whole => findings,
+        Detail::Summary => brief_findings,
+    };
     let findings = report.map(findings).unwrap_or_default().into_iter();
     let stamp = member.and_then(|member| member.advert);
     let version = report.map(|report| report.daemon.version.clone());

@@ -6,6 +6,7 @@ mod health;
 mod messages;
 mod nodes;
 mod panel;
+mod regions;
 mod requests;
 mod table;
 mod timeline;

@@ -59,6 +59,8 @@ pub(super) struct Poller {
     pub(super) requests: Arc<CachedAnswer<Requests>>,
     pub(super) absent_nodes: Arc<CachedAnswer<FabricNodes>>,
     pub(super) checked: Arc<CachedAnswer<Checked>>,
+    /// The id of the request whose details were shown last, and the cache for them.
+    request: Mutex<(String, Arc<CachedAnswer<Requests>>)>,
     now: watch::Sender<Arc<Now>>,
     history: Mutex<History>,
 }
@@ -94,6 +96,7 @@ impl Poller {
             requests: Arc::default(),
             absent_nodes: Arc::default(),
             checked: Arc::default(),
+            request: Mutex::default(),
             now: watch::Sender::new(now),
             history: Mutex::new(history),
         })
@@ -106,6 +109,15 @@ impl Poller {
     /// Returns a receiver that is notified of new data.
     pub(super) fn subscribe(&self) -> watch::Receiver<Arc<Now>> {
         self.now.subscribe()
+    }
+
+    /// Returns the cache for the records of one request.
+    pub(super) fn request(&self, id: &str) -> Arc<CachedAnswer<Requests>> {
+        let mut last = self.request.lock().unwrap_or_else(PoisonError::into_inner);
+        if last.0 != id {
+            *last = (id.to_owned(), Arc::default());
+        }
+        Arc::clone(&last.1)
     }
 
     pub(super) fn history(&self) -> MutexGuard<'_, History> {
@@ -187,7 +199,7 @@ impl Poller {
                 let latest = self.now().fabric.at.saturating_add(AHEAD_MAX);
                 self.history().add(&answers, latest);
             }
-            sleep(PERIOD_OF_ALL.max(begun.elapsed() * REST)).await;
+            sleep(now.view.period(PERIOD_OF_ALL).max(begun.elapsed() * REST)).await;
         }
     }
 
@@ -243,7 +255,8 @@ impl All {
                 Ok((took, answer)) => (took, answer.map_err(|failure| failure.to_string())),
                 Err(error) => (Duration::ZERO, Err(stopped(&error))),
             };
-            self.next = Some(Instant::now() + PERIOD_OF_ALL.max(took * REST));
+            let period = poller.now().view.period(PERIOD_OF_ALL);
+            self.next = Some(Instant::now() + period.max(took * REST));
             // If the whole poll failed, all other gateways count as silent.
             let (reports, silent) = answer.unwrap_or_else(|why| {
                 let silent = others(own).into_iter().map(|target| Silent::new(target, &*why));

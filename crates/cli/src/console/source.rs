@@ -18,6 +18,7 @@ use crate::{
     source::ask_others,
     source::node_changes::NodeChanges,
     source::nodes::{self, FabricNodes},
+    source::spokes::hide_other_spokes,
     source::view::{Scope, View},
 };
 
@@ -155,11 +156,15 @@ impl Live {
         own: &Report,
     ) -> Result<(Vec<Arc<Report>>, Vec<Silent>), Failure> {
         let asked = self.gateway().await?;
-        ask_others(&asked, own, |asked, target| async move {
-            let report = asked.ask(&target, &ReportQuery, PATIENCE).await?;
-            Ok(report.map(without_details).map(Arc::new))
+        let (reports, silent) = ask_others(&asked, own, |asked, target| async move {
+            Ok(asked.ask(&target, &ReportQuery, PATIENCE).await?.map(without_details))
         })
-        .await
+        .await?;
+        let reports = reports.into_iter().map(|mut report| {
+            hide_other_spokes(&own.core, &mut report);
+            Arc::new(report)
+        });
+        Ok((reports.collect(), silent))
     }
 
     /// Returns the changes of nodes since the last call, by gateway.

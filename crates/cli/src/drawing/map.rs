@@ -4,6 +4,7 @@
 //! Positions depend only on names, so that nothing moves while states and numbers change. Each
 //! state has a colour and a shape.
 
+mod condense;
 mod labels;
 mod layout;
 mod shape;

@@ -25,9 +25,10 @@ svg { background: var(--paper); }
 /// Returns the topology as an SVG document. It follows the viewer's setting for light or dark mode.
 #[must_use]
 pub fn svg(topology: &Topology) -> String {
-    let map = map_of(topology);
+    let map = map_of(topology).condensed();
     let bundles = topology.bundles();
-    let beside = map.is_crowded().then(|| matrix::size(topology));
+    let is_whole = map.regions.len() == topology.regions.len();
+    let beside = (is_whole && map.is_crowded()).then(|| matrix::size(topology));
     let (map_width, map_height) = map.size();
     let (wide, high) = beside.unwrap_or_default();
     let width = (map_width + if beside.is_some() { GAP + wide + GAP } else { 0.0 }).max(WIDTH_MIN);

@@ -109,6 +109,11 @@ impl PickArgs {
         self.region.as_deref()
     }
 
+    /// Returns true if the user neither filters nor sorts.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.filters().is_empty() && self.sort.is_none()
+    }
+
     fn filters(&self) -> Vec<Filter> {
         let short = [("region", &self.region), ("state", &self.state)];
         let short = short.into_iter().filter_map(|(column, wanted)| {

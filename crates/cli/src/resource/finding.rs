@@ -1,6 +1,7 @@
 //! Findings: faults in words, as `status`, `check` and the console show them.
 
 mod advice;
+mod brief;
 
 use antiphon_admin::{Fault, LineFault, Report, Severity, UnappliedConfig, Use};
 use antiphon_core::Alarm;
@@ -8,6 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::advice::Advice;
+pub(crate) use self::brief::brief_findings;
 use super::certificates::{name, purposes};
 use crate::{Exit, output::human};
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::{document::Header, region_route_cells};
 use crate::output::{
-    human,
+    human, summary,
     table::{Cell, Column, Table, Tone},
 };
 
@@ -25,6 +25,13 @@ pub fn rows(snapshot: &Snapshot) -> Table {
     let mut table = Table::new(columns).or_say("no regions are known");
     table.rows = snapshot.regions.iter().map(|region| row(region, snapshot)).collect();
     table
+}
+
+/// Returns the rows of our region and of those with a fault, and one row for all others.
+pub(super) fn brief(snapshot: &Snapshot) -> Table {
+    let is_ours = |cell: &Cell| cell.text == snapshot.region.as_str();
+    let is_listed = |row: &[Cell]| summary::has_fault(row) || row.first().is_some_and(is_ours);
+    summary::shorten_cells(summary::fold(rows(snapshot), "region", is_listed))
 }
 
 fn row(region: &RegionView, snapshot: &Snapshot) -> Vec<Cell> {

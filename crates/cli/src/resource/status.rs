@@ -2,7 +2,7 @@
 
 mod document;
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::{Daemon, EnrolmentFacts, Report, Severity, Use};
 use antiphon_core::{BrokerView, Priority, QueueView, Snapshot};
@@ -12,20 +12,31 @@ use serde::Serialize;
 pub use self::document::{Document, document};
 use super::{
     Total, certificates, drops,
-    finding::{Finding, findings},
+    finding::{Finding, brief_findings, findings},
     links, millis, observe,
 };
 use crate::{
     output::{
         human,
+        summary::{self, Detail},
         table::{Cell, Column, Table, Tone},
     },
     source::view::View,
 };
 
+/// The most gateways with the same fault that have a row each in a summary.
+const ALIKE_MAX: usize = 3;
+/// The position of the verdict in a gateway's row.
+const VERDICT: usize = 7;
+
 /// Returns one line for each topic. The verdict comes last and has one line for each finding.
 #[must_use]
 pub fn rows(report: &Report) -> Table {
+    rows_with(report, Detail::Whole)
+}
+
+/// Returns the lines of [`rows`]. A summary counts what would be long lists.
+pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
     let Report { core, daemon, .. } = report;
     let mut pairs: Vec<(&str, Cell)> = vec![
         (
@@ -37,7 +48,7 @@ pub fn rows(report: &Report) -> Table {
         ("broker", broker(&core.broker, daemon)),
         ("links", links_line(core)),
         ("regions", regions_line(core)),
-        ("waiting", waiting(core).into()),
+        ("waiting", waiting(core, detail).into()),
     ];
     pairs.extend(observe::summary(report).map(|summary| ("observed", summary.into())));
     let certificates = certificates::lines(report).into_iter();
@@ -48,7 +59,10 @@ pub fn rows(report: &Report) -> Table {
     );
     pairs.extend([("messages", messages(core).into()), ("drops", drops_line(report).into())]);
     pairs.extend(refused(daemon).map(|line| ("refused", line)));
-    pairs.extend(verdict(&findings(report)));
+    pairs.extend(verdict(&match detail {
+        Detail::Whole => findings(report),
+        Detail::Summary => brief_findings(report),
+    }));
     Table::pairs(pairs)
 }
 
@@ -79,6 +93,26 @@ pub fn summary(view: &View) -> Table {
         row
     }));
     table
+}
+
+/// Returns the table of [`summary`](fn@summary) with one row for all good gateways, and one for many with the same
+/// verdict.
+pub(crate) fn brief_summary(view: &View) -> Table {
+    let mut table = summary::shorten_cells(summary(view));
+    let mut alike: BTreeMap<String, Vec<Vec<Cell>>> = BTreeMap::new();
+    for row in table.rows.extract_if(.., |row| summary::has_fault(row)) {
+        let verdict = row.get(VERDICT).map(|cell| cell.text.clone());
+        alike.entry(verdict.unwrap_or_default()).or_default().push(row);
+    }
+    for rows in alike.into_values() {
+        if rows.len() <= ALIKE_MAX {
+            table.rows.extend(rows);
+            continue;
+        }
+        let first = rows.iter().flatten().next().map_or("", |cell| &cell.text);
+        table.rows.push(summary::merge(format!("{first} and {} more", rows.len() - 1), &rows));
+    }
+    summary::fold(table, "gateway", summary::has_fault)
 }
 
 fn summary_row(report: &Report) -> Vec<Cell> {
@@ -163,8 +197,8 @@ fn part_of(part: usize, whole: usize, what: &str) -> Cell {
     Cell::from(format!("{part} of {whole} {what}")).tone(tone)
 }
 
-fn waiting(core: &Snapshot) -> String {
-    let full = core.queues.iter().filter(|queue| queue.bytes > 0);
+fn waiting(core: &Snapshot, detail: Detail) -> String {
+    let mut full: Vec<&QueueView> = core.queues.iter().filter(|queue| queue.bytes > 0).collect();
     let waits = |queue: &QueueView| {
         let what = match queue.priority {
             Priority::Message => String::new(),
@@ -172,8 +206,14 @@ fn waiting(core: &Snapshot) -> String {
         };
         format!("{}{what} for {}", human::bytes(queue.bytes), queue.region)
     };
-    let queues: Vec<String> = full.map(waits).collect();
-    if queues.is_empty() { "nothing".to_owned() } else { queues.join(", ") }
+    match detail {
+        _ if full.is_empty() => "nothing".to_owned(),
+        Detail::Whole => human::list(full.into_iter().map(waits)),
+        Detail::Summary => {
+            full.sort_by_key(|queue| std::cmp::Reverse(queue.bytes));
+            summary::names(full.into_iter().map(waits)).unwrap_or_default()
+        }
+    }
 }
 
 fn renewal(enrolment: &EnrolmentFacts, at: Duration) -> Cell {

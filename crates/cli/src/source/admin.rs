@@ -4,7 +4,7 @@ mod address;
 mod silence;
 mod tls;
 
-use std::{path::Path, path::PathBuf, time::Duration};
+use std::{path::Path, path::PathBuf, sync::Arc, time::Duration};
 
 use antiphon_admin::{
     Address, AdminError, Answer, Client, PolicyOutcome, Purpose, Question, Report, TraceQuery,
@@ -17,7 +17,10 @@ use antiphon_errors::with_sources;
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use anyhow::anyhow;
 use clap::{Args, Command, FromArgMatches};
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::Semaphore,
+    time::{sleep, timeout},
+};
 
 use super::target::Target;
 use crate::{Failure, context::Context, output::text::clean_line};
@@ -26,6 +29,10 @@ pub use address::{ChoiceError, LabError};
 
 /// The time that a gateway may take to answer. A healthy one answers at once.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The most open questions on one connection. A gateway takes 32 calls on a connection, and the time
+/// that a further one waits would count against its timeout.
+pub(crate) const QUESTIONS_MAX: usize = 24;
 
 /// The environment variable that selects the gateway if the command line does not.
 const ADMIN_VARIABLE: &str = "ANTIPHON_ADMIN";
@@ -57,6 +64,8 @@ pub struct AdminArgs {
 pub struct AdminConnection {
     client: Client,
     address: Address,
+    /// The places for open questions, which all clones share.
+    questions: Arc<Semaphore>,
 }
 
 impl AdminArgs {
@@ -156,7 +165,8 @@ impl AdminArgs {
         let tls = self.tls.files();
         let connecting = Box::pin(Client::connect(address, tls.as_ref()));
         let client = in_time(address, connecting).await?;
-        Ok(AdminConnection { client, address: address.clone() })
+        let questions = Arc::new(Semaphore::new(QUESTIONS_MAX));
+        Ok(AdminConnection { client, address: address.clone(), questions })
     }
 }
 
@@ -186,6 +196,7 @@ impl AdminConnection {
         query: &Q,
         patience: Duration,
     ) -> Result<Result<Q::Reply, String>, Failure> {
+        let _place = self.questions.acquire().await.map_err(Failure::problem)?;
         let gateway = &target.gateway;
         let mut client = self.client.clone();
         let asking = client.ask(gateway, query, patience);

@@ -8,10 +8,13 @@ use antiphon_core::{
     CandidateView, DropReason, ExplainQuery, Explanation, NextStep, RegionId, RegionView,
     Rejection, Snapshot,
 };
-use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
 
-use super::{admin::AdminConnection, target::Target};
+use super::{
+    admin::{AdminConnection, QUESTIONS_MAX},
+    target::Target,
+};
 use crate::output::human;
 
 /// The regions that should get a request, by what the gateway's routes and rules show.
@@ -88,7 +91,9 @@ pub(crate) async fn unanswering(
             is_silent.then_some(target)
         });
     }
-    let silent: Vec<Target> = join_all(asking).await.into_iter().flatten().collect();
+    // The time of a question begins only when it can be sent.
+    let answers: Vec<_> = stream::iter(asking).buffer_unordered(QUESTIONS_MAX).collect().await;
+    let silent: Vec<Target> = answers.into_iter().flatten().collect();
     let missing = |region: &RegionId| {
         let Target { gateway, .. } = silent.iter().find(|target| target.region == *region)?;
         let reason =

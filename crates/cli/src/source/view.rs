@@ -5,7 +5,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use antiphon_admin::Report;
 use antiphon_core::{GatewayId, Stamp};
 
-use crate::source::archive::{Archive, Silent};
+use crate::{
+    output::summary::Detail,
+    source::archive::{Archive, Silent},
+};
+
+/// The time that each gateway of a large fabric adds to the interval between repeated questions.
+const PERIOD_OF_ONE: Duration = Duration::from_millis(100);
 
 /// The reports of one gateway or of several, and what else is known about them.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,6 +68,25 @@ impl View {
         self.reports()
             .filter(is_asked)
             .chain(self.reports().filter(move |report| !is_asked(report)))
+    }
+
+    /// Returns the amount of detail that suits the size of the fabric.
+    #[must_use]
+    pub fn detail(&self) -> Detail {
+        Detail::of(self.reports().map(|report| report.core.regions.len()).max().unwrap_or_default())
+    }
+
+    /// Returns the shortest interval between two rounds of questions to all gateways. In a large
+    /// fabric it is longer than `usual`, because all answers pass the connected gateway, and sites
+    /// may pay for each byte.
+    pub(crate) fn period(&self, usual: Duration) -> Duration {
+        let gateways = self.reports.len() + self.silent.len();
+        match self.detail() {
+            Detail::Whole => usual,
+            Detail::Summary => {
+                usual.max(PERIOD_OF_ONE * u32::try_from(gateways).unwrap_or(u32::MAX))
+            }
+        }
     }
 
     /// Returns the time of these reports, by the clock of the gateway that was queried first.

@@ -15,6 +15,7 @@ use super::{Matrix, State, Tab, keys::HELP};
 use crate::{
     output::{
         human,
+        summary::{Detail, names},
         table::{Align, Room, Table, Tone},
     },
     source::view::View,
@@ -37,10 +38,12 @@ pub fn draw(frame: &mut Frame<'_>, state: &State, colour: bool) {
     .areas(frame.area());
     frame.render_widget(Paragraph::new(headline(state, paint)), head);
     frame.render_widget(Paragraph::new(tab_line(state)), tabs);
-    match (state.matrix(), state.table()) {
-        (None, _) => frame.render_widget(Paragraph::new("waiting for the first answer"), body),
-        (Some(matrix), None) => draw_matrix(frame, body, state, &matrix, paint),
-        (Some(_), Some(table)) => draw_table(frame, body, state, &table, paint),
+    if let Some(table) = state.table() {
+        draw_table(frame, body, state, &table, paint);
+    } else if let Some(matrix) = state.matrix() {
+        draw_matrix(frame, body, state, &matrix, paint);
+    } else {
+        frame.render_widget(Paragraph::new("waiting for the first answer"), body);
     }
     frame.render_widget(Paragraph::new(foot_line(state, paint)), foot);
     if state.help {
@@ -83,7 +86,11 @@ fn headline(state: &State, paint: Paint) -> Line<'static> {
     }
     spans.extend(notices(view, paint));
     if !view.silent.is_empty() {
-        let silent = human::list(view.silent.iter().map(|gateway| &gateway.gateway));
+        let silent = view.silent.iter().map(|gateway| &gateway.gateway);
+        let silent = match view.detail() {
+            Detail::Whole => human::list(silent),
+            Detail::Summary => names(silent).unwrap_or_default(),
+        };
         spans.push(Span::styled(format!("  silent: {silent}"), paint.tone(Tone::Problem)));
     }
     Line::from(spans)
@@ -142,6 +149,8 @@ fn foot_line(state: &State, paint: Paint) -> Line<'static> {
         filter => format!("  only rows with {filter:?} (esc)"),
     };
     let matrix = match state.tab {
+        _ if state.is_summary() => "  s or /: all rows".to_owned(),
+        _ if state.is_large() => String::new(),
         Tab::Regions if state.matrix().is_some_and(|matrix| matrix.has_held()) => {
             format!("  m: {}  h: links held down, other route", state.metric.title())
         }

@@ -104,12 +104,8 @@ impl State {
 
     /// Returns the index of the last row that may be at the top.
     fn rows(&self) -> usize {
-        let rows = match self.tab {
-            Tab::Regions => self.matrix().map_or(0, |matrix| matrix.from.len()),
-            Tab::Gateways | Tab::Links | Tab::Drops => {
-                self.table().map_or(0, |table| table.rows.len())
-            }
-        };
+        let of_matrix = || self.matrix().map_or(0, |matrix| matrix.from.len());
+        let rows = self.table().map_or_else(of_matrix, |table| table.rows.len());
         rows.saturating_sub(1)
     }
 

@@ -97,6 +97,11 @@ impl Matrix {
         self.cells.values().any(|cell| cell.held)
     }
 
+    /// Returns the traffic of each pair of regions that a report lists.
+    pub(super) fn cells(&self) -> impl Iterator<Item = (&(RegionId, RegionId), &Crossing)> {
+        self.cells.iter()
+    }
+
     /// Returns the traffic from one region to another.
     #[must_use]
     pub fn cell(&self, from: &RegionId, to: &RegionId) -> Crossing {
@@ -132,7 +137,7 @@ impl Crossing {
     }
 }
 
-fn per_second(rate: f64) -> String {
+pub(super) fn per_second(rate: f64) -> String {
     if rate > 0.0 && rate < 10.0 { format!("{rate:.1}/s") } else { format!("{rate:.0}/s") }
 }
 

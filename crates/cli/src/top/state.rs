@@ -5,13 +5,14 @@ use std::time::Duration;
 use crate::{
     output::{
         pick::PickArgs,
+        summary::{self, Detail},
         table::{Column, Table},
     },
     resource::{drops, links, status},
     source::view::View,
 };
 
-use super::{Matrix, Metric};
+use super::{Matrix, Metric, regions};
 
 /// One of the pages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -92,14 +93,30 @@ impl State {
         Some(Matrix::new(self.now.as_ref()?, self.before.as_ref()))
     }
 
+    /// Returns true if the fabric is too large for the matrix.
+    pub(super) fn is_large(&self) -> bool {
+        self.now.as_ref().is_some_and(|view| view.detail() == Detail::Summary)
+    }
+
+    /// Returns true if healthy rows are only counted: in a large fabric, until the user sorts or
+    /// filters.
+    pub(super) fn is_summary(&self) -> bool {
+        self.is_large() && self.sort.is_none() && self.filter.is_empty() && self.tab != Tab::Drops
+    }
+
     /// Returns the table of the selected page, sorted and filtered. The page with the matrix has no
     /// table.
     pub(super) fn table(&self) -> Option<Table> {
         let view = self.now.as_ref()?;
+        let fold = |table, noun| {
+            if self.is_summary() { summary::fold(table, noun, summary::has_fault) } else { table }
+        };
         let mut table = match self.tab {
+            Tab::Regions if self.is_large() => fold(regions::rows(&self.matrix()?), "region"),
             Tab::Regions => return None,
+            Tab::Gateways if self.is_summary() => status::brief_summary(view),
             Tab::Gateways => status::summary(view),
-            Tab::Links => joined(view, links::rows),
+            Tab::Links => fold(joined(view, links::rows), "link end"),
             Tab::Drops => joined(view, |report| drops::rows(&report.core)),
         };
         table.rows.retain(|row| row.iter().any(|cell| cell.text.contains(&self.filter)));

@@ -9,7 +9,7 @@ mod cases;
 mod causes;
 mod closed;
 mod coverage;
-mod good;
+pub(crate) mod good;
 mod preflight;
 mod shown;
 mod trial;

@@ -12,6 +12,7 @@ mod examples;
 mod findings;
 mod golden;
 mod identity;
+mod large;
 mod lost_region;
 mod machine;
 mod manual;

@@ -36,7 +36,7 @@ fn state() -> State {
     state
 }
 
-fn screen(state: &State, width: u16, height: u16) -> String {
+pub(crate) fn screen(state: &State, width: u16, height: u16) -> String {
     let mut terminal = Terminal::new(TestBackend::new(width, height)).expect("a terminal");
     terminal.draw(|frame| draw(frame, state, true)).expect("it draws");
     let buffer = terminal.backend().buffer().clone();
@@ -47,7 +47,7 @@ fn screen(state: &State, width: u16, height: u16) -> String {
     lines.map(|line| text(line).trim_end().to_owned() + "\n").collect()
 }
 
-fn press(state: &mut State, keys: &str) -> Flow {
+pub(crate) fn press(state: &mut State, keys: &str) -> Flow {
     let mut flow = Flow::Stay;
     for letter in keys.chars() {
         let code = match letter {

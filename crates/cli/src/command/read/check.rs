@@ -26,6 +26,7 @@ use crate::{
     output::{
         Format,
         screen::{Screen, print},
+        summary::Detail,
         table::Table,
     },
     source::{admin::AdminArgs, archive::Archive},
@@ -81,9 +82,11 @@ pub struct Args {
 /// The output format of the results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 enum Output {
-    /// A table of all checks
+    /// A table of all checks; in a large fabric, only the faults
     #[default]
     Table,
+    /// A table of all checks and findings, of any width
+    Wide,
     /// One line for each problem
     Short,
     /// JSON for programs
@@ -106,6 +109,9 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     let exit = check::exit(&checked.answers, args.strict);
     match args.output {
         Output::Table => print(&checked.table(Screen::detect()))?,
+        Output::Wide => {
+            print(&Checked { detail: Detail::Whole, ..checked }.table(Screen::detect().wide()))?;
+        }
         Output::Short => print(&checked.short())?,
         Output::Json => Format::Json.show(&check::document::document(&checked))?,
         Output::Yaml => Format::Yaml.show(&check::document::document(&checked))?,
@@ -233,6 +239,7 @@ fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
         gateway: text(|report| report.core.gateway.to_string()).unwrap_or_default(),
         preflight: false,
         asked,
+        detail: evidence.detail(),
         pairs: evidence.pairs,
         answers,
     }

@@ -21,6 +21,8 @@ use crate::{
     top::{Flow, State, draw},
 };
 
+/// The default interval between two queries in a small fabric.
+const PERIOD: Duration = Duration::from_secs(2);
 /// The shortest interval between two queries.
 const PERIOD_MIN: Duration = Duration::from_millis(250);
 /// The time that a gateway may take to answer through another one.
@@ -29,9 +31,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// The arguments of `antiphon top`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Interval between updates
-    #[arg(long, value_name = "TIME", default_value = "2s", value_parser = humantime::parse_duration)]
-    period: Duration,
+    /// Interval between updates [default: 2s; in a large fabric, 100ms for each gateway]
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    period: Option<Duration>,
     /// Show only the connected gateway
     #[arg(long)]
     only: bool,
@@ -60,7 +62,8 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     let runtime = runtime()?;
     let first = runtime.block_on(ask(args))?;
     let (inputs, mut received) = mpsc::channel(64);
-    runtime.spawn(keep_asking(args.clone(), inputs.clone()));
+    let period = args.period.unwrap_or_else(|| first.period(PERIOD)).max(PERIOD_MIN);
+    runtime.spawn(keep_asking(args.clone(), period, inputs.clone()));
     runtime.spawn(await_signals(inputs.clone()));
     let mut state = State::default();
     state.take(first);
@@ -120,8 +123,8 @@ async fn ask(args: &Args) -> Result<View, Failure> {
     query_all(&asked, PATIENCE).await.map(View::of_all)
 }
 
-async fn keep_asking(args: Args, inputs: mpsc::Sender<Input>) {
-    let mut ticks = interval(args.period.max(PERIOD_MIN));
+async fn keep_asking(args: Args, period: Duration, inputs: mpsc::Sender<Input>) {
+    let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.tick().await;
     loop {

@@ -6,6 +6,7 @@ use crate::{
     output::{
         Format,
         screen::{Screen, print},
+        summary::Detail,
     },
     resource::topology::document,
     source::{Extra, SourceArgs, view::View},
@@ -30,6 +31,8 @@ pub enum Output {
     #[default]
     #[value(alias = "table")]
     Text,
+    /// A table with all regions, of any width
+    Wide,
     /// Graphviz
     Dot,
     /// Mermaid, for Markdown pages
@@ -56,7 +59,11 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
 fn show(view: &View, output: Output) -> Result<(), Failure> {
     let topology = Topology::new(view.asked_first().map(|report| &report.core));
     match output {
-        Output::Text => Screen::detect().show_tables(&drawing::tables(&topology))?,
+        Output::Text => match Detail::of(topology.regions.len()) {
+            Detail::Whole => Screen::detect().show_tables(&drawing::tables(&topology))?,
+            Detail::Summary => super::show_summary(drawing::summary(&topology))?,
+        },
+        Output::Wide => Screen::detect().wide().show_tables(&drawing::tables(&topology))?,
         Output::Dot => print(&drawing::dot(&topology))?,
         Output::Mermaid => print(&drawing::mermaid(&topology))?,
         Output::Svg => print(&drawing::svg(&topology))?,

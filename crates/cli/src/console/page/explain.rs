@@ -16,7 +16,10 @@ use crate::{
         url::PageUrl,
     },
     drawing::{Mark, map::Map},
-    output::CommandLine,
+    output::{
+        CommandLine, summary,
+        table::{Cell, Table},
+    },
     resource::explain,
 };
 
@@ -36,7 +39,9 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
     let answer = match explanation {
         Err(why) => html! { p class="problem" { (why) } },
         Ok(explanation) => {
-            html! { @for part in explain::tables(explanation, &supposed) { (table(&part)) } }
+            let parts = explain::tables(explanation, &supposed).into_iter();
+            let parts = parts.map(|part| if fabric.is_large() { brief(part, url) } else { part });
+            html! { @for part in parts { (table(&part)) } }
         }
     };
     let answer = html! {
@@ -46,8 +51,21 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
             @if explained.is_ok() { (command(&line(&poller.commands, fabric, url))) }
         }
     };
-    let parts = vec![("form", form(fabric, url)), ("map", map.svg()), ("answer", answer)];
+    let parts =
+        vec![("form", form(fabric, url)), ("map", map.condensed().svg()), ("answer", answer)];
     Page::new("Explain", parts)
+}
+
+/// Returns a table for a large fabric: of the regions, only the chosen one and those with a fault
+/// are listed.
+fn brief(mut part: Table, url: &PageUrl) -> Table {
+    if part.columns.first().is_some_and(|column| column.name == "REGION") {
+        let is_chosen = |cell: &Cell| url.get("to") == Some(&cell.text);
+        let is_listed =
+            |row: &[Cell]| summary::has_fault(row) || row.first().is_some_and(is_chosen);
+        part = summary::fold(part, "region", is_listed);
+    }
+    summary::shorten_cells(part)
 }
 
 fn from<'a>(fabric: &'a Fabric, url: &'a PageUrl) -> &'a str {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use antiphon_core::RegionId;
 use maud::html;
 
-use super::{Page, panel, timeline};
+use super::{Page, panel, regions::regions, timeline};
 use crate::{
     console::{
         fabric::{Fabric, Link},
@@ -24,8 +24,9 @@ pub(super) fn page(poller: &Poller, now: &Now, url: &PageUrl) -> Page {
     let fabric = past.as_ref().unwrap_or(&now.fabric);
     let traffic = past.is_none().then_some(&now.traffic);
     let drawn = html! {
-        (map(fabric, traffic, url).svg())
+        (map(fabric, traffic, url).condensed().svg())
         (legend())
+        @if fabric.is_large() { (regions(fabric, url)) }
     };
     let live = past.is_none().then_some(&now.view);
     let parts = vec![
@@ -58,8 +59,9 @@ pub(super) fn map(fabric: &Fabric, traffic: Option<&Traffic>, url: &PageUrl) -> 
         link: Some(base.with("region", region.name.as_str()).to_string()),
         chosen: is("region", region.name.as_str()),
     });
+    let bundles = fabric.bundles();
     let lines = pairs(fabric).into_iter().map(|(between, [region, other])| {
-        let line = line(&fabric.between(region.as_str(), other.as_str()));
+        let line = line(bundles.get(&[region, other]).map_or(&[], Vec::as_slice));
         let lost = traffic.map(|traffic| loss(traffic.lately([region, other])));
         let name = format!("{region}~{other}");
         map::Line {
@@ -81,19 +83,10 @@ pub(super) fn map(fabric: &Fabric, traffic: Option<&Traffic>, url: &PageUrl) -> 
 /// Returns the pairs of different regions that have links with each other, with their positions in
 /// the list of regions.
 pub(super) fn pairs(fabric: &Fabric) -> Vec<([usize; 2], [&RegionId; 2])> {
-    let mut pairs: Vec<[&RegionId; 2]> = fabric
-        .links
-        .iter()
-        .map(|link| {
-            let [region, other] = link.regions.each_ref();
-            if region <= other { [region, other] } else { [other, region] }
-        })
-        .filter(|[region, other]| region != other)
-        .collect();
-    pairs.sort_unstable();
-    pairs.dedup();
-    let index = |name: &RegionId| fabric.regions.iter().position(|region| region.name == *name);
-    pairs.into_iter().filter_map(|pair| Some(([index(pair[0])?, index(pair[1])?], pair))).collect()
+    let pairs = fabric.bundles().into_keys().filter(|[region, other]| region != other);
+    let index =
+        |name: &RegionId| fabric.regions.binary_search_by(|region| region.name.cmp(name)).ok();
+    pairs.filter_map(|pair| Some(([index(pair[0])?, index(pair[1])?], pair))).collect()
 }
 
 /// A summary of all links between two regions.

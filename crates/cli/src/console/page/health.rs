@@ -18,19 +18,22 @@ use crate::{
         url::PageUrl,
     },
     drawing::Mark,
-    output::{CommandLine, human},
+    output::{
+        CommandLine, human,
+        summary::{Detail, shorten_lists},
+    },
     resource::{halts, observe},
 };
 
 /// Interval between checks while the page is open.
 const FRESH: Duration = Duration::from_secs(10);
-/// Most findings that are listed for one check. `antiphon check` lists all.
+/// Most findings that are listed for one check. `antiphon check -o wide` lists all.
 const SHOWN_MAX: usize = 12;
 
 pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     let this = Arc::clone(poller);
     // An archive does not change, so it is checked once.
-    let fresh = if poller.source.is_live() { FRESH } else { Duration::MAX };
+    let fresh = if poller.source.is_live() { now.view.period(FRESH) } else { Duration::MAX };
     let checked = poller.checked.get(fresh, async move { this.source.check().await }).await;
     let inner = match checked.as_deref() {
         None => html! { p class="none" { "The checks are running …" } },
@@ -48,6 +51,10 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
 
 fn answers(commands: &Commands, checked: &Checked) -> Markup {
     let wrong = checked.faults();
+    let text = |text: &str| match checked.detail {
+        Detail::Whole => text.to_owned(),
+        Detail::Summary => shorten_lists(text),
+    };
     let count = |state| checked.count(state);
     let some = |state, word: &str| human::count(count(state), word);
     html! {
@@ -57,11 +64,11 @@ fn answers(commands: &Commands, checked: &Checked) -> Markup {
                 (count(State::Unknown) - checked.skipped()) " unknown, at " (human::moment(checked.at).get(11..19).unwrap_or_default()) " UTC"
             } }
             @if wrong.is_empty() { p class="fine" { (mark(Mark::Good)) "No problems found." } }
-            @for answer in wrong { (finding(commands, answer)) }
+            @for answer in wrong { (finding(commands, answer, text)) }
             details {
                 summary { "All " (checked.answers.len()) " checks" }
                 ul class="findings" { @for answer in &checked.answers {
-                    li { (state(answer.outcome.state())) div { b { (answer.check.code) } " " (answer.check.title) ": " (answer.outcome.line()) } }
+                    li { (state(answer.outcome.state())) div { b { (answer.check.code) } " " (answer.check.title) ": " (text(&answer.outcome.line())) } }
                 } }
             }
             @if commands.reach_nodes() {
@@ -83,7 +90,7 @@ fn state(state: State) -> Markup {
 
 /// Returns the findings of a check, with the advice for each. The first finding is the heading,
 /// because the title of a check describes the good state.
-fn finding(commands: &Commands, answer: &Answer) -> Markup {
+fn finding(commands: &Commands, answer: &Answer, text: impl Fn(&str) -> String) -> Markup {
     let all = &answer.outcome.findings;
     let shown = || all.iter().take(SHOWN_MAX);
     let following = shown().skip(1).map(|finding| Some(next_of(answer, finding))).chain([None]);
@@ -94,9 +101,9 @@ fn finding(commands: &Commands, answer: &Answer) -> Markup {
         article class="check" {
             @for (index, (finding, after)) in shown().zip(following).enumerate() {
                 @if index == 0 {
-                    h3 { (mark(mark_of(finding.severity))) span { (finding.text) } small { "expected: " (answer.check.title) " (" (answer.check.code) ")" } }
+                    h3 { (mark(mark_of(finding.severity))) span { (text(&finding.text)) } small { "expected: " (answer.check.title) " (" (answer.check.code) ")" } }
                 } @else {
-                    p { @if is_mixed { (mark(mark_of(finding.severity))) " " } (finding.text) }
+                    p { @if is_mixed { (mark(mark_of(finding.severity))) " " } (text(&finding.text)) }
                 }
                 // Advice for several findings is shown once, below them.
                 @let next = next_of(answer, finding);
@@ -165,6 +172,12 @@ fn certificates(fabric: &Fabric) -> Markup {
         .filter_map(|(_, gateway)| Some((gateway.certificate.as_ref()?, &gateway.name)));
     let mut all: Vec<_> = all.collect();
     all.sort_by_key(|(certificate, name)| (certificate.end, *name));
+    let (whole, mut place) = (all.len(), 0);
+    all.retain(|(certificate, _)| {
+        place += 1;
+        !fabric.is_large() || place <= SHOWN_MAX || certificate.mark != Mark::Good
+    });
+    let later = whole - all.len();
     html! {
         section aria-label="Certificates" {
             div class="bar" { h2 { "Certificates" } p class="hint" { "ordered by expiry" } }
@@ -174,6 +187,7 @@ fn certificates(fabric: &Fabric) -> Markup {
                     " " (human::days(certificate.end.saturating_sub(fabric.at))) " left"
                 } }
             } }
+            @if later > 0 { p class="none" { "and " (later) " more that expire later" } }
         }
     }
 }

@@ -1,5 +1,7 @@
 //! The Messages page: a matrix of the messages between regions. Each cell opens its details.
 
+mod pairs;
+
 use antiphon_core::{DropExample, GatewayId, RegionId};
 use maud::{Markup, html};
 
@@ -28,6 +30,18 @@ pub(super) fn page(now: &Now, url: &PageUrl) -> Page {
             html! { p class="hint" { "Choose a cell to see why messages were dropped, with examples." } }
         }
     };
+    if now.fabric.is_large() {
+        // The details come first, because the list may be longer than the screen.
+        let detail = if chosen.is_some() {
+            detail
+        } else {
+            html! {}
+        };
+        return Page::new(
+            "Messages",
+            vec![("cell", detail), ("matrix", pairs::pairs(&now.traffic))],
+        );
+    }
     Page::new("Messages", vec![("matrix", matrix(now, chosen.as_ref())), ("cell", detail)])
 }
 

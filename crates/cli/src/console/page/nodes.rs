@@ -8,13 +8,19 @@ use maud::{Markup, html};
 
 use super::{Page, command, table::table};
 use crate::{
-    console::poller::{Now, Poller},
+    console::{
+        fabric::Fabric,
+        poller::{Now, Poller},
+    },
     output::{
-        CommandLine, human,
+        CommandLine, human, summary,
         table::{Cell, Column, Table},
     },
-    resource::nodes::{self, Shown},
-    source::nodes::FabricNodes,
+    resource::{
+        Total,
+        nodes::{self, Shown},
+    },
+    source::nodes::{FabricNodes, UnknownNodes},
 };
 
 /// Interval at which the names are queried.
@@ -24,12 +30,13 @@ const SHOWN_MAX: usize = 500;
 
 pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     let this = Arc::clone(poller);
+    let fresh = now.view.period(FRESH);
     let found =
-        poller.absent_nodes.get(FRESH, async move { this.source.absent_nodes().await }).await;
+        poller.absent_nodes.get(fresh, async move { this.source.absent_nodes().await }).await;
     let names = match found.as_deref() {
         None => html! { p class="none" { "Waiting for the gateways …" } },
         Some(Err(why)) => html! { p class="none" { (why) } },
-        Some(Ok(found)) => gone(found, now.fabric.at),
+        Some(Ok(found)) => gone(found, &now.fabric),
     };
     let missing = CommandLine::new("antiphon nodes --missing");
     let names = html! {
@@ -59,24 +66,53 @@ fn counts(now: &Now) -> Markup {
     let mut shown = Table::new(columns).or_say(
         "No gateway knows its nodes. [broker] monitors must name its broker's monitoring ports.",
     );
-    let row = |(region, nodes): (&RegionId, NodeCounts)| -> Vec<Cell> {
-        vec![region.as_str().into(), nodes.connected.into(), nodes.silent.into(), nodes.left.into()]
+    let is_listed =
+        |nodes: &NodeCounts| !now.fabric.is_large() || nodes.silent > 0 || nodes.left > 0;
+    let (listed, complete): (Vec<_>, Vec<_>) =
+        regions.into_iter().partition(|(_, nodes)| is_listed(nodes));
+    let row = |name: &str, nodes: [u64; 3]| -> Vec<Cell> {
+        std::iter::once(name.into()).chain(nodes.map(Cell::from)).collect()
     };
-    shown.rows = regions.into_iter().map(row).collect();
+    let listed = listed.iter();
+    shown.rows = listed
+        .map(|(region, nodes)| row(region.as_str(), [nodes.connected, nodes.silent, nodes.left]))
+        .collect();
+    if !complete.is_empty() {
+        let name = format!("{} with all nodes", human::count(complete.len() as u64, "region"));
+        shown
+            .rows
+            .push(row(&name, [complete.iter().map(|(_, nodes)| nodes.connected).total(), 0, 0]));
+    }
     html! {
         section aria-label="Regions" { div class="bar" { h2 { "Nodes" } p class="hint" { "those that are gone are counted for 30 days" } } (table(&shown)) }
     }
 }
 
-fn gone(found: &FabricNodes, now: Duration) -> Markup {
-    let mut shown = nodes::rows(found, Shown::Missing, now);
+fn gone(found: &FabricNodes, fabric: &Fabric) -> Markup {
+    let mut shown = nodes::rows(found, Shown::Missing, fabric.at);
     let more = shown.rows.len().saturating_sub(SHOWN_MAX);
     shown.rows.truncate(SHOWN_MAX);
     html! {
         (table(&shown))
         @if more > 0 { p class="hint" { "and " (human::count(more as u64, "more node")) } }
-        @for unknown in &found.unknown {
-            p class="hint" { "Region " (unknown.region) ": " (unknown.reason) }
+        @if fabric.is_large() {
+            @for (reason, regions) in by_reason(&found.unknown) {
+                p class="hint" { (summary::names(regions).unwrap_or_default()) ": " (reason) }
+            }
+        } @else {
+            @for unknown in &found.unknown {
+                p class="hint" { "Region " (unknown.region) ": " (unknown.reason) }
+            }
         }
     }
+}
+
+/// Returns the regions whose nodes are unknown, by the reason without the gateway's name before it.
+fn by_reason(unknown: &[UnknownNodes]) -> BTreeMap<&str, Vec<&RegionId>> {
+    let mut regions: BTreeMap<&str, Vec<&RegionId>> = BTreeMap::new();
+    for UnknownNodes { region, reason } in unknown {
+        let reason = reason.split_once(": ").map_or(reason.as_str(), |(_, reason)| reason);
+        regions.entry(reason).or_default().push(region);
+    }
+    regions
 }

@@ -13,7 +13,10 @@ use crate::{
         url::PageUrl,
     },
     drawing::{LinkState, Mark},
-    output::{CommandLine, human},
+    output::{
+        CommandLine, human,
+        summary::{self, Detail},
+    },
     resource::{links, status},
     source::view::View,
 };
@@ -122,8 +125,9 @@ fn of_gateway(
         @if let Some(silent) = &gateway.silent { p class="problem" { "The gateway does not answer: " (silent) } }
         @if let Some(report) = report {
             @if gateway.silent.is_some() { h3 { "Its last report, " (human::span(fabric.at.saturating_sub(report.at))) " ago" } }
-            (table(&status::rows(report)))
-            (table(&narrow(links::rows(report))))
+            (table(&status::rows_with(report, Detail::of(fabric.regions.len()))))
+            @let links = narrow(links::rows(report));
+            (table(&if fabric.is_large() { summary::fold(links, "link", summary::has_fault) } else { links }))
         } @else {
             (findings(&gateway.findings))
             dl class="pairs" {
@@ -132,13 +136,30 @@ fn of_gateway(
                     dt { "certificate" } dd { (human::days(certificate.end.saturating_sub(fabric.at))) " left" }
                 }
             }
-            (list(&fabric.links.iter().filter(its).collect::<Vec<_>>()))
+            @let (listed, up) = without_healthy(fabric, fabric.links.iter().filter(its), |link| link.state.mark());
+            (list(&listed))
+            @if up > 0 { p class="none" { (up) " links are up" } }
         }
         (command(&commands.asking_of(CommandLine::new("antiphon status"), &gateway.name)))
         @if report.is_some() {
             (change("To take it out of service without losing messages", commands.changing(CommandLine::new("antiphon drain --wait"), [&gateway.name]).as_ref()))
         }
     }
+}
+
+/// Returns the items to list, and the number of healthy ones that are only counted.
+fn without_healthy<T>(
+    fabric: &Fabric,
+    items: impl Iterator<Item = T>,
+    mark: impl Fn(&T) -> Mark,
+) -> (Vec<T>, usize) {
+    let mut items: Vec<T> = items.collect();
+    let all = items.len();
+    if fabric.is_large() && all > SHOWN_MAX {
+        items.retain(|item| mark(item) != Mark::Good);
+    }
+    let healthy = all - items.len();
+    (items, healthy)
 }
 
 /// Removes less important columns, because there is little space beside the map.
@@ -163,7 +184,12 @@ fn findings(findings: &[(Mark, String)]) -> Markup {
 }
 
 fn of_region(commands: &Commands, fabric: &Fabric, region: &Region, url: &PageUrl) -> Markup {
-    let others = fabric.regions.iter().filter(|other| other.name != region.name);
+    let bundles = fabric.bundles().into_iter().filter(|(ends, _)| ends.contains(&&region.name));
+    let others = bundles.filter_map(|(ends, links)| {
+        let other = ends.into_iter().find(|end| **end != region.name)?;
+        Some((other, format!("{}~{}", ends[0], ends[1]), super::fabric::line(&links)))
+    });
+    let (others, up) = without_healthy(fabric, others, |(.., sum)| sum.mark);
     let url = url.without("region");
     html! {
         p class="state" { (mark(region.mark)) (human::count(region.gateways.len() as u64, "gateway")) ", collectives " (human::list(&region.collectives)) }
@@ -174,15 +200,10 @@ fn of_region(commands: &Commands, fabric: &Fabric, region: &Region, url: &PageUr
         }
         h3 { "Links with" }
         ul class="findings" {
-            @for other in others {
-                @let links = fabric.between(region.name.as_str(), other.name.as_str());
-                @if !links.is_empty() {
-                    @let sum = super::fabric::line(&links);
-                    @let mut names = [region.name.as_str(), other.name.as_str()];
-                    @let () = names.sort_unstable();
-                    li { (mark(sum.mark)) div { a href=(url.with("link", &names.join("~"))) { (other.name) } " " (sum.words(None)) } }
-                }
+            @for (other, name, sum) in others {
+                li { (mark(sum.mark)) div { a href=(url.with("link", &name)) { (other) } " " (sum.words(None)) } }
             }
+            @if up > 0 { li { (mark(Mark::Good)) div { (human::count(up as u64, "region")) ": all links up" } } }
         }
         (command(&commands.asking(CommandLine::new("antiphon routes").value(&region.name).words("--all"))))
     }

@@ -11,11 +11,15 @@ use super::{Page, command, mark, table::table};
 use crate::{
     console::{
         commands::Commands,
+        fabric::Fabric,
         poller::{Now, Poller},
         url::PageUrl,
     },
     drawing::Mark,
-    output::{CommandLine, human},
+    output::{
+        CommandLine, human,
+        summary::{Detail, names, shorten_lists},
+    },
     resource::requests::{self, Merged, Outcome, merge},
 };
 
@@ -30,12 +34,13 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now, url: &PageUrl) -> Page
     }
     let asked = RequestsQuery { limit: LIMIT, ..RequestsQuery::default() };
     let this = Arc::clone(poller);
+    let fresh = now.view.period(FRESH);
     let answers =
-        poller.requests.get(FRESH, async move { this.source.requests(asked).await }).await;
+        poller.requests.get(fresh, async move { this.source.requests(asked).await }).await;
     let inner = match answers.as_deref() {
         None => waiting(),
         Some(Err(why)) => html! { p class="none" { (why) } },
-        Some(Ok(answers)) => list(&merge(answers, LIMIT), now.fabric.at, &poller.commands),
+        Some(Ok(answers)) => list(&merge(answers, LIMIT), &now.fabric, &poller.commands),
     };
     let inner = html! {
         section aria-label="Requests" {
@@ -50,7 +55,7 @@ fn waiting() -> Markup {
     html! { p class="none" { "Waiting for the gateways …" } }
 }
 
-fn list(all: &[Merged], now: Duration, commands: &Commands) -> Markup {
+fn list(all: &[Merged], fabric: &Fabric, commands: &Commands) -> Markup {
     if all.is_empty() {
         return html! {
             p class="none" { "There are no recent requests." @if commands.reach_nodes() { " Try:" } }
@@ -64,21 +69,27 @@ fn list(all: &[Merged], now: Duration, commands: &Commands) -> Markup {
                 th scope="col" { "Nodes" } th scope="col" { "Regions" } th scope="col" class="n" { "Answers" }
                 th scope="col" { "Problems" }
             } }
-            tbody { @for request in all { (row(request, now)) } }
+            tbody { @for request in all { (row(request, fabric)) } }
         } }
         p class="hint" { "Answers: those that crossed regions. Gateways do not see answers inside the client's own region." }
     }
 }
 
-fn row(merged: &Merged, now: Duration) -> Markup {
+fn row(merged: &Merged, fabric: &Fabric) -> Markup {
     let (request, outcome) = (&merged.request, Outcome::of(merged));
-    let ago = match now.saturating_sub(request.first).as_secs() {
+    let ago = match fabric.at.saturating_sub(request.first).as_secs() {
         0 => "now".to_owned(),
         seconds => human::span(Duration::from_secs(seconds)),
     };
     let href = PageUrl::new("/requests").with("id", &request.request);
     let what = requests::what(request).unwrap_or_else(|| "unknown".to_owned());
     let (answers, problems) = (outcome.answers(), outcome.problems());
+    let (regions, all_problems) = (human::list(outcome.reached()), problems.join("; "));
+    let (regions, problems) = if fabric.is_large() {
+        (shorten_lists(&regions), names(&problems))
+    } else {
+        (regions, Some(all_problems).filter(|text| !text.is_empty()))
+    };
     html! {
         tr id={ "r-" (request.request) } {
             td class="n" { (ago) }
@@ -88,10 +99,10 @@ fn row(merged: &Merged, now: Duration) -> Markup {
             }
             td class="text" { a href=(href) { (what) } }
             td class="text" data-name="nodes" { (requests::nodes(request).unwrap_or_default()) }
-            td data-name="regions" { (human::list(outcome.reached())) }
+            td data-name="regions" { (regions) }
             td class="n" data-name="answers" { @if answers > 0 { (answers) } @else { "-" } }
             td data-name="problems" {
-                @if problems.is_empty() { "none" } @else { (mark(Mark::Problem)) (problems.join("; ")) }
+                @if let Some(problems) = problems { (mark(Mark::Problem)) (problems) } @else { "none" }
             }
         }
     }
@@ -99,13 +110,21 @@ fn row(merged: &Merged, now: Duration) -> Markup {
 
 async fn one_request(poller: &Arc<Poller>, now: &Now, id: &str) -> Page {
     let asked = RequestsQuery { request: Some(id.to_owned()), after: 0, limit: 1 };
-    let answers = poller.source.requests(asked).await;
-    let inner = match &answers {
-        Err(why) => html! { p class="none" { (why) } },
-        Ok(answers) => match merge(answers, 1).as_slice() {
+    let this = Arc::clone(poller);
+    let asking = async move { this.source.requests(asked).await };
+    // The page is made again every second, which is too often to ask hundreds of gateways.
+    let answers = if now.fabric.is_large() {
+        poller.request(id).get(now.view.period(FRESH), asking).await
+    } else {
+        Some(Arc::new(asking.await))
+    };
+    let inner = match answers.as_deref() {
+        None => waiting(),
+        Some(Err(why)) => html! { p class="none" { (why) } },
+        Some(Ok(answers)) => match merge(answers, 1).as_slice() {
             [request] => {
                 let outcome = Outcome::of(request);
-                html! { (picture::picture(request, &outcome)) (table(&requests::properties(request, &outcome, now.fabric.at))) }
+                html! { (picture::picture(request, &outcome, Detail::of(outcome.regions.len()))) (table(&requests::properties(request, &outcome, now.fabric.at))) }
             }
             _ => {
                 html! { p class="none" { "No gateway that answered has a record of this request. Gateways keep their records for up to 15 minutes." } }

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_cli::output::summary::Detail;
 use antiphon_cli::{
     check::{self, facts::Proof, junit, show::Checked},
     output::screen::Screen,
@@ -44,6 +45,7 @@ fn checked_without_answers() -> Checked {
         region: "eu".to_owned(),
         gateway: "eu-1".to_owned(),
         preflight: false,
+        detail: Detail::Whole,
         asked: BTreeMap::new(),
         pairs: Vec::new(),
         answers: Vec::new(),

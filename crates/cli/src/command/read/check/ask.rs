@@ -1,20 +1,24 @@
 //! The queries to the gateways.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use antiphon_admin::{Address, Report, ReportQuery};
 use antiphon_core::{AskFailure, GatewayId, Stamp};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
-use tokio::{task::JoinSet, time::Instant};
+use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
 
 use super::unix;
 use crate::{
     Failure,
-    check::{Evidence, evidence::GatewayAnswer},
+    check::{
+        Evidence,
+        evidence::{GatewayAnswer, has_all_links},
+    },
     source::{
-        admin::{self, AdminArgs},
+        admin::{self, AdminArgs, QUESTIONS_MAX},
         patience::{first_hop, with_travel},
+        spokes::hide_other_spokes,
         target::Target,
     },
 };
@@ -66,8 +70,8 @@ async fn others(gateway: &admin::AdminConnection, evidence: &mut Evidence) -> Re
     let members = core.gateways.iter().filter(|member| member.gateway != core.gateway);
     let mut targets: Vec<_> =
         members.map(|member| (Target::from(member), first_hop(core, &member.gateway))).collect();
-    let mut versions =
-        core.gateways.iter().map(|member| (member.gateway.clone(), member.advert)).collect();
+    let whole = core.gateways.iter().filter(|member| has_all_links(core, &member.region));
+    let mut versions = whole.map(|member| (member.gateway.clone(), member.advert)).collect();
     ask_all(gateway, targets.clone(), &mut versions, evidence).await?;
 
     // The slow line may lie behind a sibling or a third region, which only their reports show.
@@ -81,7 +85,10 @@ async fn others(gateway: &admin::AdminConnection, evidence: &mut Evidence) -> Re
         *round_trip = round_trip.saturating_add(slowest);
     }
     ask_all(gateway, targets, &mut versions, evidence).await?;
-    if let Some(others) = evidence.asked.get_mut(1..) {
+    if let Some((own, others)) = evidence.asked.split_first_mut() {
+        for other in &mut *others {
+            hide_other_spokes(&own.report.core, &mut other.report);
+        }
         others.sort_by(|one, other| one.report.core.gateway.cmp(&other.report.core.gateway));
     }
     Ok(())
@@ -95,9 +102,12 @@ async fn ask_all(
     evidence: &mut Evidence,
 ) -> Result<(), Failure> {
     let mut asking = JoinSet::new();
+    let places = Arc::new(Semaphore::new(QUESTIONS_MAX));
     for (target, round_trip) in targets {
-        let gateway = gateway.clone();
+        let (gateway, places) = (gateway.clone(), Arc::clone(&places));
         asking.spawn(async move {
+            // The wait for a turn must not count as a slow answer, or as a wrong clock.
+            let _place = places.acquire().await;
             let (begin, before) = (Instant::now(), unix());
             let answer =
                 gateway.ask(&target, &ReportQuery, with_travel(PATIENCE, round_trip)).await;
@@ -126,6 +136,10 @@ async fn ask_all(
 /// than those in `versions`. In a large fabric, these are most of a report.
 fn shorten(report: &mut Report, versions: &mut BTreeMap<GatewayId, Option<Stamp>>) {
     report.ways = Vec::new();
+    // A spoke's report is small, and must not replace a hub's whole list of links.
+    if report.core.spokes.contains(&report.core.region) {
+        return;
+    }
     for member in &mut report.core.gateways {
         let known = versions.entry(member.gateway.clone()).or_default();
         if member.advert > *known {

@@ -21,6 +21,7 @@ use crate::{
         client_source::ClientSource,
         pings::{Heard, ping_all},
     },
+    output::summary::Detail,
 };
 
 /// The known nodes, by region.
@@ -65,21 +66,19 @@ pub(super) async fn ping(evidence: &mut Evidence, who: &ClientSource<'_>, quiet:
     let copies = heard.values().flatten().filter(|(_, (times, _))| *times > 1);
     facts.copies = copies.map(|(node, _)| node.clone()).collect();
     let mut pairs = Vec::new();
-    for from in &regions {
-        for to in regions.iter().filter(|to| *to != from) {
-            let proof = match heard.get(from) {
-                Some(_) if evidence.broker_is_away(to) => away(to),
-                Some(answers) => {
-                    let unknown =
-                        || Proof::Nothing { reason: unknown_nodes(evidence, to, &collective) };
-                    let by_rest = || rest(answers, &known).filter(|_| unlisted == Some(to));
-                    proof(answers, known.get(to)).or_else(by_rest).unwrap_or_else(unknown)
-                }
-                None if evidence.broker_is_away(from) => away(from),
-                None => Proof::Nothing { reason: no_client(from, &facts, quiet) },
-            };
-            pairs.push(Pair { from: from.clone(), to: to.clone(), proof });
-        }
+    for (from, to) in ends(evidence, &regions, &clients) {
+        let proof = match heard.get(from) {
+            Some(_) if evidence.broker_is_away(to) => away(to),
+            Some(answers) => {
+                let unknown =
+                    || Proof::Nothing { reason: unknown_nodes(evidence, to, &collective) };
+                let by_rest = || rest(answers, &known).filter(|_| unlisted == Some(to));
+                proof(answers, known.get(to)).or_else(by_rest).unwrap_or_else(unknown)
+            }
+            None if evidence.broker_is_away(from) => away(from),
+            None => Proof::Nothing { reason: no_client(from, &facts, quiet) },
+        };
+        pairs.push(Pair { from: from.clone(), to: to.clone(), proof });
     }
     by_name(evidence, &clients, &mut pairs).await;
     let reasons = pairs.iter().filter_map(|pair| match &pair.proof {
@@ -94,18 +93,37 @@ pub(super) async fn ping(evidence: &mut Evidence, who: &ClientSource<'_>, quiet:
     evidence.client = facts;
 }
 
-/// Returns every ordered pair of regions as unproven, because no client sends pings.
+/// Returns the pairs of regions as unproven, because no client sends pings.
 pub(super) fn unproven(evidence: &Evidence) -> Vec<Pair> {
     let regions = regions(evidence);
     let proof = |from: &String| match evidence.broker_is_away(from) {
         true => away(from),
         false => Proof::Nothing { reason: format!("no client in region {from}") },
     };
-    let pairs = regions.iter().flat_map(|from| regions.iter().map(move |to| (from, to)));
-    let pairs = pairs.filter(|(from, to)| from != to);
+    let pairs = ends(evidence, &regions, &[]).into_iter();
     pairs
         .map(|(from, to)| Pair { from: from.clone(), to: to.clone(), proof: proof(from) })
         .collect()
+}
+
+/// Returns the ordered pairs of regions to test. In a large fabric, these are only the pairs that
+/// begin at the connected gateway or at a client, because 100 regions have 9,900 pairs. The reports
+/// still show whether the others have routes. Two spokes are no pair.
+fn ends<'a>(
+    evidence: &Evidence,
+    regions: &'a BTreeSet<String>,
+    clients: &[Caller],
+) -> Vec<(&'a String, &'a String)> {
+    let here = evidence.asked.first().map(|asked| asked.report.core.region.as_str());
+    let is_small = evidence.detail() == Detail::Whole;
+    let sources = regions.iter().filter(|region| {
+        is_small
+            || here == Some(region.as_str())
+            || clients.iter().any(|caller| caller.region == **region)
+    });
+    let pairs = sources.flat_map(|from| regions.iter().map(move |to| (from, to)));
+    let spokes = evidence.spokes();
+    pairs.filter(|(from, to)| from != to && !spokes.separates(from, to)).collect()
 }
 
 /// Returns the regions that the operator's own gateways know. Others could report any number, and

@@ -8,6 +8,7 @@ use antiphon_gateway::preflight::{self, Preflight};
 use super::brokers;
 use crate::{
     check::{self, preflight::PreflightEvidence, show::Checked},
+    output::summary::Detail,
     source::admin::AdminArgs,
 };
 
@@ -28,6 +29,7 @@ pub(super) async fn look(config: &Path) -> Checked {
         region,
         gateway: who.map(|who| who.gateway.to_string()).unwrap_or_default(),
         preflight: true,
+        detail: Detail::Whole,
         asked: BTreeMap::new(),
         pairs: Vec::new(),
         answers: check::run_preflight(&evidence),

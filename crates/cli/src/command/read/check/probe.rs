@@ -21,6 +21,8 @@ const SOURCES_MAX: usize = 4;
 /// The greatest number of probes that one gateway sends at the same time. Gateways refuse a ninth
 /// question of another gateway.
 const PROBES_MAX: usize = 4;
+/// The same for the connected gateway, which runs 16 traces at most.
+const OWN_PROBES_MAX: usize = 12;
 
 /// For each unproven pair, makes a gateway of the source region probe the target region, through
 /// the connected gateway. Pairs whose brokers are known to be down stay unproven, because another
@@ -29,7 +31,8 @@ pub(super) async fn probe(evidence: &mut Evidence, gateway: &AdminConnection) {
     let mut pairs = std::mem::take(&mut evidence.pairs);
     let patience = with_travel(PATIENCE, evidence.slowest_round_trip());
     let mut by_source: BTreeMap<GatewayId, Vec<_>> = BTreeMap::new();
-    for pair in &mut pairs {
+    let working = evidence.working_regions();
+    for pair in pairs.iter_mut().filter(|pair| working.contains(pair.to.as_str())) {
         let Some((from, to)) = ends(evidence, pair) else { continue };
         by_source.entry(from.gateway.clone()).or_default().push(async move {
             if let Some(proof) = probe_region(gateway, &from, to, patience).await {
@@ -37,15 +40,20 @@ pub(super) async fn probe(evidence: &mut Evidence, gateway: &AdminConnection) {
             }
         });
     }
-    let all_of_one = |probes| stream::iter(probes).for_each_concurrent(PROBES_MAX, |probe| probe);
-    stream::iter(by_source.into_values()).for_each_concurrent(SOURCES_MAX, all_of_one).await;
+    let connected = evidence.asked.first().map(|asked| &asked.report.core.gateway);
+    let sources = by_source.into_iter().map(|(source, probes)| {
+        let most = if connected == Some(&source) { OWN_PROBES_MAX } else { PROBES_MAX };
+        stream::iter(probes).for_each_concurrent(most, |probe| probe)
+    });
+    let sources: Vec<_> = sources.collect();
+    stream::iter(sources).for_each_concurrent(SOURCES_MAX, |probes| probes).await;
     evidence.pairs = pairs;
 }
 
 /// Returns the gateway that sends the probe and the region that it probes. Returns `None` if the
 /// pair is already proven, or if the probe cannot succeed.
 fn ends(evidence: &Evidence, pair: &Pair) -> Option<(Target, RegionId)> {
-    if !matches!(pair.proof, Proof::Nothing { .. }) || !evidence.has_working_gateway(&pair.to) {
+    if !matches!(pair.proof, Proof::Nothing { .. }) {
         return None;
     }
     let from = evidence.asked.iter().map(|asked| &asked.report.core);

@@ -8,8 +8,9 @@ use maud::{Markup, html};
 use crate::{
     console::page::mark,
     drawing::Mark,
-    output::human,
+    output::{human, summary::Detail},
     resource::{
+        Total,
         drops::meaning,
         requests::{Merged, Outcome, Problem, RegionOutcome},
     },
@@ -23,17 +24,23 @@ const BAR_MIN: f64 = 6.0;
 /// The times when a region's gateways first and last handled the request.
 type Seen = (Duration, Duration);
 
-pub(super) fn picture(request: &Merged, outcome: &Outcome) -> Markup {
+pub(super) fn picture(request: &Merged, outcome: &Outcome, detail: Detail) -> Markup {
     let seen = seen(request);
     let first = seen.values().map(|(first, _)| *first).min().unwrap_or_default();
     let last = seen.values().map(|(_, last)| *last).max().unwrap_or_default();
     let since = |at: Duration| at.saturating_sub(first);
     let whole = since(last).max(Duration::from_millis(1));
     let x = |at: Duration| since(at).as_secs_f64() / whole.as_secs_f64() * (WIDTH - BAR_MIN);
+    let slowest = seen.iter().max_by_key(|(_, (_, last))| *last).map(|(region, _)| *region);
+    let (listed, others): (Vec<_>, Vec<_>) = outcome.regions.iter().partition(|(region, part)| {
+        let stands_out = part.has_client || !part.problems.is_empty() || slowest == Some(*region);
+        detail == Detail::Whole || stands_out
+    });
+    let answers = others.iter().filter_map(|(_, part)| part.answers).total();
     html! {
         div class="way" role="group" aria-label="Regions that handled the request" {
             div class="lane axis" aria-hidden="true" { span {} div { span { "0" } span { (human::round_trip(whole)) } } }
-            @for (region, part) in &outcome.regions {
+            @for (region, part) in listed {
                 @let seen = seen.get(region);
                 div class="lane" {
                     b { (region) }
@@ -53,6 +60,9 @@ pub(super) fn picture(request: &Merged, outcome: &Outcome) -> Markup {
                     }
                 }
             }
+        }
+        @if !others.is_empty() {
+            p class="none" { (human::count(others.len() as u64, "other region")) " without a problem: " (human::count(answers, "answer")) }
         }
         @for problem in &outcome.refused { (explained(problem)) }
     }

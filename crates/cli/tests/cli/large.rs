@@ -1,0 +1,126 @@
+//! The commands in a large fabric: what is healthy is counted, and what is not is listed.
+
+mod fabric;
+
+use std::{collections::BTreeSet, process::Command};
+
+use antiphon_cli::{
+    check::{self, Evidence},
+    drawing::{self, Topology},
+    source::spokes::hide_other_spokes,
+    top::State,
+};
+
+use self::fabric::Star;
+use crate::top::{press, screen};
+
+/// The lines of a small terminal.
+const SCREEN: usize = 24;
+
+/// Returns a function that runs a command on an archive of the fabric, on 80 columns, and returns
+/// its standard output.
+fn commands(star: &Star) -> impl Fn(&str) -> String + use<> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, serde_json::to_vec(&star.archive()).unwrap()).unwrap();
+    move |line| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
+        command.args(line.split(' ')).arg("--archive").arg(file.path());
+        let output = command.env_clear().env("COLUMNS", "80").output().unwrap();
+        assert!(matches!(output.status.code(), Some(0 | 2)), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+}
+
+fn findings(evidence: &Evidence) -> Vec<String> {
+    let answers = check::run(evidence).into_iter();
+    let findings = answers.flat_map(|answer| {
+        let code = answer.check.code;
+        answer.outcome.findings.into_iter().map(move |finding| format!("{code} {}", finding.text))
+    });
+    findings.collect()
+}
+
+#[test]
+fn check_finds_nothing_between_spokes() {
+    for spokes in [2, 1000] {
+        let found = findings(&Star::new(spokes, 0).evidence());
+        assert!(found.is_empty(), "{} findings: {:?}", found.len(), &found[..found.len().min(9)]);
+    }
+}
+
+#[test]
+fn check_reports_the_same_sites_if_they_are_no_spokes() {
+    let mut evidence = Star::new(2, 0).evidence();
+    for asked in &mut evidence.asked {
+        asked.report.core.spokes.regions.clear();
+    }
+    let found = findings(&evidence);
+    let codes: BTreeSet<&str> = found.iter().filter_map(|text| text.split(' ').next()).collect();
+    assert!(codes.is_superset(&["MEMB-008", "MEMB-014", "POLI-011"].into()), "{found:?}");
+}
+
+#[test]
+fn check_at_a_spoke_ignores_other_spokes() {
+    let mut evidence = Star::new(3, 1).evidence();
+    assert!(findings(&evidence).iter().any(|text| text.contains("s0001")));
+    evidence.silent.clear();
+    evidence.asked.retain(|asked| asked.report.core.region.as_str() != "s0002");
+    evidence.asked.reverse();
+    let own = evidence.asked[0].report.core.clone();
+    for asked in &mut evidence.asked {
+        asked.report.daemon.settings.named_regions.insert("s0002".parse().unwrap());
+        hide_other_spokes(&own, &mut asked.report);
+    }
+    assert_eq!(findings(&evidence), [""; 0]);
+    let gaps = check::run(&evidence).into_iter().filter_map(|answer| answer.outcome.unknown);
+    assert_eq!(gaps.filter(|gap| gap.contains("s0002")).collect::<Vec<_>>(), [""; 0]);
+}
+
+#[test]
+fn tables_fit_a_screen_and_name_what_is_lost() {
+    let run = commands(&Star::new(100, 2));
+    for line in ["status", "status --all-gateways", "regions", "topology", "check"] {
+        let text = run(line);
+        assert!(text.lines().count() < SCREEN, "{line}:\n{text}");
+        assert!(text.contains("s0002") && !text.contains("s0050"), "{line}:\n{text}");
+    }
+    assert!(run("regions").contains("98 other regions"));
+}
+
+#[test]
+fn options_and_documents_list_every_region() {
+    let run = commands(&Star::new(40, 38));
+    assert!(run("status").contains("38 regions cannot be reached"));
+    assert!(run("check").lines().count() < SCREEN);
+    for line in ["status -o wide", "check -o wide", "check -o json"] {
+        assert!(run(line).contains("region s0038"), "{line}");
+    }
+    for line in ["regions -o wide", "regions --sort cost", "regions -o json", "topology -o wide"] {
+        assert!(run(line).contains("s0040"), "{line}");
+    }
+}
+
+#[test]
+fn picture_has_a_limited_number_of_boxes() {
+    let archive = Star::new(1000, 30).archive();
+    let picture = drawing::svg(&Topology::new([&archive.reports[0].core]));
+    assert_eq!(picture.matches("class=\"region\"").count(), 11);
+    for text in ["region hub", "region s0008", "22 more with faults", "970 healthy regions"] {
+        assert!(picture.contains(text), "{text}");
+    }
+}
+
+#[test]
+fn top_counts_healthy_rows_until_the_user_filters() {
+    let mut state = State::default();
+    state.take(Star::new(100, 1).view());
+    for (key, rest) in [("1", "100 other regions"), ("2", "198 other gateways"), ("3", "link ends")]
+    {
+        press(&mut state, key);
+        let text = screen(&state, 160, 24);
+        let (_, body) = text.split_once('\n').unwrap();
+        assert!(body.contains("s0001") && body.contains(rest) && !body.contains("s0002"), "{text}");
+    }
+    press(&mut state, "1/s0050\n");
+    assert!(screen(&state, 80, 24).contains("reachable"));
+}
