@@ -168,6 +168,7 @@ impl Gateway {
             Event::PolicyApplied { policy } => self.on_policy(*policy),
             Event::Reconfigured { config } => self.on_reconfigured(*config),
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),
+            Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
             Event::Ask { ticket, to, topic, body, timeout } => {
                 self.on_ask(Ask { ticket, to, topic, body, timeout });
             }

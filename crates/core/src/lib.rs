@@ -35,6 +35,7 @@ pub use model::advert::{
 pub use model::audit::{
     AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, BodyFault,
 };
+pub use model::bucket::{BUCKETS_AGENT, BUCKETS_MAX, BucketMessage, BucketSource, CopiedBuckets};
 pub use model::config::{
     BEACON_WAIT, Config, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach,
     ServicePolicy, VOUCH_RATE_DEFAULT,
@@ -57,8 +58,8 @@ pub use model::hints::{
     Interest, InterestAnswer, InterestRead, NameList, Slice,
 };
 pub use model::id::{
-    BarrierId, Endpoint, EndpointError, Epoch, GatewayId, Incarnation, LinkId, QuestionId,
-    RegionId, SubscriptionId, TicketId, UnitId,
+    BarrierId, BucketName, Endpoint, EndpointError, Epoch, GatewayId, Incarnation, LinkId,
+    QuestionId, RegionId, SubscriptionId, TicketId, UnitId,
 };
 pub use model::link::{
     CONNECT_TIMEOUT, Compressed, LinkFact, LinkOrder, SETUP_MAX, Sequenced, setup_stall,

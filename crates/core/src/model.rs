@@ -5,6 +5,7 @@ pub(crate) mod action;
 pub(crate) mod advert;
 pub(crate) mod audit;
 pub(crate) mod audit_names;
+pub(crate) mod bucket;
 pub(crate) mod config;
 pub(crate) mod control;
 pub(crate) mod decision;

@@ -316,6 +316,7 @@ impl Shell {
             Action::Answer { asked, topic, body } => return self.answer(asked, &topic, &body),
             Action::Traced { asked, trace } => return Some(answers::traced(asked, &trace)),
             Action::Answered { ticket, answer } => self.answers.end(ticket, answer),
+            Action::AboutBucket { .. } => {}
             Action::Stop => self.state.stopping = true,
         }
         None

@@ -143,6 +143,7 @@ impl From<&Offer> for v1::Offer {
         Self {
             collectives: offer.collectives.iter().map(ToString::to_string).collect(),
             events: offer.events.as_ref().map(Into::into),
+            buckets: offer.buckets.as_ref().map(Into::into),
             observed: offer.observed.iter().map(ToString::to_string).collect(),
         }
     }
@@ -157,6 +158,7 @@ impl TryFrom<v1::Offer> for Offer {
             collectives: set("collectives", &offer.collectives, COLLECTIVES_MAX)?,
             events: events.map_err(|error: FieldError| error.within("events"))?,
             observed: set("observed", &offer.observed, COLLECTIVES_MAX)?,
+            buckets: offer.buckets.map(TryInto::try_into).transpose()?,
         })
     }
 }

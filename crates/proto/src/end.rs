@@ -29,6 +29,7 @@ impl From<&EndToEnd> for v1::EndToEnd {
                 }
                 Body::Reply(reply) => v1::end_to_end::Body::Replies(reply.into()),
                 Body::NodeEvent(event) => v1::end_to_end::Body::Event(event.into()),
+                Body::Bucket(message) => v1::end_to_end::Body::Bucket(message.into()),
             }),
             origin: None,
         }
@@ -59,6 +60,9 @@ impl TryFrom<v1::EndToEnd> for EndToEnd {
                 ),
                 v1::end_to_end::Body::Event(event) => Body::NodeEvent(
                     event.try_into().map_err(|error: FieldError| error.within("event"))?,
+                ),
+                v1::end_to_end::Body::Bucket(message) => Body::Bucket(
+                    message.try_into().map_err(|error: FieldError| error.within("bucket"))?,
                 ),
             },
         })

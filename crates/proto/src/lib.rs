@@ -15,6 +15,7 @@
 //!   API.
 
 mod advert;
+mod buckets;
 mod codec;
 mod control;
 mod end;

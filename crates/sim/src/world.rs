@@ -438,6 +438,7 @@ impl World {
             Action::Ready { ready } => self.rolled(slot, ready),
             // The simulation sends no questions and keeps no logs.
             Action::Answer { .. }
+            | Action::AboutBucket { .. }
             | Action::Answered { .. }
             | Action::Traced { .. }
             | Action::Suspect { .. }

@@ -154,6 +154,7 @@ fn payloads_mut(body: &mut Body) -> impl Iterator<Item = &mut Bytes> {
         Body::Request(request) => (&mut request.payload, None),
         Body::Reply(reply) => (&mut reply.payload, Some(&mut reply.more)),
         Body::NodeEvent(event) => (&mut event.payload, None),
+        Body::Bucket(message) => (&mut message.payload, None),
     };
     std::iter::once(first).chain(more.into_iter().flatten())
 }

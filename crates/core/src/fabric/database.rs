@@ -377,6 +377,11 @@ impl Database {
         self.offer(gateway).is_some_and(|offer| offer.events.is_some())
     }
 
+    /// Returns true if a gateway can read messages about buckets.
+    pub(crate) fn reads_buckets(&self, gateway: &GatewayId) -> bool {
+        self.offer(gateway).is_some_and(|offer| offer.buckets.is_some())
+    }
+
     /// Returns the offer of a gateway.
     pub(crate) fn offer(&self, gateway: &GatewayId) -> Option<&Offer> {
         match &self.get(gateway, AdvertKind::Offer)?.advert.draft.content {

@@ -66,6 +66,9 @@ pub(crate) mod replies;
 /// Events of nodes, which pass `create`, `frames`, `origin` and `egress` after all other messages.
 pub(crate) mod node_events;
 
+/// Messages about key-value buckets, which travel like events.
+mod buckets;
+
 // The outcome of all of them:
 
 /// Reports to the gateway that created a unit about how the unit ended.

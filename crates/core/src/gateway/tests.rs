@@ -16,6 +16,7 @@ use crate::{
 
 mod audit;
 mod backlog;
+mod buckets;
 mod departed;
 mod duplicates;
 mod entering;

@@ -11,7 +11,9 @@ use crate::{
     model::{
         advert::AdvertDraft,
         audit::AuditedRequest,
+        bucket::BucketMessage,
         event::Beacon,
+        frame::Creator,
         hints::IdentityHash,
         id::{BarrierId, Endpoint, GatewayId, QuestionId, RegionId, SubscriptionId, TicketId},
         link::LinkOrder,
@@ -115,6 +117,13 @@ pub enum Action {
         topic: String,
         /// Details of the question.
         body: Bytes,
+    },
+    /// Handle a message about a bucket that this gateway sends or receives.
+    AboutBucket {
+        /// The gateway at the other end of the copy. Its region is verified.
+        from: Creator,
+        /// The message.
+        message: BucketMessage,
     },
     /// The result of [`crate::Event::Ask`].
     Answered {

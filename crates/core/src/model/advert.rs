@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
+    bucket::CopiedBuckets,
     frame::OriginKey,
     hints::{Hints, HintsPart},
     id::{GatewayId, Incarnation, RegionId},
@@ -146,6 +147,10 @@ pub struct Offer {
     /// are not accepted for them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub observed: BTreeSet<Collective>,
+    /// The buckets that the gateway copies. `None` for a release that cannot read messages about
+    /// buckets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub buckets: Option<CopiedBuckets>,
 }
 
 impl Offer {

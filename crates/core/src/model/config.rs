@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{
     audit::AuditSettings,
+    bucket::CopiedBuckets,
     frame::OriginKey,
     id::{Endpoint, GatewayId, Incarnation, RegionId},
     node_event::NodeEventsConfig,
@@ -117,6 +118,9 @@ pub struct Config {
     /// The events of nodes that our region exchanges with others.
     #[serde(default)]
     pub events: NodeEventsConfig,
+    /// The key-value buckets that our region sends and receives.
+    #[serde(default, skip_serializing_if = "CopiedBuckets::is_empty")]
+    pub buckets: CopiedBuckets,
     /// Limits on what is kept.
     pub limits: Limits,
     /// Intervals and timeouts.
@@ -170,6 +174,7 @@ impl Config {
             shows_only_involved: false,
             audit: None,
             events: NodeEventsConfig::default(),
+            buckets: CopiedBuckets::default(),
             limits: Limits::default(),
             periods: Periods::default(),
         }

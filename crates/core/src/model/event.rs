@@ -10,8 +10,9 @@ use crate::{
     model::{
         action::DialTarget,
         advert::{Advert, GatewayState},
+        bucket::BucketMessage,
         config::{Config, Reach},
-        frame::Hello,
+        frame::{Creator, Hello},
         hints::{InterestAnswer, InterestRead},
         id::{
             BarrierId, Endpoint, GatewayId, Incarnation, LinkId, RegionId, SubscriptionId, TicketId,
@@ -156,6 +157,14 @@ pub enum Event {
     Distrusted {
         /// The gateways.
         gateways: Vec<GatewayId>,
+    },
+
+    /// A command to send a message about a bucket. It may be lost without notice.
+    AboutBucket {
+        /// The gateway at the other end of the copy.
+        to: Creator,
+        /// The message.
+        message: BucketMessage,
     },
 
     /// A question to a gateway. The result is [`crate::Action::Answered`].

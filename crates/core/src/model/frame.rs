@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
+    bucket::BucketMessage,
     id::{Endpoint, GatewayId, Incarnation, RegionId, UnitId},
     node_event::NodeEvent,
     priority::Priority,
@@ -94,6 +95,8 @@ pub enum Body {
     /// An event of a node, for the destination region. Gateways of the first releases cannot read
     /// it.
     NodeEvent(NodeEvent),
+    /// A message about a key-value bucket. Only gateways with [`crate::Offer::buckets`] can read it.
+    Bucket(BucketMessage),
 }
 
 /// A request. Text from a peer is parsed into typed tokens and never used as a subject.
@@ -174,6 +177,7 @@ impl Frame {
                 reply.payload.len() + more + reply.subject.len()
             }
             Body::NodeEvent(event) => event.payload.len() + event.subject.as_str().len(),
+            Body::Bucket(message) => message.payload.len(),
         };
         (HEADERS + body) as u64
     }
@@ -183,6 +187,7 @@ impl Frame {
     pub fn priority(&self) -> Priority {
         match &self.end.body {
             Body::Request(_) | Body::Reply(_) => Priority::Message,
+            Body::Bucket(_) => Priority::Event,
             Body::NodeEvent(event) => match event.subject.kind() {
                 EventKind::Lifecycle | EventKind::Machine => Priority::Event,
                 EventKind::Registration => Priority::Registration,
@@ -190,10 +195,16 @@ impl Frame {
         }
     }
 
-    /// Returns true if the frame contains an event, which some releases cannot read.
+    /// Returns true if the frame contains an event or travels like one. Some releases cannot read it.
     #[must_use]
     pub fn has_event(&self) -> bool {
-        matches!(self.end.body, Body::NodeEvent(_))
+        matches!(self.end.body, Body::NodeEvent(_) | Body::Bucket(_))
+    }
+
+    /// Returns true if the frame is about a key-value bucket.
+    #[must_use]
+    pub fn is_about_bucket(&self) -> bool {
+        matches!(self.end.body, Body::Bucket(_))
     }
 
     /// Returns true if the frame contains several replies, which some releases cannot read.
@@ -227,7 +238,7 @@ impl Body {
             Self::Request(RequestBody { target: Target::Directed { identities }, .. }) => {
                 identities.len() as u64
             }
-            Self::Request(_) | Self::NodeEvent(_) => 1,
+            Self::Request(_) | Self::NodeEvent(_) | Self::Bucket(_) => 1,
             Self::Reply(reply) => 1 + reply.more.len() as u64,
         }
     }
@@ -240,6 +251,7 @@ impl Body {
             Self::Request(request) => &request.payload,
             Self::Reply(reply) => &reply.payload,
             Self::NodeEvent(event) => &event.payload,
+            Self::Bucket(message) => &message.payload,
         }
     }
 
@@ -250,6 +262,7 @@ impl Body {
             Self::Request(RequestBody { collective, target, .. }) => target.describe(collective),
             Self::Reply(reply) => reply.subject.clone(),
             Self::NodeEvent(event) => event.subject.to_string(),
+            Self::Bucket(message) => format!("bucket {}", message.bucket),
         }
     }
 
@@ -259,7 +272,7 @@ impl Body {
         match self {
             Self::Request(request) => Some(request.request.as_str()),
             Self::Reply(reply) => Some(&reply.request),
-            Self::NodeEvent(_) => None,
+            Self::NodeEvent(_) | Self::Bucket(_) => None,
         }
     }
 }

@@ -31,6 +31,14 @@ token_id!(
     name
 );
 
+token_id!(
+    /// The name of a key-value bucket.
+    #[derive(JsonSchema)]
+    BucketName,
+    "a bucket",
+    name
+);
+
 macro_rules! number_id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*

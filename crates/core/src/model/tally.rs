@@ -26,7 +26,7 @@ pub enum UnitKind {
     Request,
     /// A reply, on its way to a client.
     Reply,
-    /// An event of a node, on its way to the regions that want it.
+    /// An event of a node, on its way to the regions that want it, or a message about a bucket.
     Event,
 }
 

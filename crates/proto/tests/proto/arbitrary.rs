@@ -93,7 +93,12 @@ fn body() -> impl Strategy<Value = Body> {
     );
     let event = (event_subject(), payload())
         .prop_map(|(subject, payload)| Body::NodeEvent(NodeEvent { subject, payload }));
-    prop_oneof![request, reply, event]
+    let bucket =
+        ("[A-Z_]{1,20}", any::<bool>(), payload()).prop_map(|(name, is_from_home, payload)| {
+            let bucket = name.parse().unwrap();
+            Body::Bucket(antiphon_core::BucketMessage { bucket, is_from_home, payload })
+        });
+    prop_oneof![request, reply, event, bucket]
 }
 
 fn event_subject() -> impl Strategy<Value = EventSubject> {
@@ -286,7 +291,15 @@ pub(crate) fn draft() -> impl Strategy<Value = AdvertDraft> {
             option::of(wanted_events()),
         )
             .prop_map(|(collectives, observed, events)| {
-                AdvertContent::Offer(Offer { collectives, observed, events })
+                let buckets = events.as_ref().map(|events| antiphon_core::CopiedBuckets {
+                    send: ["CONFIG".parse().unwrap()].into(),
+                    receive: events
+                        .from
+                        .iter()
+                        .map(|from| (from.as_str().parse().unwrap(), from.clone()))
+                        .collect(),
+                });
+                AdvertContent::Offer(Offer { collectives, observed, events, buckets })
             }),
         hints().prop_map(|hints| AdvertContent::Hints(Arc::new(hints))),
         part().prop_map(|part| AdvertContent::HintsPart(Arc::new(part))),

@@ -39,6 +39,7 @@ fn recorded_frames_are_read_as_they_were_meant() {
         ("frame-reply", reply()),
         ("frame-replies", replies()),
         ("frame-event", event()),
+        ("frame-bucket", about_bucket()),
     ];
     for (name, frame) in frames {
         let bytes = recording(name, &encoded_frame(&frame));
@@ -80,6 +81,7 @@ pub(crate) fn messages() -> Vec<(&'static str, Bytes)> {
         ("frame-reply", encoded_frame(&reply())),
         ("frame-replies", encoded_frame(&replies())),
         ("frame-event", encoded_frame(&event())),
+        ("frame-bucket", encoded_frame(&about_bucket())),
         ("hello", v1::Hello::from(&greeting()).encode_to_vec().into()),
     ];
     for (name, message) in controls() {
@@ -175,6 +177,12 @@ fn event() -> Frame {
     let subject = "choria.lifecycle.event.startup.server".parse().unwrap();
     let payload = Bytes::from_static(br#"{"specversion":"1.0"}"#);
     let body = Body::NodeEvent(NodeEvent { subject, payload });
+    Frame { hop: hop(), end: end(body), verbatim: None, origin: None }
+}
+
+fn about_bucket() -> Frame {
+    let (bucket, payload) = ("CONFIG".parse().unwrap(), Bytes::from_static(b"\x1a\x00"));
+    let body = Body::Bucket(antiphon_core::BucketMessage { bucket, is_from_home: true, payload });
     Frame { hop: hop(), end: end(body), verbatim: None, origin: None }
 }
 
@@ -276,6 +284,11 @@ fn statements() -> Vec<(&'static str, Statement)> {
         from: ["us".parse().unwrap()].into(),
     };
     let wanting = Offer { events: Some(wanted), ..offer.clone() };
+    let buckets = antiphon_core::CopiedBuckets {
+        send: ["CONFIG".parse().unwrap()].into(),
+        receive: [("PLUGINS".parse().unwrap(), "us".parse().unwrap())].into(),
+    };
+    let copying = Offer { buckets: Some(buckets), ..offer.clone() };
     let order = Order {
         stop: Stop::pair("us".parse().unwrap(), "eu".parse().unwrap()),
         is_stop: true,
@@ -301,6 +314,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
         ("statement-topology", statement(advert(AdvertContent::Topology(topology.into())))),
         ("statement-offer", statement(advert(AdvertContent::Offer(offer)))),
         ("statement-offer-events", statement(advert(AdvertContent::Offer(wanting)))),
+        ("statement-offer-buckets", statement(advert(AdvertContent::Offer(copying)))),
         ("statement-observed", statement(advert(AdvertContent::Offer(observed)))),
         ("statement-forwarding", statement(advert(AdvertContent::Orders(forwarding)))),
         ("statement-dated", statement(StatementBody::Advert(dated))),

@@ -65,6 +65,7 @@ impl Gateway {
             Body::Request(request) => request,
             Body::Reply(reply) => return self.publish_replies(frame, reply),
             Body::NodeEvent(event) => return self.publish_event(frame, event),
+            Body::Bucket(message) => return self.deliver_about_bucket(frame, message),
         };
         let mark = self.local.broker.mark(&end.creator);
         let edited = match self.check_request(end, request) {

@@ -249,4 +249,5 @@ pub(crate) fn takes(
 ) -> bool {
     peers.get(gateway).is_some_and(|peer| peer.takes_frames() && peer.reads(frame))
         && (!frame.has_event() || database.reads_events(gateway))
+        && (!frame.is_about_bucket() || database.reads_buckets(gateway))
 }

@@ -107,6 +107,10 @@ impl Gateway {
             let mut signers = self.fabric.database.regions_of_key(key, self.now.mono);
             return signers.any(|signer| [&creator.region, ours, &frame.end.to].contains(&signer));
         }
+        // Every release that copies buckets signs.
+        if frame.is_about_bucket() {
+            return false;
+        }
         let returns = by == Some(&frame.end.to);
         if returns && self.cannot_sign(carrier) && self.accepts_unsigned(Some(&frame.end.to)) {
             return true;

@@ -94,7 +94,7 @@ impl Gateway {
             (Body::Request(_), Units::Dropped(..)) if end.creator.gateway == self.me.gateway => {}
             // Replies that were only to pass here are recorded by their creator, from the receipt.
             (Body::Reply(_), Units::Dropped(..)) if end.to != self.me.region => {}
-            (Body::Reply(_), Units::Published(0)) | (Body::NodeEvent(_), _) => {}
+            (Body::Reply(_), Units::Published(0)) | (Body::NodeEvent(_) | Body::Bucket(_), _) => {}
             (Body::Reply(reply), _) => {
                 let outcome = MessageOutcome::Returned(from, units);
                 self.traffic.record(&reply.request, outcome, self.now);

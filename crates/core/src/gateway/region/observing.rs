@@ -7,7 +7,7 @@
 use antiphon_wire::Collective;
 
 use crate::{
-    Gateway, GatewayId, GatewayState, Offer, RegionId, Topology, WantedEvents,
+    CopiedBuckets, Gateway, GatewayId, GatewayState, Offer, RegionId, Topology, WantedEvents,
     gateway::region::queue_groups::Intake,
 };
 
@@ -81,10 +81,13 @@ impl Gateway {
             self.config.export.iter().cloned().partition(|collective| self.forwards(collective));
         let receive = &self.config.events.receive;
         let events = if self.observes_any() { WantedEvents::default() } else { receive.clone() };
+        let copied = &self.config.buckets;
+        let buckets = if self.observes_any() { CopiedBuckets::default() } else { copied.clone() };
         Offer {
             collectives,
             observed,
-            // The first release, which some tests imitate, reads neither of the two.
+            // The first release, which some tests imitate, reads none of these.
+            buckets: self.config.grouped_replies.then_some(buckets),
             events: self.config.grouped_replies.then_some(events),
         }
     }

@@ -17,15 +17,22 @@ impl Gateway {
         to: &RegionId,
         subject: &EventSubject,
     ) -> Result<(), DropReason> {
-        let asked = as_request(direction, from, to, subject);
+        self.check_without_caller(&as_request(direction, from, to, subject))
+    }
+
+    /// Checks and counts a message that has neither an action nor a caller.
+    pub(crate) fn check_without_caller(
+        &mut self,
+        asked: &PolicyRequest<'_>,
+    ) -> Result<(), DropReason> {
         let policing = &mut self.rules.policing;
-        policing.count(&asked, 1, self.now.mono);
-        match policing.policy.judge(&asked) {
+        policing.count(asked, 1, self.now.mono);
+        match policing.policy.judge(asked) {
             Verdict::Ruled(Effect::Allow, _) => Ok(()),
             Verdict::Ruled(Effect::Deny, _)
             | Verdict::WantsAction
             | Verdict::WantsProof
-            | Verdict::Forged => Err(match direction {
+            | Verdict::Forged => Err(match asked.direction {
                 Direction::Export => DropReason::PolicyExport,
                 Direction::Accept => DropReason::PolicyAccept,
                 Direction::Transit => DropReason::PolicyTransit,
@@ -42,12 +49,23 @@ pub(crate) fn as_request<'a>(
     to: &'a RegionId,
     subject: &'a EventSubject,
 ) -> PolicyRequest<'a> {
+    let collective = subject.collective().unwrap_or_default();
+    PolicyRequest { collective, ..to_agent(direction, from, to, subject.kind().label()) }
+}
+
+/// Returns a request to an agent, without a collective, an action or a caller.
+pub(crate) fn to_agent<'a>(
+    direction: Direction,
+    from: &'a RegionId,
+    to: &'a RegionId,
+    agent: &'a str,
+) -> PolicyRequest<'a> {
     PolicyRequest {
         direction,
         from,
         to,
-        collective: subject.collective().unwrap_or_default(),
-        agent: subject.kind().label(),
+        collective: "",
+        agent,
         action: Action::Absent,
         caller: "",
         alias: None,

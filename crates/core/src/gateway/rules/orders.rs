@@ -212,14 +212,27 @@ impl Gateway {
     /// request, and that neither of its regions is shut out.
     pub(crate) fn check_halts_of_frame(&self, end: &EndToEnd) -> Result<(), DropReason> {
         self.check_shut_out(&end.creator.region, &end.to)?;
-        let Body::Request(request) = &end.body else { return Ok(()) };
-        if !self.halts_apply_between(&end.creator.region, &end.to) {
-            return Ok(());
-        }
-        let force = self.rules.orders.in_force();
-        let pair = force.stops_pair(&end.creator.region, &end.to);
-        let stopped = pair.or_else(|| force.stops_collective(&request.collective));
-        if stopped.is_some() { Err(DropReason::Halted) } else { Ok(()) }
+        let (from, to) = (&end.creator.region, &end.to);
+        let request = match &end.body {
+            Body::Request(request) => request,
+            Body::Bucket(_) => return self.check_halts_between(from, to),
+            Body::Reply(_) | Body::NodeEvent(_) => return Ok(()),
+        };
+        self.check_halts_between(from, to)?;
+        let stopped = self.rules.orders.in_force().stops_collective(&request.collective);
+        let is_halted = stopped.is_some() && self.halts_apply_between(from, to);
+        if is_halted { Err(DropReason::Halted) } else { Ok(()) }
+    }
+
+    /// Checks that no halt of the pair of two regions applies here.
+    pub(crate) fn check_halts_between(
+        &self,
+        from: &RegionId,
+        to: &RegionId,
+    ) -> Result<(), DropReason> {
+        let stopped = self.rules.orders.in_force().stops_pair(from, to);
+        let is_halted = stopped.is_some() && self.halts_apply_between(from, to);
+        if is_halted { Err(DropReason::Halted) } else { Ok(()) }
     }
 
     /// Checks whether the halts in force allow a request from another gateway to be published here.

@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_wire::RequestHead;
 use bytes::Bytes;
 
+use super::node_events::to_agent;
 use crate::{
     Body, DropReason, EndToEnd, Gateway, HitView, Now, PolicyTrial, PolicyView, RegionId,
     Rejection,
@@ -319,6 +320,11 @@ impl Gateway {
         let request = match &end.body {
             Body::Request(request) => request,
             Body::Reply(_) => return Ok(()),
+            Body::Bucket(message) => {
+                let (home, copy) = message.home_and_copy(from, to);
+                let asked = to_agent(Direction::Transit, home, copy, crate::BUCKETS_AGENT);
+                return self.check_without_caller(&asked);
+            }
             Body::NodeEvent(event) => {
                 return self.check_event(Direction::Transit, from, to, &event.subject);
             }

@@ -63,7 +63,7 @@ impl Gateway {
         let (rate, buckets) = match &end.body {
             Body::Request(_) => return Ok(()),
             Body::Reply(_) => (limits.answers, &mut inflow.answers),
-            Body::NodeEvent(_) => (limits.events, &mut inflow.events),
+            Body::NodeEvent(_) | Body::Bucket(_) => (limits.events, &mut inflow.events),
         };
         let from = &end.creator.region;
         let Some(rate) = rate.filter(|_| *from != self.me.region) else { return Ok(()) };
@@ -73,7 +73,7 @@ impl Gateway {
         let counted = |payload: &bytes::Bytes| 1 + (payload.len() / COUNTED_BYTES) as u64;
         let count = match &end.body {
             Body::Reply(reply) => reply.payloads().map(counted).sum(),
-            Body::Request(_) | Body::NodeEvent(_) => counted(end.body.payload()),
+            Body::Request(_) | Body::NodeEvent(_) | Body::Bucket(_) => counted(end.body.payload()),
         };
         buckets.spend(from.as_str(), rate, count, self.now.mono);
         Ok(())

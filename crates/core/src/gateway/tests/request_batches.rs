@@ -15,7 +15,7 @@ fn node(number: usize) -> String {
 fn targets(bench: &Bench) -> Vec<Target> {
     let target = |frame: &Frame| match &frame.end.body {
         Body::Request(request) => request.target.clone(),
-        Body::Reply(_) | Body::NodeEvent(_) => panic!("{frame:?}"),
+        Body::Reply(_) | Body::NodeEvent(_) | Body::Bucket(_) => panic!("{frame:?}"),
     };
     bench.sent.iter().map(target).collect()
 }

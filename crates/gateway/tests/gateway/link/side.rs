@@ -147,7 +147,7 @@ impl Side {
                 arrived: Sequenced { number, frame, .. }, ..
             }) => match frame.unwrap().end.body {
                 Body::Reply(reply) => Some((number, reply.payload)),
-                Body::Request(_) | Body::NodeEvent(_) => None,
+                Body::Request(_) | Body::NodeEvent(_) | Body::Bucket(_) => None,
             },
             _ => None,
         })

@@ -1,0 +1,148 @@
+//! Messages about key-value buckets. They travel as events do: see [`super::node_events`].
+//!
+//! Rules see every such message as one from the home region to the region of the copy, also if it
+//! travels the other way. So one rule decides about both a question and its answer.
+
+use std::time::Duration;
+
+use crate::{
+    Action, BUCKETS_AGENT, Body, BucketMessage, BucketName, BucketSource, CopiedBuckets, Creator,
+    DropReason, Frame, Gateway, GatewayId, GatewayState, Outcome, Receipt, RegionId, UnitKind,
+    gateway::{
+        message::{create::Draft, drops::Undelivered},
+        rules::node_events::to_agent,
+    },
+    model::{
+        advert::AdvertKind,
+        policy::{Direction, Effect, Verdict},
+    },
+};
+
+/// The time that a message may spend in the fabric. Its sender repeats it if that is still needed.
+const LIFETIME: Duration = Duration::from_secs(30);
+
+impl Gateway {
+    /// Returns the gateways from which this one can update its copy of a bucket.
+    ///
+    /// Of the gateways of a region, the first by name updates the copy. If they do not agree on
+    /// that, several do, which costs only traffic.
+    #[must_use]
+    pub fn bucket_source(&self, bucket: &BucketName) -> BucketSource {
+        let Some(home) = self.config.buckets.receive.get(bucket) else {
+            return BucketSource::Standby;
+        };
+        let precedes = |(gateway, buckets, is_suspect): (&GatewayId, &CopiedBuckets, bool)| {
+            *gateway < self.me.gateway && !is_suspect && buckets.receive.get(bucket) == Some(home)
+        };
+        let is_able = self.state == GatewayState::Active && self.local.broker.is_up();
+        if !is_able || self.observes_any() || self.copying(self.region()).any(precedes) {
+            return BucketSource::Standby;
+        }
+        if self.check_halts_between(home, self.region()).is_err() {
+            return BucketSource::Halted;
+        }
+        let asked = to_agent(Direction::Accept, home, self.region(), BUCKETS_AGENT);
+        let is_allowed = matches!(self.policy().judge(&asked), Verdict::Ruled(Effect::Allow, _));
+        if !is_allowed || self.shuts_out(home) {
+            return BucketSource::Denied;
+        }
+        let sending = || self.copying(home).filter(|(_, buckets, _)| buckets.send.contains(bucket));
+        let are_all_suspect = sending().all(|(.., is_suspect)| is_suspect);
+        let best = sending().filter(|(.., is_suspect)| *is_suspect == are_all_suspect);
+        let gateways: Vec<Creator> = best
+            .filter_map(|(gateway, ..)| {
+                let incarnation =
+                    self.fabric.database.stamp(gateway, AdvertKind::Offer)?.incarnation;
+                Some(Creator { region: home.clone(), gateway: gateway.clone(), incarnation })
+            })
+            .collect();
+        if !gateways.is_empty() {
+            BucketSource::Gateways(gateways)
+        } else if self.copying(home).next().is_some() {
+            BucketSource::NotSent
+        } else {
+            BucketSource::Unreachable
+        }
+    }
+
+    /// Returns the active gateways of a region that have a broker and can be reached, each with its
+    /// buckets, and with true if the route to it is suspect.
+    fn copying<'a>(
+        &'a self,
+        region: &'a RegionId,
+    ) -> impl Iterator<Item = (&'a GatewayId, &'a CopiedBuckets, bool)> {
+        static NONE: CopiedBuckets = CopiedBuckets {
+            send: std::collections::BTreeSet::new(),
+            receive: std::collections::BTreeMap::new(),
+        };
+        let (database, table) = (&self.fabric.database, self.fabric.routes.peek(self.region()));
+        let able = database.topologies().filter(move |(_, of, topology)| {
+            *of == region && topology.broker && topology.state == GatewayState::Active
+        });
+        able.filter_map(move |(gateway, ..)| {
+            let buckets = database.offer(gateway)?.buckets.as_ref().unwrap_or(&NONE);
+            Some((gateway, buckets, table?.gateway(gateway)?.is_suspect()))
+        })
+    }
+
+    /// Sends a message about a bucket, if it can arrive. Otherwise nothing is lost, because the
+    /// driver repeats what is not answered.
+    pub(crate) fn send_about_bucket(&mut self, to: Creator, message: BucketMessage) {
+        let table = self.fabric.routes.peek(self.region());
+        let ours = self.me.region.clone();
+        if table.is_none_or(|table| table.gateway(&to.gateway).is_none())
+            || self.check_halts_between(&ours, &to.region).is_err()
+            || self.check_bucket(&message, &ours, &to.region).is_err()
+        {
+            return;
+        }
+        let draft = Draft {
+            kind: UnitKind::Event,
+            collective: None,
+            prefer: Some(to.gateway),
+            flow: self.flow(message.bucket.as_str()),
+            lifetime: LIFETIME.min(self.config.periods.lifetime_max),
+            since: self.now.mono,
+            record: None,
+            body: Body::Bucket(message),
+        };
+        self.create(draft, to.region);
+    }
+
+    /// Hands a message of another region to the driver.
+    pub(crate) fn deliver_about_bucket(&mut self, frame: &Frame, message: &BucketMessage) {
+        let (end, from) = (&frame.end, &frame.end.creator);
+        // A halt may have been given while the frame waited.
+        let allowed = self.check_halts_of_frame(end);
+        if let Err(reason) =
+            allowed.and_then(|()| self.check_bucket(message, &from.region, &end.to))
+        {
+            return self.drop_message(Undelivered::Frame(frame), reason);
+        }
+        self.report_outcome(
+            from,
+            Receipt { unit: end.unit, count: 1, outcome: Outcome::Delivered },
+        );
+        self.actions.push(Action::AboutBucket { from: from.clone(), message: message.clone() });
+    }
+
+    /// Checks a message from or to our region against our configuration and our rules.
+    fn check_bucket(
+        &mut self,
+        message: &BucketMessage,
+        from: &RegionId,
+        to: &RegionId,
+    ) -> Result<(), DropReason> {
+        let (home, copy) = message.home_and_copy(from, to);
+        let CopiedBuckets { send, receive } = &self.config.buckets;
+        let (direction, is_named) = if home == self.region() {
+            (Direction::Export, send.contains(&message.bucket))
+        } else {
+            (Direction::Accept, receive.get(&message.bucket) == Some(home))
+        };
+        if !is_named || home == copy || self.observes_any() {
+            return Err(DropReason::NotAccepted);
+        }
+        self.check_without_caller(&to_agent(direction, home, copy, BUCKETS_AGENT))
+    }
+}
