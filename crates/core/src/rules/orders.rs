@@ -32,6 +32,9 @@ const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
 #[derive(Debug, Default)]
 pub(crate) struct OrderStore {
     orders: ExpiringMap<Key, Order>,
+    /// The orders that ended while the gateway was stopped, or by a jump of the clock. They hold
+    /// again if the clock turns out to be wrong. Limit: [`STORE_MAX`].
+    skipped: BTreeMap<Key, Order>,
     force: ActiveOrders,
     /// The time when this gateway started, since 1970-01-01 UTC.
     started: Duration,

@@ -22,6 +22,8 @@ use crate::{
 /// Longest time between two reviews of the orders. Their ends are times of the wall clock, which may
 /// have been corrected since.
 const REVIEW_MAX: Duration = Duration::from_secs(3600);
+/// Time without a jump after which the clock is trusted enough to forget the orders that it skipped.
+const TRUST_AFTER: Duration = Duration::from_secs(24 * 3600);
 
 /// The known orders, and when they have to be reviewed.
 #[derive(Debug, Default)]
@@ -35,6 +37,8 @@ pub(crate) struct OrderState {
     reviews: u64,
     /// The clock by which orders expire, so that a moment of wrong time lifts no halt.
     clock: SteadyClock,
+    /// When the clock is trusted, unless it jumps before; `None` once it is.
+    trusted_at: Option<Duration>,
     /// The orders of the store that the audit log has: matter, region and time.
     pub(super) audited: BTreeSet<(Stop, RegionId, Duration)>,
 }
@@ -46,7 +50,7 @@ impl OrderState {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        self.due
+        self.due.into_iter().chain(self.trusted_at).min()
     }
 
     /// Returns true if an order has taken links between our region and this one out of use.
@@ -129,6 +133,7 @@ impl Gateway {
 
     pub(crate) fn on_orders_restored(&mut self, orders: Vec<StoredOrder>) {
         self.rules.orders.store.restore(orders, self.now.unix);
+        self.rules.orders.trusted_at = Some(self.now.mono + TRUST_AFTER);
         self.rules.orders.stale = true;
     }
 
@@ -160,6 +165,14 @@ impl Gateway {
     pub(crate) fn update_orders(&mut self) {
         let due = self.rules.orders.due.is_some_and(|due| due <= self.now.mono);
         let (unix, has_jumped) = self.rules.orders.clock.read(self.now);
+        let state = &mut self.rules.orders;
+        if has_jumped {
+            state.store.on_clock_jump(unix);
+            state.trusted_at = Some(self.now.mono + TRUST_AFTER);
+        } else if state.trusted_at.take_if(|at| *at <= self.now.mono).is_some() {
+            state.store.forget_skipped();
+            state.stale = true;
+        }
         if !std::mem::take(&mut self.rules.orders.stale) && !due && !has_jumped {
             return;
         }

@@ -66,6 +66,33 @@ fn a_clock_that_starts_in_1970_loses_no_stored_order() {
 }
 
 #[test]
+fn a_clock_that_starts_far_ahead_loses_no_stored_order() {
+    let mut bench = Bench::new();
+    give(&mut bench, alice(), true, None);
+    let orders = bench.gateway.stored_orders();
+    let mut ahead = restarted(orders.clone(), 400 * DAY);
+    assert_eq!((holds(&ahead.gateway), ahead.gateway.stored_orders()), (0, orders.clone()));
+
+    let corrected = Now { unix: at(60).unix, ..at(400 * DAY + 1) };
+    ahead.gateway.handle(Event::Tick, corrected);
+    assert_eq!((holds(&ahead.gateway), ahead.gateway.stored_orders()), (1, orders.clone()));
+
+    let mut right = restarted(orders, 400 * DAY);
+    right.wait(DAY);
+    assert_eq!(right.gateway.stored_orders(), [], "the clock has not jumped for a day");
+}
+
+#[test]
+fn a_halt_returns_when_a_clock_that_was_ahead_for_long_is_corrected() {
+    let mut bench = Bench::new();
+    give(&mut bench, alice(), true, None);
+    for (second, clock, expected) in [(1, 400 * DAY, 1), (3600, 400 * DAY, 0), (3601, 3601, 1)] {
+        bench.gateway.handle(Event::Tick, Now { unix: at(clock).unix, ..at(second) });
+        assert_eq!(holds(&bench.gateway), expected, "after {second} s");
+    }
+}
+
+#[test]
 fn a_gateway_that_was_off_for_a_year_does_not_revive_a_lifted_halt() {
     let mut bench = Bench::new();
     give(&mut bench, alice(), true, Some(FOREVER));

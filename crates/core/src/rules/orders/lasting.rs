@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::{OrderStore, RENEWED_FOR};
+use super::{AHEAD_MAX, OrderStore, RENEWED_FOR, STORE_MAX};
 use crate::model::{
     id::RegionId,
     order::{FOREVER, ORDER_LASTS_MAX, Order, OrderGiven, Stop, StoredOrder},
@@ -35,7 +35,9 @@ impl OrderStore {
 
     /// Returns the orders to keep for the next start.
     pub(crate) fn stored(&self) -> Vec<StoredOrder> {
-        let kept = self.orders.iter().filter(|((stop, _), _)| is_stored(stop));
+        let skipped = self.skipped.iter();
+        let skipped = skipped.filter(|(key, _)| self.orders.get(*key, Duration::ZERO).is_none());
+        let kept = self.orders.iter().chain(skipped).filter(|((stop, _), _)| is_stored(stop));
         kept.map(|((_, region), order)| StoredOrder {
             region: region.clone(),
             order: order.clone(),
@@ -44,11 +46,33 @@ impl OrderStore {
     }
 
     /// Takes the orders that were stored before the start. Their times are not checked again,
-    /// because the clock of a machine that has just booted may be far behind.
+    /// because the clock of a machine that has just booted may be far behind. It may also be far
+    /// ahead, so those that have ended are kept aside.
     pub(crate) fn restore(&mut self, orders: Vec<StoredOrder>, unix: Duration) {
         for StoredOrder { region, order } in orders {
-            self.enter(order, &region, unix);
+            if order.until > unix {
+                self.enter(order, &region, unix);
+            } else if self.skipped.len() < STORE_MAX {
+                self.skipped.insert((order.stop.clone(), region), order);
+            }
         }
+    }
+
+    /// Follows a jump of the clock: keeps aside the orders that it ends, and takes back those that
+    /// have not ended by the new time.
+    pub(crate) fn on_clock_jump(&mut self, unix: Duration) {
+        // Orders about forwarding are dated after the start, which must not be in the far future.
+        if self.started > unix.saturating_add(AHEAD_MAX) {
+            self.started = unix;
+        }
+        let orders = self.stored();
+        self.skipped.clear();
+        self.restore(orders, unix);
+    }
+
+    /// Forgets the orders that were kept aside, because the clock is trusted now.
+    pub(crate) fn forget_skipped(&mut self) {
+        self.skipped.clear();
     }
 
     /// Renews the orders of our region that have no end, once in each [`RENEWED_FOR`].
