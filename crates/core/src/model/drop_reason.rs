@@ -109,7 +109,8 @@ drop_reasons! {
     ReturnAddressInvalid = "return-address-invalid",
     /// The reply names a region of origin that no gateway has advertised.
     OriginUnknown = "origin-unknown",
-    /// The payload is larger than a frame may be.
+    /// The payload is larger than a frame may be. Or a federated request is too large for its number
+    /// of targets.
     FrameTooLarge = "frame-too-large",
     /// The brokers of the origin and the destination are joined, so nodes would receive the message
     /// twice.

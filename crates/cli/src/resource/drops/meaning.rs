@@ -53,7 +53,7 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::TargetRefused => "a federated target that is not exported",
         DropReason::ReturnAddressInvalid => "a reply with a broken return address",
         DropReason::OriginUnknown => "a reply to an unknown region",
-        DropReason::FrameTooLarge => "larger than a link carries",
+        DropReason::FrameTooLarge => "too large for a link, or for so many targets",
         DropReason::NativelyJoined => "the brokers are joined: it arrived there already",
         DropReason::ReplySubjectRefused => "its reply subject is not allowed",
         DropReason::NoRoute => "no route to the region",

@@ -47,6 +47,8 @@ enum Checked {
 /// Bytes that NATS headers add to a payload, without the mark's value: version line, name, line
 /// ends.
 const MARK_BYTES: usize = "NATS/1.0\r\n".len() + crate::MARK.len() + ": \r\n\r\n".len();
+/// The most targets in a message of Choria's federated client.
+const FEDERATED_TARGETS_USUAL: u64 = 200;
 
 impl Gateway {
     /// Publishes a frame that is for our region. Units that cannot be published end at once, the
@@ -79,6 +81,9 @@ impl Gateway {
             Ok(edited) => edited,
             Err(reason) => return self.drop_message(Undelivered::Frame(frame), reason),
         };
+        if request.federated.is_some() && multiplies(request, end.body.units(), &edited) {
+            return self.drop_message(Undelivered::Frame(frame), DropReason::FrameTooLarge);
+        }
         // A federated client names its region, so its request has no other to go to.
         if matches!(request.target, Target::Service { .. }) && request.federated.is_none() {
             return self.publish_if_served(queued, edited);
@@ -282,6 +287,13 @@ impl Gateway {
             Err(DropReason::ReplySubjectRefused)
         }
     }
+}
+
+/// Returns true if the copies of a federated request are larger, compared with its one message, than
+/// those of Choria's client can be. A node could otherwise turn a megabyte into gigabytes.
+fn multiplies(request: &RequestBody, copies: u64, edited: &Bytes) -> bool {
+    copies > FEDERATED_TARGETS_USUAL
+        && copies * edited.len() as u64 > FEDERATED_TARGETS_USUAL * request.payload.len() as u64
 }
 
 /// Returns the collective and the nodes of a directed request that hints may have sent here.

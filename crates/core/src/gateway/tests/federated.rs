@@ -57,3 +57,23 @@ fn thousands_of_repeated_or_invalid_targets_cause_one_frame_and_few_drops() {
     let drops = bench.gateway.traffic.drops.dropped.counts(at(0).mono);
     assert_eq!(drops.map(|(_, total, _)| total).sum::<u64>(), 3999);
 }
+
+#[test]
+fn thousands_of_targets_do_not_multiply_a_large_request() {
+    let mut settings = config("eu", "eu-1");
+    settings.federation = [("eu".to_owned(), "eu".parse().unwrap())].into();
+    let request = Transport::decode(golden("v1-federated-directed.json", 0).1).unwrap();
+    let padding = "x".repeat(100_000);
+    for (nodes, hop, is_published) in
+        [(200, &*padding, true), (4096, "x", true), (4096, &padding, false)]
+    {
+        let mut bench = Bench::with(settings.clone());
+        let mut federation = request.federation().unwrap().clone();
+        federation.targets = (0..nodes).map(|node| format!("mcollective.node.n{node}")).collect();
+        let edit = request.edit().federation(Some(&federation)).append_seen_by([hop, "a", "b"]);
+        let actions = bench.publish("choria.federation.eu.federation", edit.finish());
+        let expected =
+            if is_published { (nodes, vec![]) } else { (0, vec![DropReason::FrameTooLarge]) };
+        assert_eq!((published(&actions).len(), dropped(&actions)), expected);
+    }
+}
