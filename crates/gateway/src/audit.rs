@@ -6,6 +6,7 @@
 
 mod files;
 mod folder;
+mod proofs;
 mod read;
 mod shares;
 mod siblings;
@@ -27,6 +28,7 @@ use antiphon_admin::{
 use antiphon_core::{AuditedRequest, GatewayId, OrderView, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_wire::Transport;
+use bytes::Bytes;
 use tokio::{
     net::unix::UCred,
     sync::{Semaphore, mpsc},
@@ -37,13 +39,17 @@ use tokio::{
 pub(crate) use self::writer::Writer;
 use self::{
     files::{Files, Limits, Lines, Series},
-    shares::Shares,
+    proofs::{CLAIM_BYTES_MAX, Claim, LINE_BYTES_MAX},
+    shares::{Shares, Source},
     siblings::Siblings,
 };
 use crate::{
     clock::Clock,
     config::{AUDIT_BYTES_DEFAULT, AUDIT_KEEP_DEFAULT, AuditFile},
-    credentials::vouch::{VouchError, Vouched},
+    credentials::{
+        callers::Callers,
+        vouch::{VouchError, Vouched},
+    },
 };
 
 /// The log target of the audit log, for filters: `ANTIPHON_LOG=warn,antiphon::audit=info`.
@@ -66,11 +72,19 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct AuditLog {
     author: Author,
     /// The queue of the writer; `None` without `[audit] file`.
-    queue: Option<mpsc::Sender<Lines>>,
+    queue: Option<mpsc::Sender<Waiting>>,
     shared: Arc<Shared>,
     file: Option<PathBuf>,
     /// Has one permit, for the thread that reads the log.
     reading: Arc<Semaphore>,
+}
+
+/// A line that waits for the writer.
+#[derive(Debug)]
+struct Waiting {
+    line: Lines,
+    /// The request whose signature may move the line from the overflow to the main files.
+    claim: Option<Claim>,
 }
 
 /// The gateway that writes the lines.
@@ -90,6 +104,10 @@ struct Shared {
     problem: Mutex<Option<AuditProblem>>,
     limits: Mutex<Limits>,
     shares: Mutex<Shares>,
+    /// The CAs and keys of `[policy.callers]`.
+    callers: Mutex<Option<Arc<Callers>>>,
+    /// Has a permit for each byte that the messages of claims may take.
+    claims: Arc<Semaphore>,
     siblings: Mutex<Siblings>,
     /// The monotonic time when lines were last deleted before their time, and their age.
     displaced: Mutex<Option<(Duration, Duration)>>,
@@ -112,6 +130,11 @@ impl AuditLog {
     /// Sets the most space for the log, and the time for which lines are kept.
     pub(crate) fn set_limits(&self, bytes_max: u64, keep: Duration) {
         *locked(&self.shared.limits) = Limits { bytes_max, keep };
+    }
+
+    /// Sets the CAs and keys that distinguish a caller's requests from a flood under its name.
+    pub(crate) fn set_callers(&self, callers: Option<Arc<Callers>>) {
+        *locked(&self.shared.callers) = callers;
     }
 
     /// Logs that the operator `who` did `what`. Its level is always logged.
@@ -244,7 +267,17 @@ impl AuditLog {
         let now = self.author.clock.now();
         let line = self.author.dated(now.unix, event);
         let (text, limits) = (encode(&line), self.shared.limits());
-        let series = locked(&self.shared.shares).place(&line.event, text.len(), limits, now.mono);
+        let admitted = locked(&self.shared.shares).admit(&line.event, text.len(), limits, now.mono);
+        let series = if admitted.is_ok() { Series::Main } else { Series::Overflow };
+        let claim = admitted.err().and_then(|source| {
+            let message = line.event.request().and_then(|entry| entry.first_message.as_ref());
+            let message = message.filter(|_| text.len() <= LINE_BYTES_MAX);
+            let claim = message.and_then(|message| self.shared.claim(&source, message));
+            if claim.is_none() {
+                locked(&self.shared.shares).note_overflow(source, now.mono);
+            }
+            claim
+        });
         let bytes = text.len() as u64;
         let waiting = self.shared.waiting.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let has_room = match series {
@@ -253,7 +286,8 @@ impl AuditLog {
                 waiting <= WAITING_BYTES_MAX / 2 && queue.capacity() > WAITING_MAX / 2
             }
         };
-        if !has_room || queue.try_send(Lines { series, at: now.unix, text }).is_err() {
+        let line = Lines { series, at: now.unix, text };
+        if !has_room || queue.try_send(Waiting { line, claim }).is_err() {
             self.shared.waiting.fetch_sub(bytes, Ordering::Relaxed);
             self.shared.lost.fetch_add(1, Ordering::Relaxed);
         }
@@ -280,6 +314,8 @@ impl Shared {
             problem: Mutex::default(),
             limits: Mutex::new(Limits { bytes_max: AUDIT_BYTES_DEFAULT, keep: AUDIT_KEEP_DEFAULT }),
             shares: Mutex::default(),
+            callers: Mutex::default(),
+            claims: Arc::new(Semaphore::new(CLAIM_BYTES_MAX)),
             siblings: Mutex::default(),
             displaced: Mutex::default(),
         }
@@ -289,10 +325,18 @@ impl Shared {
         *locked(&self.limits)
     }
 
+    /// Returns the claim of a message, unless callers cannot be verified or too many claims wait.
+    fn claim(&self, source: &Source, message: &Bytes) -> Option<Claim> {
+        let callers = locked(&self.callers).clone()?;
+        let bytes = u32::try_from(message.len()).ok()?;
+        let room = Arc::clone(&self.claims).try_acquire_many_owned(bytes).ok()?;
+        Some(Claim { source: source.clone(), message: message.clone(), callers, _room: room })
+    }
+
     /// Notes that the writer has taken a line from the queue, and returns it.
-    fn taken(&self, line: Lines) -> Lines {
-        self.waiting.fetch_sub(line.text.len() as u64, Ordering::Relaxed);
-        line
+    fn taken(&self, waiting: Waiting) -> Waiting {
+        self.waiting.fetch_sub(waiting.line.text.len() as u64, Ordering::Relaxed);
+        waiting
     }
 
     /// Notes that lines of this age were deleted before their time. The first deletion is logged.

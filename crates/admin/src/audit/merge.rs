@@ -16,6 +16,7 @@ pub fn add(entry: &mut AuditedRequest, other: AuditedRequest) {
         subject,
         messages,
         content,
+        first_message: _,
         nodes,
         more_nodes,
         node_count: _,

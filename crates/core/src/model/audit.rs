@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +48,9 @@ pub struct AuditedRequest {
     /// The content of these messages; `None` if there are none.
     #[serde(flatten)]
     pub content: Option<AuditedContent>,
+    /// The first of these messages, whose signature the driver may verify. It is not stored.
+    #[serde(skip)]
+    pub first_message: Option<Bytes>,
     /// The names of the first 100 addressed nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
@@ -164,6 +168,7 @@ impl AuditedRequest {
             request: _,
             subject: _,
             content: _,
+            first_message: _,
             nodes: _,
             more_nodes: _,
             node_count: _,

@@ -3,7 +3,8 @@
 //! A gateway cannot distinguish invented requests from real ones, so it limits what each source adds
 //! to the main files. All sources share a pool of bytes, and a source gets more only while it has
 //! used less than the pool has left. The pool refills so slowly that the main files never need more
-//! than three quarters of the space for the time `keep`.
+//! than three quarters of the space for the time `keep`. Requests whose signature proves their caller
+//! have a small second pool.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -13,7 +14,7 @@ use std::{
 use antiphon_admin::audit::AuditEvent;
 use antiphon_core::RegionId;
 
-use super::files::{Limits, Series};
+use super::files::Limits;
 
 /// Limit on the sources with an account of their own. A further one replaces the smallest.
 const ACCOUNTS_MAX: usize = 1024;
@@ -31,11 +32,22 @@ const SUMMARY_MIN: Duration = Duration::from_secs(5);
 const SUMMARY_MAX: Duration = Duration::from_secs(86_400);
 
 /// A caller and its region, if that is not ours. The default is the shared account.
-type Source = (Option<RegionId>, String);
+pub(super) type Source = (Option<RegionId>, String);
 
 /// The use of the main files by each source.
 #[derive(Debug, Default)]
 pub(super) struct Shares {
+    claimed: Pool,
+    proved: Pool,
+    requests: BTreeMap<String, Source>,
+    /// The keys of `requests`, the oldest first.
+    order: VecDeque<String>,
+    summary: Option<Summary>,
+}
+
+/// The accounts of the sources that share one limit.
+#[derive(Debug, Default)]
+struct Pool {
     /// Bytes by source. They shrink over time.
     accounts: BTreeMap<Source, f64>,
     /// The sum of all accounts.
@@ -44,10 +56,6 @@ pub(super) struct Shares {
     opened: u64,
     /// The monotonic time until which the accounts have shrunk.
     aged: Duration,
-    requests: BTreeMap<String, Source>,
-    /// The keys of `requests`, the oldest first.
-    order: VecDeque<String>,
-    summary: Option<Summary>,
 }
 
 /// The lines that went to the overflow since the last summary.
@@ -60,23 +68,34 @@ struct Summary {
 }
 
 impl Shares {
-    /// Returns the files for a line of this size, and counts it.
-    pub(super) fn place(
+    /// Counts a line of this size for the main files. Returns its source if that has used its share.
+    pub(super) fn admit(
         &mut self,
         event: &AuditEvent,
         bytes: usize,
         limits: Limits,
         now: Duration,
-    ) -> Series {
-        let Some(source) = self.source(event) else { return Series::Main };
-        self.age(limits.keep, now);
-        let (bytes, left) = (bytes as f64, limits.bytes_max as f64 / 4.0 - self.used);
-        let account = self.account(&source);
-        if *account + bytes <= left - bytes {
-            *account += bytes;
-            self.used += bytes;
-            return Series::Main;
-        }
+    ) -> Result<(), Source> {
+        let Some(source) = self.source(event) else { return Ok(()) };
+        self.claimed.age(limits.keep, now);
+        if self.claimed.charge(&source, bytes, limits.bytes_max / 4) { Ok(()) } else { Err(source) }
+    }
+
+    /// Counts the line of a request whose signature proves its caller. Returns true if it goes to the
+    /// main files.
+    pub(super) fn admit_proved(
+        &mut self,
+        source: &Source,
+        bytes: usize,
+        limits: Limits,
+        now: Duration,
+    ) -> bool {
+        self.proved.age(limits.keep, now);
+        self.proved.charge(source, bytes, limits.bytes_max / 64)
+    }
+
+    /// Adds a line that goes to the overflow to the next summary.
+    pub(super) fn note_overflow(&mut self, source: Source, now: Duration) {
         let summary = self.summary.get_or_insert_with(|| Summary::new(SUMMARY_MIN, now));
         summary.lines += 1;
         let (_, caller) = source;
@@ -84,7 +103,6 @@ impl Shares {
         if has_room && !caller.is_empty() {
             *summary.callers.entry(caller).or_default() += 1;
         }
-        Series::Overflow
     }
 
     /// Returns the summary of the lines that went to the overflow, if it is due by this time.
@@ -141,6 +159,21 @@ impl Shares {
             self.requests.remove(&oldest);
         }
     }
+}
+
+impl Pool {
+    /// Adds a line to the account of its source. Returns false if the source has used its share of a
+    /// pool of `size` bytes.
+    fn charge(&mut self, source: &Source, bytes: usize, size: u64) -> bool {
+        let (bytes, left) = (bytes as f64, size as f64 - self.used);
+        let account = self.account(source);
+        let fits = *account + bytes <= left - bytes;
+        if fits {
+            *account += bytes;
+            self.used += bytes;
+        }
+        fits
+    }
 
     /// Returns the account that a source uses.
     fn account(&mut self, source: &Source) -> &mut f64 {
@@ -192,7 +225,9 @@ mod tests {
         let content = AuditedContent { caller: caller.to_owned(), ..AuditedContent::default() };
         let entry = AuditedRequest { content: Some(content), messages: 1, ..Default::default() };
         let event = AuditEvent::Request(Box::new(entry));
-        shares.place(&event, LINE, LIMITS, Duration::from_secs(second)) == Series::Main
+        let now = Duration::from_secs(second);
+        let admitted = shares.admit(&event, LINE, LIMITS, now);
+        admitted.map_err(|source| shares.note_overflow(source, now)).is_ok()
     }
 
     #[test]

@@ -16,9 +16,11 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Author, Shared,
+    Author, Shared, Waiting,
     files::{Files, Lines, Series, Tail, Today},
-    locked, siblings,
+    locked,
+    proofs::Proofs,
+    siblings,
 };
 
 /// Time for which lines are gathered, to be written together.
@@ -40,7 +42,8 @@ const STEADY: Duration = Duration::from_secs(7 * 86_400);
 pub(crate) struct Writer {
     files: Arc<Mutex<Files>>,
     author: Author,
-    lines: mpsc::Receiver<Lines>,
+    lines: mpsc::Receiver<Waiting>,
+    proofs: Arc<Mutex<Proofs>>,
     shared: Arc<Shared>,
     /// The missing lines that the log already reports.
     reported: u64,
@@ -54,11 +57,12 @@ impl Writer {
     pub(super) fn new(
         files: Files,
         author: Author,
-        lines: mpsc::Receiver<Lines>,
+        lines: mpsc::Receiver<Waiting>,
         shared: Arc<Shared>,
     ) -> Self {
         let (files, now) = (Arc::new(Mutex::new(files)), author.clock.now());
-        Self { files, author, lines, shared, reported: 0, now, steady_since: now.mono }
+        let proofs = Arc::default();
+        Self { files, author, lines, proofs, shared, reported: 0, now, steady_since: now.mono }
     }
 
     /// Writes lines until cancelled, and then those that still wait.
@@ -68,30 +72,31 @@ impl Writer {
         loop {
             let next = timeout(TOUCH, self.lines.recv());
             let Some(next) = cancelled.run_until_cancelled(next).await else { break };
-            let mut lines = Vec::new();
+            let mut first = None;
             match next {
                 Ok(Some(line)) => {
-                    lines.push(self.shared.taken(line));
+                    first = Some(self.shared.taken(line));
                     cancelled.run_until_cancelled(sleep(GATHER)).await;
                 }
                 Ok(None) => break cancelled.cancelled().await,
                 Err(_) => {}
             }
-            self.take_waiting(&mut lines, self.author.clock.now().mono);
+            let lines = self.take_waiting(first, self.author.clock.now().mono).await;
             self.write(lines, &cancelled).await;
         }
         self.lines.close();
-        let mut rest = Vec::new();
-        self.take_waiting(&mut rest, Duration::MAX);
+        let mut rest = self.take_waiting(None, Duration::MAX).await;
         rest.push(self.line(self.now.unix, AuditEvent::Ended { unexpected: false }));
         self.write(rest, &cancelled).await;
     }
 
-    /// Adds the lines that wait in the queue, and those about the log itself that are due.
-    fn take_waiting(&mut self, lines: &mut Vec<Lines>, due_by: Duration) {
+    /// Returns the lines that wait, and those about the log itself that are due.
+    async fn take_waiting(&mut self, first: Option<Waiting>, due_by: Duration) -> Vec<Lines> {
+        let mut waiting = Vec::from_iter(first);
         for _ in 0..self.lines.len() {
-            lines.extend(self.lines.try_recv().map(|line| self.shared.taken(line)));
+            waiting.extend(self.lines.try_recv().map(|line| self.shared.taken(line)));
         }
+        let mut lines = self.settle_claims(waiting).await;
         lines.extend(self.read_clock());
         let summary = locked(&self.shared.shares).take_summary(due_by);
         // A flood that is faster than the disk must not fill the main files with such notes.
@@ -102,6 +107,33 @@ impl Writer {
         });
         let events = [summary, missing].into_iter().flatten();
         lines.extend(events.map(|event| self.line(self.now.unix, event)));
+        lines
+    }
+
+    /// Moves the lines of requests whose signatures prove their callers to the main files.
+    async fn settle_claims(&self, waiting: Vec<Waiting>) -> Vec<Lines> {
+        if waiting.iter().all(|waiting| waiting.claim.is_none()) {
+            return waiting.into_iter().map(|waiting| waiting.line).collect();
+        }
+        let (shared, proofs) = (Arc::clone(&self.shared), Arc::clone(&self.proofs));
+        let (now, count) = (self.author.clock.now().mono, waiting.len() as u64);
+        let settle = move |Waiting { mut line, claim }| {
+            let Some(claim) = claim else { return line };
+            let (is_proved, limits) = (locked(&proofs).prove(&claim, line.at), shared.limits());
+            let mut shares = locked(&shared.shares);
+            if is_proved && shares.admit_proved(&claim.source, line.text.len(), limits, now) {
+                line.series = Series::Main;
+            } else {
+                shares.note_overflow(claim.source, now);
+            }
+            line
+        };
+        let settled = spawn_blocking(move || waiting.into_iter().map(settle).collect()).await;
+        settled.unwrap_or_else(|error| {
+            tracing::error!(%error, "cannot verify requests for the audit log");
+            self.shared.lost.fetch_add(count, Ordering::Relaxed);
+            Vec::new()
+        })
     }
 
     /// Reads the clocks. Returns a line if the wall clock has jumped.

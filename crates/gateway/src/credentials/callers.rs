@@ -168,14 +168,14 @@ pub(crate) fn issuers(trust: &CallerTrust) -> Result<v2::Issuers, CallersError> 
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use std::path::Path;
 
     use super::*;
 
     /// Returns a recorded request, the CA of its caller, and the time of the recording, at which
     /// the certificates were valid.
-    fn recorded() -> (Bytes, CallerTrust, UnixTime) {
+    pub(crate) fn recorded() -> (Bytes, CallerTrust, UnixTime) {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../wire/tests/vectors");
         let text = std::fs::read_to_string(folder.join("v1-ping.json")).unwrap();
         let vector: serde_json::Value = serde_json::from_str(&text).unwrap();

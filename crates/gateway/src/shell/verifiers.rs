@@ -22,6 +22,7 @@ pub(crate) struct VerifierPool {
     jobs: mpsc::Sender<Job>,
     callers: watch::Sender<Option<Arc<Callers>>>,
     voucher: watch::Sender<Option<Voucher>>,
+    audit: AuditLog,
 }
 
 /// A request to verify.
@@ -68,8 +69,9 @@ pub(crate) fn verifier_pool(audit: AuditLog) -> (VerifierPool, Verifier, mpsc::R
     let (done, verdicts) = mpsc::channel(2 * VERIFYING_MAX);
     let (callers, current) = watch::channel(None);
     let (voucher, vouching) = watch::channel(None);
+    let pool = VerifierPool { jobs, callers, voucher, audit: audit.clone() };
     let verifier = Verifier { jobs: jobs_in, done, callers: current, voucher: vouching, audit };
-    (VerifierPool { jobs, callers, voucher }, verifier, verdicts)
+    (pool, verifier, verdicts)
 }
 
 impl VerifierPool {
@@ -90,6 +92,7 @@ impl VerifierPool {
 
     /// Replaces the CAs and keys that prove callers.
     pub(super) fn renew(&self, callers: Option<Arc<Callers>>) {
+        self.audit.set_callers(callers.clone());
         self.callers.send_replace(callers);
     }
 

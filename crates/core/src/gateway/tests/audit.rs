@@ -34,8 +34,9 @@ fn a_request_is_in_the_log_within_a_second_and_its_answers_follow() {
     let mut bench = audited();
     let (subject, payload) = golden("v1-rpc-directed.json", 0);
     let request = Transport::decode(payload.clone()).unwrap().request().unwrap();
-    assert_eq!(entries(bench.publish(&subject, payload)), [], "more messages may follow");
+    assert_eq!(entries(bench.publish(&subject, payload.clone())), [], "more messages may follow");
     let entry = next(&mut bench);
+    assert_eq!(entry.first_message, Some(payload));
     assert_eq!((entry.request.as_str(), entry.messages), (request.head.id.as_str(), 1));
     assert_eq!(entry.sent, [("us".parse().unwrap(), 1)].into());
     let content = entry.content.unwrap();

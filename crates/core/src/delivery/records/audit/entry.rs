@@ -57,7 +57,8 @@ impl OpenEntry {
         let size = |Latest { payload, body, .. }: &Latest| {
             payload.len() + body.as_ref().map_or(0, Bytes::len)
         };
-        self.name_bytes + self.latest.as_ref().map_or(0, size)
+        let first = self.entry.first_message.as_ref().map_or(0, Bytes::len);
+        self.name_bytes + first + self.latest.as_ref().map_or(0, size)
     }
 
     /// Returns true if the message belongs in this entry. Clients may use an id more than once.
@@ -123,6 +124,7 @@ impl OpenEntry {
             self.add_names(&request.filter.identity);
         }
         self.entry.content = Some(content);
+        self.entry.first_message = Some(payload.clone());
     }
 
     fn add_names(&mut self, names: &[String]) {
