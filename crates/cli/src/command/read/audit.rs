@@ -115,18 +115,17 @@ impl Args {
             }
         }
         self.print_notes(&entries, &logs, &unread);
-        let is_missing = |silent: &Silent| self.is_needed(silent, &report, &logs);
+        let is_missing = |one: &Silent| self.is_needed(one, &report, &logs, &silent);
         let is_partial = !unread.is_empty() || silent.iter().any(is_missing);
         Ok(if is_partial { Exit::Problem } else { Exit::Good })
     }
 
     /// Returns true if the result is partial without the log of this gateway. Other regions need not
     /// give access to their logs.
-    fn is_needed(&self, silent: &Silent, report: &Report, logs: &[Log]) -> bool {
-        let mut members = report.core.gateways.iter();
+    fn is_needed(&self, silent: &Silent, report: &Report, logs: &[Log], all: &[Silent]) -> bool {
         silent.region == *self.region.as_ref().unwrap_or(&report.core.region)
             || logs.iter().any(|log| log.target.region == silent.region)
-            || members.all(|member| member.region != silent.region || member.route.is_none())
+            || !all.iter().any(|other| other.region == silent.region && declines(&other.reason))
     }
 
     /// Prints what the events lack, and what may not belong to them.
@@ -165,6 +164,14 @@ impl Args {
     }
 }
 
+/// Returns true if a gateway gave no log on purpose, and not because of a fault. All releases report
+/// that only in words.
+fn declines(reason: &str) -> bool {
+    ["`admin.answer`", "keeps no audit log", "shuts out region", "has shut out"]
+        .iter()
+        .any(|words| reason.contains(words))
+}
+
 /// Returns the option that continues a search. The time may be any text of another region.
 fn older(cut: &str) -> CommandLine {
     CommandLine::new("add").option("--until", clean_line(cut))
@@ -184,6 +191,15 @@ fn print_silent(silent: &[Silent]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_gateway_that_fails_has_not_declined() {
+        use antiphon_core::AskFailure;
+        for failure in [AskFailure::Late, AskFailure::NoRoute, AskFailure::Busy] {
+            assert!(!declines(&failure.to_string()), "{failure}");
+        }
+        assert!(declines("its region answers this only for the regions in `admin.answer`"));
+    }
 
     #[test]
     fn the_time_in_the_suggested_option_is_one_word() {
