@@ -2,6 +2,7 @@
 
 mod examples;
 mod groups;
+mod missing;
 
 use std::ffi::OsString;
 
@@ -34,10 +35,14 @@ use crate::{
     antiphon COMMAND --help shows the options of a command, with examples."
 )]
 #[command(subcommand_required = true, arg_required_else_help = true)]
+#[command(mut_subcommands = missing::add)]
 pub struct Cli {
     /// The command to run.
     #[command(subcommand)]
     pub command: Command,
+    /// The regions that may be missing from the result of a command that asks nodes.
+    #[arg(skip)]
+    pub allow_missing_regions: Vec<String>,
 }
 
 impl Cli {
@@ -63,7 +68,10 @@ impl Cli {
             let text = with_sources(&error);
             return Err(clap::Error::raw(ErrorKind::InvalidValue, text + "\n"));
         }
-        Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+        let allow_missing_regions = missing::read(&matches);
+        let cli =
+            Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))?;
+        Ok(Self { allow_missing_regions, ..cli })
     }
 }
 

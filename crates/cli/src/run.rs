@@ -23,9 +23,10 @@ use crate::{
 ///
 /// # Errors
 /// Fails with an error for the user and the exit code that goes with it.
-pub(crate) fn run(Cli { command }: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
+pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| read::run(&resource, &args).map(Into::into);
-    match command {
+    let ask = |ask| choria::run(ask, &cli.allow_missing_regions);
+    match cli.command {
         Command::Gateway(command) => gateway::run(command),
         Command::Config(command) => config::run(command).map(Into::into),
         Command::Identity(command) => identity::run(command).map(Into::into),
@@ -49,12 +50,12 @@ pub(crate) fn run(Cli { command }: Cli, commit: Option<&str>) -> Result<ExitCode
         Command::Events(args) => events::run(&args).map(Into::into),
         Command::Drain(args) => drain::run(&args).map(Into::into),
         Command::Policy(command) => policy::run(command).map(Into::into),
-        Command::Ping(args) => choria::run(Ask::Ping(args)),
-        Command::Find(args) => choria::run(Ask::Find(args)),
-        Command::Req(args) => choria::run(Ask::Req(args)),
-        Command::Facts(args) => choria::run(Ask::Facts(args)),
-        Command::Playbook(command) => choria::run(Ask::Playbook(command)),
-        Command::Tasks(command) => choria::run(Ask::Tasks(command)),
+        Command::Ping(args) => ask(Ask::Ping(args)),
+        Command::Find(args) => ask(Ask::Find(args)),
+        Command::Req(args) => ask(Ask::Req(args)),
+        Command::Facts(args) => ask(Ask::Facts(args)),
+        Command::Playbook(command) => ask(Ask::Playbook(command)),
+        Command::Tasks(command) => ask(Ask::Tasks(command)),
         Command::Sim(command) => sim::run(command),
         Command::Undrain(args) => undrain::run(&args).map(Into::into),
         Command::Halt(args) => halt::halt(&args).map(Into::into),

@@ -35,7 +35,6 @@ pub use playbook::{
     RunPlaybookArgs, RunsDocument, ShowRunArgs, SimulatePlaybookArgs, SimulationDocument, StopArgs,
     TasksFromArgs, UndoArgs, VirtualRegion,
 };
-pub use reach::ReachArgs;
 pub use req::{BatchArgs, DisplayArg, ReqArgs};
 pub use tasks::{
     ListArgs, RunArgs, ShowArgs, StatusArgs, TaskDocument, TaskSourceArgs, TasksCommand,
@@ -115,6 +114,7 @@ async fn connected(
         let region = options.configured_region(&client.config, environment).ok().flatten();
         client.set_fabric(fabric.clone(), region);
     }
+    client.allow_missing_regions(&environment.allow_missing_regions);
     Ok(client)
 }
 

@@ -136,6 +136,11 @@ impl Client {
         (self.fabric, self.own_region) = (Some(fabric), own_region);
     }
 
+    /// Lets commands accept that these regions are missing, besides the configured ones.
+    pub fn allow_missing_regions(&mut self, regions: &[String]) {
+        self.allow_missing_regions.extend_from_slice(regions);
+    }
+
     /// Checks that requests to the nodes of this filter are allowed.
     ///
     /// # Errors

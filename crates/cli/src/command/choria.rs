@@ -77,16 +77,16 @@ fn gateway_of(connect: &ConnectArgs, context: Option<&Context>) -> AdminArgs {
     }
 }
 
-/// Returns the regions with nodes, as a gateway knows them. Returns none if there is no gateway that
-/// can be asked without further options, or if it does not answer at once.
-async fn expected_regions(admin: AdminArgs) -> ExpectedRegions {
+/// Returns the regions with nodes that may get the ping, as a gateway knows them. Returns none if there
+/// is no gateway that can be asked without further options, or if it does not answer at once.
+async fn expected_regions(admin: AdminArgs, gateways: &Gateways) -> ExpectedRegions {
     let report = async { admin.connect().await?.report().await };
     let Ok(Ok(Report { core, .. })) = timeout(PATIENCE, report).await else {
         return ExpectedRegions::default();
     };
     let mut expected =
         ExpectedRegions { nearest: core.region.to_string(), ..ExpectedRegions::default() };
-    for view in &core.regions {
+    for view in core.regions.iter().filter(|view| !gateways.excludes(&view.region)) {
         let is_empty = |collective: &String| {
             core.hints.iter().any(|hints| {
                 let same = hints.region == view.region && hints.collective == *collective;
@@ -123,17 +123,19 @@ async fn missing_nodes(admin: AdminArgs, pinged: PingedNodes) -> Option<String> 
 ///
 /// # Errors
 /// Fails if the Tokio runtime cannot be started.
-pub fn run(ask: Ask) -> Result<ExitCode, Failure> {
+pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failure> {
     let mut environment = Environment::of_process();
     let context = Contexts::chosen().ok().flatten();
     let admin = ask.connect().map(|connect| gateway_of(connect, context.as_ref()));
     let admin = admin.unwrap_or_default();
-    environment.fabric = Some(Arc::new(Gateways(admin.clone())));
+    let gateways = Gateways::new(admin.clone());
+    environment.fabric = Some(Arc::new(gateways.clone()));
+    environment.allow_missing_regions = allow_missing_regions.to_vec();
     let asked = async {
         let mut console = Console::of_process();
         match ask {
             Ask::Ping(args) => {
-                let expected = expected_regions(admin.clone());
+                let expected = expected_regions(admin.clone(), &gateways);
                 let explain = async |pinged| missing_nodes(admin, pinged).await;
                 Box::pin(args.run_explaining(&mut console, &environment, expected, explain)).await
             }

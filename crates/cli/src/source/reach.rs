@@ -24,6 +24,8 @@ pub struct Assessment {
     pub missing: Vec<MissingRegion>,
     /// The regions to which the request is sent.
     pub routed: Vec<RegionId>,
+    /// The regions from which the rules keep the request.
+    pub excluded: Vec<RegionId>,
 }
 
 /// Returns the question about a client's request.
@@ -58,7 +60,10 @@ pub fn assess(core: &Snapshot, collective: &str, explanation: &Explanation) -> A
             continue;
         }
         let (reason, is_in_doubt) = match fate(core, view, explanation) {
-            Fate::NotMeant => continue,
+            Fate::NotMeant => {
+                assessment.excluded.push(view.region.clone());
+                continue;
+            }
             Fate::Sent => {
                 assessment.routed.push(view.region.clone());
                 continue;
@@ -126,6 +131,10 @@ fn may_have_nodes(core: &Snapshot, view: &RegionView, collective: &str) -> bool 
 }
 
 fn fate(core: &Snapshot, view: &RegionView, explanation: &Explanation) -> Fate {
+    // The explanation has no candidates if the request itself is rejected, for example by a halt.
+    if explanation.from == core.region && core.policy.policy.shut_out.contains(&view.region) {
+        return Fate::NotMeant;
+    }
     let candidate_of = |region: &RegionId| {
         explanation.candidates.iter().find(|candidate| candidate.region == *region)
     };

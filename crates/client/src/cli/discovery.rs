@@ -13,7 +13,7 @@ use super::answering::answering;
 use super::options::seconds;
 use super::piped::{self, Piped};
 use super::reach::{Inquiry, Purpose, Reach};
-use super::{CommandError, ReachArgs, Verdict};
+use super::{CommandError, Verdict};
 use crate::client::{Client, is_empty};
 use crate::config::Config;
 use crate::config::sources::{SourceSettings, command_line};
@@ -48,9 +48,6 @@ pub struct DiscoveryArgs {
     /// A file with a list of nodes, as text, .csv, .json or .yaml; - is standard input
     #[arg(long, value_name = "FILE")]
     pub nodes: Option<PathBuf>,
-    /// The regions that may be missing.
-    #[command(flatten)]
-    pub reach: ReachArgs,
     /// The folder at which relative paths in `options` start. By default the working folder.
     #[arg(skip)]
     pub folder: PathBuf,
@@ -249,7 +246,7 @@ impl DiscoveryArgs {
     pub(super) fn inquire(&self, client: &Client, wanted: &Wanted) -> Inquiry {
         let action = wanted.action.as_deref().map(|action| (wanted.agent.as_str(), action));
         let timeout = self.discovery_timeout.unwrap_or(client.config.discovery_timeout);
-        self.reach.inquire(client, Purpose { collective: &wanted.collective, action, timeout })
+        Inquiry::begin(client, Purpose { collective: &wanted.collective, action, timeout })
     }
 
     /// Adds the regions that were not reached, after some of the nodes did not answer. For nodes that

@@ -10,10 +10,10 @@ use tokio::time::Instant;
 use super::discovery::names_only;
 use super::names::plain_names;
 use super::options::seconds;
-use super::reach::{Purpose, Reach};
+use super::reach::{Inquiry, Purpose, Reach};
 use super::{
-    CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, ReachArgs,
-    Verdict, conclude, with_client,
+    CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
+    conclude, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
@@ -35,9 +35,6 @@ pub struct PingArgs {
     /// The output options.
     #[command(flatten)]
     pub format: FormatArgs,
-    /// The regions that may be missing.
-    #[command(flatten)]
-    pub reach: ReachArgs,
     /// Stop after this number of replies
     #[arg(long, value_name = "N")]
     pub expect: Option<usize>,
@@ -142,7 +139,7 @@ impl PingArgs {
     ) -> Result<(PingOutcome, Reach), CommandError> {
         let collective = &client.config.collective(self.filter.target.as_deref())?;
         let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
-        let inquiry = self.reach.inquire(client, Purpose { collective, action: None, timeout });
+        let inquiry = Inquiry::begin(client, Purpose { collective, action: None, timeout });
         let outcome = self.collect(client, console, start).await?;
         let answered = outcome.answers.iter().map(|answer| answer.sender.as_str()).collect();
         let is_enough = self.expect.is_some_and(|expected| outcome.answers.len() >= expected);

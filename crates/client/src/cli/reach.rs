@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use antiphon_wire::Collective;
-use clap::Args;
 use tokio::task::JoinSet;
 
 use super::{CommandError, Verdict};
@@ -14,14 +13,6 @@ use crate::fabric::{Missing, MissingRegion, ReachQuery};
 
 /// The name that accepts every missing region, and a gateway that does not answer.
 const ALL: &str = "all";
-
-/// The option that accepts missing regions.
-#[derive(Clone, Debug, Default, Args)]
-pub struct ReachArgs {
-    /// Accept that these regions cannot be reached, or all [default: as configured]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
-    pub allow_missing_regions: Vec<String>,
-}
 
 /// The request whose way to other regions is examined.
 #[derive(Clone, Copy, Debug)]
@@ -45,9 +36,9 @@ pub(super) struct Reach {
     allowed: Vec<String>,
 }
 
-impl ReachArgs {
+impl Inquiry {
     /// Starts to ask the gateway, if the client has one.
-    pub(super) fn inquire(&self, client: &Client, purpose: Purpose<'_>) -> Inquiry {
+    pub(super) fn begin(client: &Client, purpose: Purpose<'_>) -> Self {
         let mut answer = JoinSet::new();
         // A client of Choria Federation names the regions itself.
         if let Some(fabric) =
@@ -63,12 +54,9 @@ impl ReachArgs {
                 timeout: purpose.timeout,
             }));
         }
-        let allowed = self.allow_missing_regions.iter().chain(&client.allow_missing_regions);
-        Inquiry { answer, allowed: allowed.cloned().collect() }
+        Self { answer, allowed: client.allow_missing_regions.clone() }
     }
-}
 
-impl Inquiry {
     /// Waits for the gateway's answer, and prints a warning for each missing region. `answered`
     /// contains the nodes that answered the request.
     pub(super) async fn finish<'a>(

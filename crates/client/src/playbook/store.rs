@@ -44,14 +44,28 @@ pub struct Begun {
     /// The collectives of nodes that are not asked in the main collective.
     #[serde(default)]
     pub collectives: BTreeMap<Name, String>,
-    /// The nodes that a list or a source named, and that did not answer.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub skipped: BTreeSet<Name>,
-    /// The regions that were not reached, which the user accepted.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub missing_regions: Vec<MissingRegion>,
     /// The first 20 hexadecimal digits of the ids of the run's tasks.
     pub task_prefix: String,
+}
+
+/// The nodes and regions without which a run started.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Omitted {
+    /// The nodes that a list or a source named, and that did not answer.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) skipped: BTreeSet<Name>,
+    /// The regions that were not reached, which the user accepted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) missing_regions: Vec<MissingRegion>,
+}
+
+/// The content of `run.json`.
+#[derive(Serialize)]
+struct Start<'a> {
+    #[serde(flatten)]
+    begun: &'a Begun,
+    #[serde(flatten)]
+    omitted: &'a Omitted,
 }
 
 /// The command-line options with which the broker was reached.
@@ -179,6 +193,16 @@ impl Store {
     /// # Errors
     /// Returns an error if a file cannot be written.
     pub fn create(&self, begun: &Begun, text: &str) -> Result<Folder, StoreError> {
+        self.create_with(begun, &Omitted::default(), text)
+    }
+
+    /// Stores a new run that may lack nodes or regions.
+    pub(crate) fn create_with(
+        &self,
+        begun: &Begun,
+        omitted: &Omitted,
+        text: &str,
+    ) -> Result<Folder, StoreError> {
         self.remove_old();
         let id = begun.setup.id.clone();
         let folder = Folder { path: self.runs().join(&id), id };
@@ -190,7 +214,7 @@ impl Store {
         }
         write(&folder.path.join("playbook.yaml"), text.as_bytes())?;
         let path = folder.path.join("run.json");
-        let json = serde_json::to_vec(begun)
+        let json = serde_json::to_vec(&Start { begun, omitted })
             .map_err(|source| StoreError::Damaged { path: path.clone(), source })?;
         write(&path, &json)?;
         Ok(folder)
@@ -279,6 +303,14 @@ impl Folder {
     /// # Errors
     /// Returns an error if the file cannot be read or is damaged.
     pub fn begun(&self) -> Result<Begun, StoreError> {
+        self.read_start()
+    }
+
+    pub(crate) fn omitted(&self) -> Result<Omitted, StoreError> {
+        self.read_start()
+    }
+
+    fn read_start<T: serde::de::DeserializeOwned>(&self) -> Result<T, StoreError> {
         let path = self.path.join("run.json");
         let text = read(&path)?;
         serde_json::from_str(&text).map_err(|source| StoreError::Damaged { path, source })

@@ -118,8 +118,6 @@ impl Stage {
             }
             .without_secrets(&playbook),
             collectives: BTreeMap::new(),
-            skipped: [].into(),
-            missing_regions: Vec::new(),
             task_prefix: "0".repeat(20),
         };
         let folder = store.create(&begun, text).unwrap();

@@ -54,6 +54,7 @@ async fn a_lost_region_is_named_if_it_could_change_the_result() {
         ("req rpcutil ping --reply-to elsewhere", "", true),
         ("req rpcutil ping -I n1 -I n3", "", true),
         ("req rpcutil ping -I n3", "", true),
+        ("req rpcutil ping -I n3 --reply-to elsewhere", "", true),
         ("facts country --nodes -", "n1\nn3\n", true),
         ("find -C web --nodes -", "n1\nn3\n", true),
         ("find -C web --nodes -", "n3\n", true),
@@ -92,10 +93,29 @@ async fn a_request_acts_on_the_nodes_that_were_found_and_its_output_names_the_re
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_lost_region_is_named_if_no_node_has_a_service() {
+    let (mut client, _) = among(&[]).await;
+    let gateway = Gateway { answer: Ok(vec![lost("ap")]), asked: Mutex::default() };
+    client.set_fabric(Arc::new(gateway), None);
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir_all(folder.path().join("choria/agent")).unwrap();
+    let ddl = json!({"metadata": {"name": "elsewhere", "timeout": 3, "service": true},
+        "actions": [{"action": "sign"}]});
+    std::fs::write(folder.path().join("choria/agent/elsewhere.json"), ddl.to_string()).unwrap();
+    client.config.libraries = vec![folder.path().to_owned()];
+
+    let ended = run(&mut client, "req elsewhere sign -j").await;
+
+    assert_eq!((ended.code(), &*ended.err), (2, WARNING));
+    assert_eq!(ended.json()["missing_regions"][0]["region"], "ap");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_option_accepts_the_regions_that_it_names() {
-    let (mut client, _) = beside(Ok(vec![lost("ap"), lost("sa")])).await;
     for (names, code) in [("ap", 2), ("ap,sa", 0), ("all", 0)] {
-        let ended = run(&mut client, &format!("find --allow-missing-regions {names}")).await;
+        let (mut client, _) = beside(Ok(vec![lost("ap"), lost("sa")])).await;
+        client.allow_missing_regions(&names.split(',').map(str::to_owned).collect::<Vec<_>>());
+        let ended = run(&mut client, "find").await;
         assert_eq!(ended.code(), code, "{names}");
         assert!(ended.err.contains(WARNING), "{}", ended.err);
     }
@@ -138,6 +158,7 @@ async fn a_gateway_that_does_not_answer_is_named() {
     let text = "cannot find out whether regions are missing: eu-1: no answer";
     assert_eq!((ended.code(), &ended.json()["missing_sources"]), (2, &json!([text])));
     assert_eq!(ended.err, format!("warning: {text}\n"));
-    assert_eq!(run(&mut client, "find --allow-missing-regions all").await.code(), 0);
     assert_eq!(run(&mut client, "req rpcutil ping -I n1").await.code(), 0);
+    client.allow_missing_regions(&["all".to_owned()]);
+    assert_eq!(run(&mut client, "find").await.code(), 0);
 }

@@ -13,14 +13,14 @@ use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
-use crate::cli::{CommandError, ConnectArgs, FormatArgs, ReachArgs, Verdict, client};
+use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::playbook::{
-    Begun, Driver, Event, Folder, Playbook, Secrets, Setup, Store, Way, Work, check, check_tasks,
-    find_inputs, timeouts,
+    Begun, Driver, Event, Folder, Omitted, Playbook, Secrets, Setup, Store, Way, Work, check,
+    check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
 use crate::tasks::Source;
@@ -37,9 +37,6 @@ pub struct RunPlaybookArgs {
     /// The fact that contains a node's region [default: the region that its gateway reports]
     #[arg(long, value_name = "FACT")]
     pub region_fact: Option<String>,
-    /// The regions that may be missing.
-    #[command(flatten)]
-    pub reach: ReachArgs,
     /// The source of tasks.
     #[command(flatten)]
     pub tasks: TasksFromArgs,
@@ -119,8 +116,6 @@ impl Prepared {
             folder: self.folder.clone(),
             setup: setup.without_secrets(&self.playbook),
             collectives: found.collectives,
-            skipped: found.skipped,
-            missing_regions: found.missing.regions,
             task_prefix: prefix.to_owned(),
         })
     }
@@ -144,12 +139,13 @@ impl RunPlaybookArgs {
             folder: &prepared.folder,
             own_region: &own_region(&self.connect, &prepared.config, environment)?,
             region_fact: self.region_fact.as_deref(),
-            reach: &self.reach,
         };
         let found = find(&prepared, &context, &mut client, console).await?;
+        let (skipped, missing_regions) = (found.skipped.clone(), found.missing.regions.clone());
         let begun = prepared.begun(found, (&self.connect, &self.tasks), &client, environment)?;
         warn_of_missing_facts(&outline(&prepared.playbook, &begun.setup)?, console);
-        let folder = store.create(&begun, &prepared.text)?;
+        let folder =
+            store.create_with(&begun, &Omitted { skipped, missing_regions }, &prepared.text)?;
         screen.begin(&begun);
         let inputs = prepared.inputs;
         let tasks = prepared.tasks;

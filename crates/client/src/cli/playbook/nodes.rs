@@ -13,7 +13,7 @@ use super::PlaybookError;
 use super::duplicates::answering_twice;
 use crate::cli::answering::answering;
 use crate::cli::reach::Reach;
-use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, ReachArgs};
+use crate::cli::{CommandError, DiscoveryArgs, FilterArgs};
 use crate::client::Client;
 use crate::console::Console;
 use crate::fabric::Missing;
@@ -64,8 +64,6 @@ pub(super) struct SearchContext<'a> {
     pub(super) own_region: &'a str,
     /// The name of a fact that contains the region instead.
     pub(super) region_fact: Option<&'a str>,
-    /// The regions that may be missing.
-    pub(super) reach: &'a ReachArgs,
 }
 
 /// Finds all nodes that the steps of a playbook use.
@@ -153,7 +151,7 @@ async fn one_set(
         ..FilterArgs::default()
     };
     let wanted = words.wanted(AGENT, &client.config).map_err(wrong)?;
-    let way = DiscoveryArgs { reach: context.reach.clone(), ..DiscoveryArgs::default() };
+    let way = DiscoveryArgs::default();
     if !set.command.is_empty() {
         let names = printed(&set.command, context.folder).await.map_err(SetError::Wrong)?;
         let (nodes, silent) =

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use super::begin::{Prepared, find, own_region};
 use super::nodes::SearchContext;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
-use crate::cli::{ConnectArgs, FormatArgs, ReachArgs, Verdict, client};
+use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::fabric::Missing;
@@ -49,9 +49,6 @@ pub struct PlanArgs {
     /// The fact that contains a node's region [default: the region that its gateway reports]
     #[arg(long, value_name = "FACT")]
     pub region_fact: Option<String>,
-    /// The regions that may be missing.
-    #[command(flatten)]
-    pub reach: ReachArgs,
     /// The source of tasks.
     #[command(flatten)]
     pub tasks: TasksFromArgs,
@@ -157,7 +154,6 @@ impl PlanArgs {
             folder: &prepared.folder,
             own_region: &own_region(&self.connect, &prepared.config, environment)?,
             region_fact: self.region_fact.as_deref(),
-            reach: &self.reach,
         };
         let found = find(&prepared, &context, &mut client, console).await;
         let missing = found.as_ref().map(|found| found.missing.clone()).unwrap_or_default();

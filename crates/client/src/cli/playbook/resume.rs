@@ -9,7 +9,8 @@ use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::playbook::{
-    Begun, Decision, Event, Folder, Playbook, Report, State, Store, StoreError, Way, find_inputs,
+    Begun, Decision, Event, Folder, Omitted, Playbook, Report, State, Store, StoreError, Way,
+    find_inputs,
 };
 
 /// Options of `antiphon playbook resume`.
@@ -187,8 +188,10 @@ pub(super) fn report(
 ) -> Result<Report, PlaybookError> {
     let is_running = folder.is_running();
     let records = folder.records()?;
-    Report::new(playbook.clone(), begun, &records, is_running)
-        .map_err(|source| StoreError::Journal { run: folder.id.clone(), source }.into())
+    let report = Report::new(playbook.clone(), begun, &records, is_running)
+        .map_err(|source| StoreError::Journal { run: folder.id.clone(), source })?;
+    let Omitted { skipped, missing_regions } = folder.omitted()?;
+    Ok(Report { skipped: skipped.into_iter().collect(), missing_regions, ..report })
 }
 
 /// Returns all inputs: the stored ones, and the secret ones, which must be supplied again.

@@ -342,8 +342,6 @@ fn browser_page(trial: &Trial, setup: &Setup, simulated: &Simulated) -> String {
         folder: PathBuf::new(),
         setup: setup.clone(),
         collectives: BTreeMap::new(),
-        skipped: std::collections::BTreeSet::new(),
-        missing_regions: Vec::new(),
         task_prefix: String::new(),
     };
     let report = Report::new(trial.playbook().clone(), &begun, &simulated.records, false);

@@ -68,6 +68,10 @@ impl ReqArgs {
         if let Some(reply_to) = &self.reply_to {
             let id = send_only(client, &request, reply_to).await?;
             console.print(&format!("{id}\n"))?;
+            // No answer shows that a named node was reached.
+            if let Some(found) = &mut found {
+                self.discovery.explain_silence(found, &plan.wanted, (client, console)).await;
+            }
             return Ok(found.map_or(Verdict::Good, |found| found.verdict(Verdict::Good)));
         }
         let bar = !self.no_progress && !self.is_terse();
@@ -81,7 +85,14 @@ impl ReqArgs {
             self.discovery.explain_silence(found, &plan.wanted, (client, console)).await;
         }
         let mut verdict = Verdict::of(&results.stats);
-        let mut text = self.text(&results, &plan.action, found.as_ref(), console.style);
+        let mut missing = found.as_ref().map(Found::lacks).unwrap_or_default();
+        if found.is_none() && results.replies.is_empty() {
+            // The service may run only in a region that was not reached.
+            let inquiry = self.discovery.inquire(client, &plan.wanted);
+            let reach = inquiry.finish(std::iter::empty(), client, console).await;
+            (verdict, missing) = (reach.verdict(verdict), reach.missing);
+        }
+        let mut text = self.text(&results, &plan.action, missing, console.style);
         if self.senders {
             (text, verdict) = plain_names(text.lines(), verdict, console);
         }
@@ -125,14 +136,7 @@ impl ReqArgs {
         self.format.is_document() || self.senders
     }
 
-    fn text(
-        &self,
-        results: &Results,
-        action: &Action,
-        found: Option<&Found>,
-        style: Style,
-    ) -> String {
-        let missing: Missing = found.map(Found::lacks).unwrap_or_default();
+    fn text(&self, results: &Results, action: &Action, missing: Missing, style: Style) -> String {
         if self.senders {
             let show = if self.display.is_some() { self.show() } else { Show::All };
             return render::senders(results, action, show);

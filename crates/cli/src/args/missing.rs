@@ -1,0 +1,55 @@
+//! The option `--allow-missing-regions` of the commands that ask nodes.
+//!
+//! It is added here, because a new field in the arguments of `antiphon-client` would break programs
+//! that list all their fields.
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+
+const ID: &str = "allow_missing_regions";
+
+/// Adds the option to a subcommand of `antiphon`, where it applies.
+pub(super) fn add(command: Command) -> Command {
+    let inner: &[&str] = match command.get_name() {
+        "ping" | "find" | "req" | "facts" => return command.arg(option()),
+        "playbook" => &["plan", "run"],
+        "tasks" => &["run", "status"],
+        _ => return command,
+    };
+    command.mut_subcommands(|command| {
+        if inner.contains(&command.get_name()) { command.arg(option()) } else { command }
+    })
+}
+
+/// Returns the values of the option.
+pub(super) fn read(mut matches: &ArgMatches) -> Vec<String> {
+    while let Some((_, inner)) = matches.subcommand() {
+        matches = inner;
+    }
+    matches.try_get_many(ID).ok().flatten().into_iter().flatten().cloned().collect()
+}
+
+fn option() -> Arg {
+    Arg::new(ID)
+        .long("allow-missing-regions")
+        .value_name("NAMES")
+        .value_delimiter(',')
+        .action(ArgAction::Append)
+        .help("Accept that these regions cannot be reached, or all [default: as configured]")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::args::Cli;
+
+    #[test]
+    fn only_commands_that_ask_nodes_accept_missing_regions() {
+        let read = |command: &str| {
+            let line = format!("antiphon {command} --allow-missing-regions ap,sa");
+            Cli::read(line.split(' '), Ok(None)).ok().map(|cli| cli.allow_missing_regions)
+        };
+        for command in ["ping", "find", "req a b", "facts os", "playbook plan x", "tasks run x"] {
+            assert_eq!(read(command).unwrap(), ["ap", "sa"], "{command}");
+        }
+        assert_eq!((read("playbook list"), read("status")), (None, None));
+    }
+}
