@@ -35,7 +35,7 @@ use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, p
 use antiphon_identity::vault::VaultConfig;
 
 pub(crate) use certificates::UsedCertificate;
-pub use policy::{ReadPolicy, policy, policy_replacing, policy_text};
+pub use policy::{ReadPolicy, policy, policy_for, policy_replacing, policy_text};
 pub(crate) use reloadable::changes;
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 

@@ -19,7 +19,15 @@ use crate::credentials::callers::{CallerTrust, Callers, CallersError};
 /// # Errors
 /// Returns all problems, each with file, key and, where known, line.
 pub fn policy(path: &Path) -> Result<Policy, Problems> {
-    policy_text(path, &read_text(path)?)
+    policy_for(path, Teams::One)
+}
+
+/// Reads a policy file with the defaults that apply to these teams.
+///
+/// # Errors
+/// Returns the same problems as [`policy`].
+pub fn policy_for(path: &Path, teams: Teams) -> Result<Policy, Problems> {
+    Ok(read_policy(path, &read_text(path)?, &CallerIds::Any, teams)?.with_known(&[])?.policy)
 }
 
 /// Reads the text of a policy. Problems are reported with `file` as its name.

@@ -5,9 +5,9 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::Answer;
+use antiphon_admin::{Answer, ReportQuery};
 use antiphon_core::{Assumption, ExplainQuery, Explanation, MemberView, RegionId, Snapshot};
-use antiphon_gateway::config;
+use antiphon_gateway::config::{self, Teams};
 use antiphon_wire::Subject;
 use anyhow::{Context, anyhow};
 use bytes::Bytes;
@@ -84,21 +84,24 @@ pub struct Args {
 struct Wanted {
     text: String,
     supposition: Assumption,
+    /// The file of an assumed policy.
+    file: Option<PathBuf>,
 }
 
 fn supposition(text: &str) -> Result<Wanted, String> {
+    let mut file = None;
     let supposition = match text.split_once(':') {
         Some(("down", what)) if !what.is_empty() => Assumption::Down { what: what.to_owned() },
-        Some(("policy", file)) if !file.is_empty() => {
-            let policy =
-                config::policy(Path::new(file)).map_err(|problems| problems.to_string())?;
+        Some(("policy", path)) if !path.is_empty() => {
+            let path = file.insert(PathBuf::from(path));
+            let policy = config::policy(path).map_err(|problems| problems.to_string())?;
             Assumption::Policy { policy: Box::new(policy) }
         }
         Some(_) | None => {
             return Err("expected down:REGION-REGION, down:GATEWAY or policy:FILE".to_owned());
         }
     };
-    Ok(Wanted { text: text.to_owned(), supposition })
+    Ok(Wanted { text: text.to_owned(), supposition, file })
 }
 
 /// Asks the gateway what it would do with a message, and shows the answer.
@@ -200,10 +203,29 @@ async fn ask_origin(
     gateway.explain(asked).await
 }
 
+/// Returns true if the region where the message is published has `separate_teams`. If none of its
+/// gateways gives its report, the setting of the connected one counts.
+async fn separates_teams(
+    gateway: &mut AdminConnection,
+    from: Option<&RegionId>,
+) -> Result<bool, Failure> {
+    let own = gateway.report().await?;
+    let other = from.filter(|from| **from != own.core.region);
+    let is_there = |member: &&MemberView| Some(&member.region) == other && member.route.is_some();
+    for member in own.core.gateways.iter().filter(is_there) {
+        if let Ok(report) = gateway.ask(&member.into(), &ReportQuery, PATIENCE).await? {
+            return Ok(report.daemon.settings.separate_teams);
+        }
+    }
+    Ok(own.daemon.settings.separate_teams)
+}
+
 impl Args {
     /// Asks the gateway, and suggests a similar name if one is unknown.
     async fn explain(&self, asked: &ExplainQuery) -> Result<Answer<Explanation>, Failure> {
         let mut gateway = self.admin.connect().await?;
+        let asked =
+            &ExplainQuery { what_if: self.assumptions(&mut gateway).await?, ..asked.clone() };
         let answer = match ask(&mut gateway, asked).await {
             Err(failure) if failure.exit == Exit::Usage => {
                 let core = gateway.report().await?.core;
@@ -224,6 +246,19 @@ impl Args {
             }
         }
         Ok(answer)
+    }
+
+    /// Returns the assumptions, with the defaults that a policy would get at the gateway that answers.
+    async fn assumptions(&self, gateway: &mut AdminConnection) -> Result<Vec<Assumption>, Failure> {
+        let has_policy = self.what_if.iter().any(|wanted| wanted.file.is_some());
+        let is_separate = has_policy && separates_teams(gateway, self.from.as_ref()).await?;
+        let assume = |wanted: &Wanted| match wanted.file.as_ref().filter(|_| is_separate) {
+            Some(file) => config::policy_for(file, Teams::Separate)
+                .map(|policy| Assumption::Policy { policy: Box::new(policy) })
+                .map_err(|problems| Failure::usage(anyhow!("{problems}"))),
+            None => Ok(wanted.supposition.clone()),
+        };
+        self.what_if.iter().map(assume).collect()
     }
 
     fn asked(&self) -> Result<ExplainQuery, Failure> {

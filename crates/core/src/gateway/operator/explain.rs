@@ -75,7 +75,8 @@ impl Gateway {
     pub fn explain(&self, asked: &ExplainQuery, now: Now) -> Result<Explanation, ExplainError> {
         let from = asked.from.clone().unwrap_or_else(|| self.region().clone());
         let orders = |policy: &Policy| self.rules.orders.under(policy, self.region());
-        let assumptions = Assumptions::new(self.fabric.routes.graph(), &asked.what_if, orders)?;
+        let assumptions =
+            Assumptions::new(self.fabric.routes.graph(), self.region(), &asked.what_if, orders)?;
         let entry = self.entry(&from, &assumptions)?;
         let parsed = Subject::parse(&asked.subject);
         let parsed = parsed.map_err(|error| ExplainError::Illegal(error.to_string()))?;

@@ -53,8 +53,7 @@ impl Gateway {
 
     /// Returns the regions that may carry messages from and to ours.
     pub(crate) fn carriers(&self) -> Carriers {
-        let policy = self.policy();
-        Carriers { only: policy.carriers.clone(), never: policy.shut_out.clone() }
+        Carriers::of(self.policy())
     }
 
     /// Charges the answers or the event in a frame to the rate of their region.

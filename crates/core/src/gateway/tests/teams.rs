@@ -155,6 +155,21 @@ fn waiting_request_leaves_when_the_policy_names_a_carrier() {
 }
 
 #[test]
+fn assumed_policy_decides_who_carries_a_request() {
+    let (open, separate) = (Policy::default(), Policy::for_separate_teams());
+    for (policy, assumed, is_deliverable) in [(&open, &separate, false), (&separate, &open, true)] {
+        let bench = with_ap(policy.clone(), Carriers::default());
+        let asked = crate::ExplainQuery {
+            subject: "mcollective.broadcast.agent.rpcutil".to_owned(),
+            what_if: vec![crate::Assumption::Policy { policy: Box::new(assumed.clone()) }],
+            ..crate::ExplainQuery::default()
+        };
+        let explanation = bench.gateway.explain(&asked, at(bench.seconds)).unwrap();
+        assert_eq!(explanation.is_deliverable(), is_deliverable, "{explanation:?}");
+    }
+}
+
+#[test]
 fn answers_and_events_of_a_region_have_rates_of_their_own() {
     let mut policy = Policy::default();
     policy.limits.answers = Some(Rate { per_second: 1, burst: 2 });

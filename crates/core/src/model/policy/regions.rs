@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Pattern;
+use super::{Pattern, Policy};
 use crate::model::id::RegionId;
 
 /// The way in which the halts of several regions work together.
@@ -35,6 +35,11 @@ pub struct Carriers {
 pub struct NodeNames(pub BTreeMap<RegionId, Vec<Pattern>>);
 
 impl Carriers {
+    /// Returns the carriers that a policy allows.
+    pub(crate) fn of(policy: &Policy) -> Self {
+        Self { only: policy.carriers.clone(), never: policy.shut_out.clone() }
+    }
+
     /// Returns true if a region may carry the messages.
     #[must_use]
     pub fn includes(&self, region: &RegionId) -> bool {

@@ -27,6 +27,16 @@ impl Graph {
         places.any(|(_, home)| home == region)
     }
 
+    /// Assumes that all gateways of a region name these carriers.
+    pub(crate) fn assume_carriers(&mut self, region: &RegionId, carriers: &Carriers) {
+        for number in 0..self.vertex_count() {
+            if self.place(number).is_some_and(|(_, home)| home == region) {
+                self.carriers.insert(number, carriers.clone());
+            }
+        }
+        self.carriers.retain(|_, carriers| !carriers.is_all());
+    }
+
     /// Groups the destinations of frames from this origin by the regions that may carry them. Returns
     /// each group with a graph in which only these regions allow transit.
     pub(in crate::fabric::routes) fn by_carriers(

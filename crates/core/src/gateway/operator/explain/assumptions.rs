@@ -3,8 +3,11 @@
 use std::borrow::Cow;
 
 use crate::{
-    Assumption, ExplainError, Frame, GatewayId, Leg, RegionId, fabric::routes::Graph,
-    gateway::message::decide::OperatorIntent, model::policy::Policy, rules::orders::ActiveOrders,
+    Assumption, ExplainError, Frame, GatewayId, Leg, RegionId,
+    fabric::routes::Graph,
+    gateway::message::decide::OperatorIntent,
+    model::policy::{Carriers, Policy},
+    rules::orders::ActiveOrders,
 };
 
 /// Longest path that is shown, in links.
@@ -29,10 +32,11 @@ struct Down<'a> {
 type Place<'a> = (&'a GatewayId, &'a RegionId);
 
 impl<'a> Assumptions<'a> {
-    /// Applies assumptions to a graph. `orders` returns the orders that would be in force under a
-    /// policy.
+    /// Applies assumptions to a graph. A policy is that of the region `ours`, and `orders` returns the
+    /// orders that would be in force under it.
     pub(super) fn new(
         graph: &'a Graph,
+        ours: &RegionId,
         suppositions: &'a [Assumption],
         orders: impl Fn(&Policy) -> ActiveOrders,
     ) -> Result<Self, ExplainError> {
@@ -46,11 +50,14 @@ impl<'a> Assumptions<'a> {
                 Assumption::Policy { policy } => another = Some(&**policy),
             }
         }
-        let graph = if downs.is_empty() {
+        let mut graph = if downs.is_empty() {
             Cow::Borrowed(graph)
         } else {
             Cow::Owned(graph.without(|end, other| downs.iter().any(|down| down.cuts(end, other))))
         };
+        if let Some(policy) = another {
+            graph.to_mut().assume_carriers(ours, &Carriers::of(policy));
+        }
         Ok(Self { graph, downs, intent: another.map(|policy| (policy, orders(policy))) })
     }
 
