@@ -165,6 +165,7 @@ impl Gateway {
             }
             Event::Ordered { order } => self.on_ordered(*order),
             Event::OrdersRestored { orders } => self.on_orders_restored(orders),
+            Event::RegionsRestored { regions } => self.on_regions_restored(regions),
             Event::PolicyApplied { policy } => self.on_policy(*policy),
             Event::Reconfigured { config } => self.on_reconfigured(*config),
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),

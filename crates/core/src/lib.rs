@@ -46,6 +46,7 @@ pub use model::control::{
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;
 pub use model::event::{Beacon, BrokerInfo, DialFailure, Event, FromBroker, Malformed, Member};
+pub use model::expected::ExpectedRegion;
 pub use model::explanation::{
     Arrival, Assumption, CandidateView, Check, CheckResult, ExplainError, ExplainQuery,
     Explanation, Leg, MessageKind, NextStep, NodeHint, PathToRegion,

@@ -11,6 +11,7 @@ pub(crate) mod control;
 pub(crate) mod decision;
 pub(crate) mod drop_reason;
 pub(crate) mod event;
+pub(crate) mod expected;
 pub(crate) mod expiring_map;
 pub(crate) mod explanation;
 pub(crate) mod frame;

@@ -8,6 +8,7 @@ mod answers;
 mod beacons;
 mod broker;
 mod copies;
+mod expected;
 mod expiry;
 pub(crate) mod facts;
 mod inputs;
@@ -67,6 +68,7 @@ pub(crate) use answers::{Answers, answers};
 use broker::not_permitted;
 pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
 pub(crate) use copies::copy_nodes;
+pub(crate) use expected::ExpectedFile;
 pub(crate) use inputs::Inputs;
 pub(crate) use interest::{InterestOut, interest};
 pub use orders::OrdersFileError;
@@ -123,6 +125,8 @@ pub(crate) struct Shell {
     pub(crate) answers: Answers,
     pub(crate) audit: AuditLog,
     pub(crate) orders: OrderStorage,
+    /// The regions to expect at the next start; `None` without a folder for state.
+    pub(crate) regions: Option<ExpectedFile>,
     pub(crate) trust_users: TrustUsers,
     pub(crate) reloadable: Reloadable,
     pub(crate) state: State,
@@ -161,6 +165,7 @@ impl Shell {
         self.publish_member();
         self.policy_at_start();
         self.restore_orders();
+        self.restore_regions();
         self.drive(Event::Tick);
         while !self.state.stopping {
             let deadline = self.next_deadline();
@@ -170,6 +175,7 @@ impl Shell {
         }
         self.close_links().await;
         self.close_broker().await;
+        self.store_last_regions().await;
         Ok(())
     }
 
@@ -221,6 +227,7 @@ impl Shell {
                 self.warn_of_expiry();
                 self.sample_links();
                 self.drive(Event::Tick);
+                self.store_regions();
             }
             Input::Broker(event) => self.on_broker(event.ok_or(ShellError::BrokerEnded)?),
             Input::Link(event) => self.on_link(event.ok_or(ShellError::LinksEnded)?),

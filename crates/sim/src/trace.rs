@@ -81,6 +81,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::PolicyApplied { .. } => (22, 0),
         Event::Ordered { order } => (29, u64::from(order.is_stop)),
         Event::OrdersRestored { orders } => (70, orders.len() as u64),
+        Event::RegionsRestored { regions } => (151, regions.len() as u64),
         Event::Reconfigured { .. } => (71, 0),
         Event::Distrusted { gateways } => (72, gateways.len() as u64),
         Event::Ask { ticket, .. } => (23, *ticket),

@@ -299,7 +299,7 @@ impl Database {
             return;
         };
         if *region != self.ours && topology.state.takes_frames() {
-            let last = LostRegion { offer: offer.clone(), native: topology.native.clone() };
+            let last = LostRegion::of(gateway, topology, offer);
             let heard = self.refreshed(gateway, AdvertKind::Topology).unwrap_or_default();
             self.lost.add(region.clone(), last, heard);
         }
@@ -309,6 +309,10 @@ impl Database {
     /// until the next advert of one that still works.
     pub(crate) fn lost(&self) -> &LostRegions {
         &self.lost
+    }
+
+    pub(crate) fn lost_mut(&mut self) -> &mut LostRegions {
+        &mut self.lost
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {

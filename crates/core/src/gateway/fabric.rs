@@ -3,6 +3,7 @@
 pub(crate) mod adverts;
 pub(crate) mod drain;
 pub(crate) mod duplicates;
+pub(crate) mod expected;
 pub(crate) mod health;
 pub(crate) mod hints;
 pub(crate) mod line;

@@ -142,6 +142,11 @@ pub enum Event {
         /// The orders.
         orders: Vec<StoredOrder>,
     },
+    /// The regions that the driver stored before the start; see [`crate::Gateway::expected_regions`].
+    RegionsRestored {
+        /// The regions.
+        regions: Vec<crate::ExpectedRegion>,
+    },
     /// A new policy is in force from now on.
     PolicyApplied {
         /// The policy.

@@ -32,8 +32,8 @@ use crate::{
     },
     record::{Begin, Recorder},
     shell::{
-        BrokerOut, Inputs, OrderStorage, Reloadable, Reloads, Shell, ShellError, ShellHandle,
-        State, TaskSlot, TrustUsers, answers, copy_nodes, interest, verifier_pool,
+        BrokerOut, ExpectedFile, Inputs, OrderStorage, Reloadable, Reloads, Shell, ShellError,
+        ShellHandle, State, TaskSlot, TrustUsers, answers, copy_nodes, interest, verifier_pool,
     },
 };
 
@@ -159,6 +159,7 @@ impl Builder {
         let (gossip, gossip_events) = self.gossip(links.clone());
         let (verifiers, verifier, verdicts) = verifier_pool(self.audit.clone());
         self.spawn_for_shell("verifier", verifier.run());
+        let regions = state.as_deref().map(|folder| ExpectedFile::open(folder, &self.config));
         let state = state.filter(|_| monitors.is_some());
         let (gateway, region) = (self.member.gateway.as_str(), &self.member.region);
         let nodes = Arc::new(Nodes::open(self.clock, state.as_deref(), gateway, region));
@@ -212,6 +213,7 @@ impl Builder {
             answers,
             audit: self.audit.clone(),
             orders,
+            regions,
             trust_users,
             reloadable,
             state: State::default(),

@@ -223,14 +223,21 @@ impl Gateway {
     }
 
     fn member_views(&self, now: Now) -> Vec<MemberView> {
+        // Gossip does not report the gateways of a region that was lost before this one started.
+        let mut lost: BTreeMap<&GatewayId, &RegionId> = BTreeMap::new();
+        for (region, last) in self.fabric.database.lost().iter() {
+            lost.extend(last.gateways.iter().map(|gateway| (gateway, region)));
+        }
         let known: BTreeSet<&GatewayId> = self
             .fabric
             .database
             .topologies()
             .map(|(gateway, ..)| gateway)
             .chain(self.members.iter().map(|(gateway, _)| gateway))
+            .chain(lost.keys().copied())
             .collect();
-        known.into_iter().filter_map(|gateway| self.member_view(gateway, now)).collect()
+        let view = |gateway: &GatewayId| self.member_view(gateway, lost.get(gateway).copied(), now);
+        known.into_iter().filter_map(view).collect()
     }
 
     /// Returns when a gateway was last heard. A link is more recent than an advert.
@@ -240,7 +247,12 @@ impl Gateway {
         link.or_else(|| self.fabric.database.refreshed(gateway, AdvertKind::Topology))
     }
 
-    fn member_view(&self, gateway: &GatewayId, now: Now) -> Option<MemberView> {
+    fn member_view(
+        &self,
+        gateway: &GatewayId,
+        lost: Option<&RegionId>,
+        now: Now,
+    ) -> Option<MemberView> {
         let advertised = self.fabric.database.topology(gateway);
         let known = self.members.get(gateway);
         let member = known.map(|known| &known.member);
@@ -250,7 +262,8 @@ impl Gateway {
             gateway: gateway.clone(),
             region: advertised
                 .map(|(region, _)| region)
-                .or(member.map(|member| &member.region))?
+                .or(member.map(|member| &member.region))
+                .or(lost)?
                 .clone(),
             state: advertised.map(|(_, topology)| self.state_of(gateway, topology)),
             // Beside siblings that forward, an observing gateway hides its broker.

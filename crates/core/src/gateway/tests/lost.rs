@@ -40,6 +40,37 @@ fn requests_for_a_lost_region_are_counted_for_three_days() {
     assert_eq!((ping(&mut bench), collectives_of_us(&bench)), (vec![], None));
 }
 
+fn restarted(bench: &Bench) -> Bench {
+    let mut restarted = Bench::unlinked(config("eu", "eu-1"));
+    restarted.handle(Event::RegionsRestored { regions: bench.gateway.expected_regions() });
+    restarted
+}
+
+#[test]
+fn a_lost_region_is_expected_for_the_rest_of_its_time_after_a_restart() {
+    let mut bench = Bench::new();
+    lose(&mut bench, 2 * DAY);
+    let mut bench = restarted(&restarted(&bench));
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+    assert_eq!(record(&bench).sent[0].region.as_str(), "us");
+    let gateways = bench.gateway.snapshot(at(bench.seconds)).gateways;
+    assert!(gateways.iter().any(|member| member.gateway.as_str() == "us-1"), "{gateways:?}");
+    bench.wait(DAY - 3600);
+    assert_eq!(collectives_of_us(&bench).unwrap(), ["mcollective"]);
+    bench.wait(3600);
+    assert_eq!(collectives_of_us(&bench), None);
+}
+
+#[test]
+fn a_region_that_is_lost_during_a_restart_is_expected_until_it_returns() {
+    let mut bench = restarted(&Bench::new());
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+    bench.link("us-9", "us");
+    assert_eq!(ping(&mut bench), []);
+    let [us] = bench.gateway.expected_regions().try_into().unwrap();
+    assert_eq!(us.gateways, ["us-9".parse().unwrap()].into());
+}
+
 #[test]
 fn a_region_that_left_in_order_is_not_expected_back() {
     let mut bench = Bench::new();
@@ -47,6 +78,7 @@ fn a_region_that_left_in_order_is_not_expected_back() {
     leaving.draft.stamp.version = 2;
     place_of(&mut leaving).state = GatewayState::Draining;
     hear(&mut bench, vec![leaving]);
+    assert_eq!(bench.gateway.expected_regions(), []);
     lose(&mut bench, 1);
     assert_eq!((ping(&mut bench), collectives_of_us(&bench)), (vec![], None));
 }
