@@ -24,6 +24,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "gossip",
             "audit",
             "nodes",
+            "servers",
             "shell",
             "operator",
             "preflight",

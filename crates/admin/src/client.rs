@@ -26,7 +26,10 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tonic::{Code, Status};
 
-use crate::{Answer, PolicyOutcome, Purpose, Question, Report};
+use crate::{
+    Answer, PolicyOutcome, Purpose, Question, Report,
+    earlier::{RELEASE, with_release},
+};
 
 /// HTTP/2 requests must have an origin, but the gateway ignores it.
 const ORIGIN: &str = "http://admin.antiphon.invalid";
@@ -145,7 +148,7 @@ impl Client {
     /// # Errors
     /// Returns an error if the connection is lost.
     pub async fn snapshot_json(&mut self) -> Result<Vec<u8>, AdminError> {
-        let reply = self.client.snapshot(SnapshotRequest {}).await.map_err(Box::new)?;
+        let reply = self.client.snapshot(snapshot_request()).await.map_err(Box::new)?;
         Ok(reply.into_inner().json.into())
     }
 
@@ -160,7 +163,7 @@ impl Client {
     /// Returns true if the gateway answers, even if it rejects the request because the operator lacks
     /// a right.
     pub async fn is_answering(&mut self) -> bool {
-        let answer = self.client.snapshot(SnapshotRequest {}).await;
+        let answer = self.client.snapshot(snapshot_request()).await;
         answer.map_or_else(|status| is_from_gateway(&status), |_| true)
     }
 
@@ -172,7 +175,7 @@ impl Client {
         &mut self,
         wanted: &RequestsQuery,
     ) -> Result<Answer<RequestsView>, AdminError> {
-        let json = serde_json::to_vec(wanted)?.into();
+        let json = with_release(wanted)?.into();
         let reply =
             self.client.requests(RequestsRequest { json }).await.map_err(invalid_or_refused)?;
         Ok(serde_json::from_slice(&reply.into_inner().json)?)
@@ -187,7 +190,7 @@ impl Client {
         &mut self,
         asking: &ExplainQuery,
     ) -> Result<Answer<Explanation>, AdminError> {
-        let json = serde_json::to_vec(asking)?.into();
+        let json = with_release(asking)?.into();
         let reply =
             self.client.explain(ExplainRequest { json }).await.map_err(invalid_or_refused)?;
         Ok(serde_json::from_slice(&reply.into_inner().json)?)
@@ -280,10 +283,12 @@ impl Client {
         query: &Q,
         timeout: Duration,
     ) -> Result<Q::Reply, AdminError> {
+        let body =
+            if Q::TOPIC.has_reasons() { with_release(query) } else { serde_json::to_vec(query) };
         let request = AskRequest {
             gateway: gateway.to_string(),
             topic: Q::TOPIC.as_str().to_owned(),
-            body: serde_json::to_vec(query)?.into(),
+            body: body?.into(),
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         };
         let reply = self.client.ask(request).await.map_err(declined)?;
@@ -307,6 +312,10 @@ impl Client {
         let client = AdminClient::with_origin(SingleConnection(sender), Uri::from_static(ORIGIN));
         Ok(Self { client: client.max_decoding_message_size(REPLY_BYTES_MAX) })
     }
+}
+
+fn snapshot_request() -> SnapshotRequest {
+    SnapshotRequest { release: RELEASE.to_owned() }
 }
 
 fn invalid_or_refused(status: Status) -> AdminError {

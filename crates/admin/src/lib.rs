@@ -3,16 +3,20 @@
 //! - [`Topic`]: the questions that a gateway answers, and the [`Right`] that each needs.
 //! - [`Report`]: the state of a gateway, and each [`Fault`] that it shows.
 //! - [`audit`] and [`nodes`]: the audit log and the list of nodes, as gateways send them.
+//! - [`servers`]: the servers of a region's broker.
+//! - [`earlier`]: replies for commands of 0.1.0.
 //! - [`Client`]: a connection to a gateway's admin service.
 
 mod answer;
 pub mod audit;
 mod client;
+pub mod earlier;
 mod fault;
 pub mod nodes;
 mod reload;
 mod report;
 mod rights;
+pub mod servers;
 mod topic;
 
 pub use answer::{Answer, Reply};

@@ -18,6 +18,7 @@ use crate::{
     Answer, ReloadOutcome, ReloadQuery, Reply, Report, Right,
     audit::{AuditPage, AuditQuery},
     nodes::{NodesQuery, NodesView},
+    servers::{ServerFacts, ServersQuery},
 };
 
 table::topics! {
@@ -47,9 +48,21 @@ table::topics! {
     NodeChanges(NodeChangesQuery) -> Answer<NodeChangesView> {
         name: "node-changes", right: Read, audience: Nodes, paged: false
     }
+    /// The servers of the region's broker.
+    Servers(ServersQuery) -> Answer<Vec<ServerFacts>> {
+        name: "servers", right: Read, audience: Report, paged: false
+    }
     /// A reload of the gateway's own files.
     Reload(ReloadQuery) -> ReloadOutcome {
         name: "reload", right: Change, audience: Siblings, paged: false
+    }
+}
+
+impl Topic {
+    /// Returns true if 0.1.0 knows the topic, and its reply can contain drop reasons.
+    #[must_use]
+    pub const fn has_reasons(self) -> bool {
+        matches!(self, Self::Report | Self::Trace | Self::Requests | Self::Explain | Self::Audit)
     }
 }
 

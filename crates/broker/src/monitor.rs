@@ -205,6 +205,20 @@ impl Monitors {
         Self { servers, tls, own: OwnAccount::default() }
     }
 
+    /// Returns the addresses of the servers.
+    #[must_use]
+    pub fn urls(&self) -> &[MonitorUrl] {
+        &self.servers
+    }
+
+    /// Connects to the monitoring port of one server.
+    ///
+    /// # Errors
+    /// Returns the errors of [`MonitorPages::connect`].
+    pub async fn pages(&self, url: &MonitorUrl) -> Result<MonitorPages, MonitorError> {
+        MonitorPages::connect(url, self.tls.as_ref()).await
+    }
+
     /// Sets the connection of the caller. From then on, only the subscriptions in its account count.
     pub fn set_connection(&self, server: &ServerInfo) {
         self.own.set_connection(server);

@@ -24,6 +24,7 @@ mod operator;
 pub mod preflight;
 pub mod record;
 mod run;
+pub mod servers;
 pub mod shell;
 #[cfg(test)]
 mod testing;

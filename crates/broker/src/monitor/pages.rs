@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{
     Client, MonitorUrl,
     connections::{Listing, read_connections},
-    documents::{Connection, Gatewayz, Leaf, Routez, Varz},
+    documents::{Connection, Connz, Gatewayz, Leaf, Routez, Varz},
     leaves::read_leaves,
 };
 use crate::config::TlsOptions;
@@ -56,6 +56,16 @@ impl MonitorPages {
         let leaves = leaves.into_iter().filter(Leaf::may_have_nodes);
         let name = |leaf: Leaf| if leaf.name.is_empty() { leaf.ip } else { leaf.name };
         Ok(leaves.map(name).collect())
+    }
+
+    /// Returns the hundred connections for which the most data waits.
+    ///
+    /// # Errors
+    /// Returns an error if the connection is lost.
+    pub async fn most_pending(&mut self) -> Result<Vec<Connection>, MonitorError> {
+        let page: Connz =
+            self.0.get("/connz?sort=pending&limit=100").await.map_err(MonitorError)?;
+        Ok(page.connections)
     }
 
     /// Calls `on` once for each connection, with its account. Connections that begin or end in the meantime may be

@@ -31,9 +31,9 @@ false if any check lacks something, and a skipped check has the state `unknown`.
 Faults come first, the most severe at the top. Among equals, causes come before their consequences: repair the first
 one, and check again.
 
-The checks of brokers' servers, such as BROK-012, are unknown for other regions. Run the command there too, or add
-`--all-monitors`. Your machine then connects to any address that the gateways of these regions name: use it only if you
-trust them.
+For the checks of brokers' servers, such as BROK-012, gateways read the monitoring ports of other regions. They are
+unknown where a gateway runs 0.1.0, or has no `[broker] monitors`. With `--all-monitors`, your machine reads the ports
+itself, at any address that the gateways of these regions name: use it only if you trust them.
 
 ## All checks
 

@@ -8,7 +8,7 @@ mod socket;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use antiphon_admin::{Purpose, Question, ReloadQuery, Right, Rights, Topic};
+use antiphon_admin::{Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier};
 use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, RequestsQuery, Stop};
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
@@ -186,7 +186,8 @@ impl Service {
         authorize(request, Q::TOPIC.right())?;
         let query = read(body)?;
         let reply = self.shell.call(move |shell| answer(shell, &query)).await.map_err(gone)?;
-        to_json(&reply.map_err(Status::invalid_argument)?)
+        let reply = reply.map_err(Status::invalid_argument)?;
+        if earlier::is_earlier(body) { to_earlier_json(&reply) } else { to_json(&reply) }
     }
 }
 
@@ -198,7 +199,9 @@ impl Admin for Service {
     ) -> Result<Response<SnapshotReply>, Status> {
         authorize(&request, Topic::Report.right())?;
         let report = self.shell.report().await.map_err(gone)?;
-        Ok(Response::new(SnapshotReply { json: to_json(&*report)? }))
+        let is_earlier = request.get_ref().release.is_empty();
+        let json = if is_earlier { to_earlier_json(&*report)? } else { to_json(&*report)? };
+        Ok(Response::new(SnapshotReply { json }))
     }
 
     async fn requests(
@@ -348,6 +351,13 @@ fn to_json(answer: &impl Serialize) -> Result<Bytes, Status> {
         Status::internal("cannot write the answer as JSON")
     })?;
     Ok(json.into())
+}
+
+/// Returns an answer in the form that a command of 0.1.0 can read.
+fn to_earlier_json(answer: &impl Serialize) -> Result<Bytes, Status> {
+    let mut answer = read(&to_json(answer)?)?;
+    earlier::translate(&mut answer);
+    to_json(&answer)
 }
 
 fn gone(gone: ShellGone) -> Status {

@@ -5,11 +5,19 @@ mod folders;
 mod packing;
 mod shares;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_admin::{
     Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
-    ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC, audit::AuditQuery, nodes::NodesQuery,
+    ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC,
+    audit::AuditQuery,
+    earlier,
+    nodes::NodesQuery,
+    servers::{SERVERS_SCHEMA, ServersQuery},
 };
 use antiphon_core::{
     AdvertKey, AdvertKind, AskFailure, Event, ExplainQuery, Explanation, GatewayId, QuestionKey,
@@ -25,11 +33,14 @@ use tokio::sync::{
 pub(super) use self::packing::unpack;
 use self::{
     folders::Folders,
-    packing::{Unpacked, Work, awaited, blocking, pack, pack_all, ready, without_folders},
+    packing::{
+        Unpacked, Work, awaited, blocking, for_earlier, pack, pack_all, ready, translate,
+        without_folders,
+    },
     shares::{Asker, Shares},
 };
 use super::{EncodedQuestion, Shell, ShellHandle};
-use crate::config::Config;
+use crate::{config::Config, servers::Servers};
 
 /// Limit for answers that wait to be packed. Further questions are rejected.
 const UNPACKED_LEN_MAX: usize = 32;
@@ -40,6 +51,9 @@ const RECORDS_MAX: usize = 1000;
 /// Longest timeout that a trace may have.
 const TRACE_TIMEOUT_MAX: Duration = Duration::from_secs(20);
 
+/// Limit for the remembered traces of 0.1.0. The core has fewer traces open.
+const EARLIER_TRACES_MAX: usize = 64;
+
 /// The open questions of our operators, whose number the core limits, and the answers for other
 /// gateways that wait to be packed.
 #[derive(Debug)]
@@ -47,6 +61,9 @@ pub(crate) struct Answers {
     unpacked: mpsc::Sender<Unpacked>,
     shares: Shares,
     folders: watch::Sender<Folders>,
+    /// The latest traces that commands of 0.1.0 have requested, the oldest first.
+    earlier_traces: VecDeque<QuestionKey>,
+    servers: Servers,
     last_ticket: u64,
     open: BTreeMap<u64, oneshot::Sender<Result<Bytes, AskFailure>>>,
 }
@@ -62,6 +79,8 @@ pub(crate) fn answers(
         unpacked,
         shares: Shares::default(),
         folders,
+        earlier_traces: VecDeque::new(),
+        servers: Servers::default(),
         last_ticket: 0,
         open: BTreeMap::new(),
     };
@@ -92,6 +111,22 @@ impl Answers {
             TrySendError::Full(_) => "too many open questions".to_owned(),
             TrySendError::Closed(_) => "the gateway is stopping".to_owned(),
         })
+    }
+
+    /// Returns the event that answers a question with the result of its trace.
+    pub(super) fn traced(&self, asked: QuestionKey, trace: &Trace) -> Event {
+        let mut answer = pack(trace);
+        if self.earlier_traces.contains(&asked) {
+            answer = answer.and_then(|packed| translate(&packed));
+        }
+        Event::Answer { asked, answer }
+    }
+
+    fn note_earlier_trace(&mut self, asked: QuestionKey) {
+        if self.earlier_traces.len() >= EARLIER_TRACES_MAX {
+            self.earlier_traces.pop_front();
+        }
+        self.earlier_traces.push_back(asked);
     }
 
     pub(super) fn end(&mut self, ticket: u64, answer: Result<Bytes, AskFailure>) {
@@ -129,6 +164,7 @@ impl Shell {
         let topic = Topic::named(topic).ok_or(UNKNOWN_TOPIC)?;
         let (asker, now) = (self.asker(&asked.from), self.clock.now());
         let slot = self.answers.shares.admit(&asker, topic, now.mono)?;
+        let is_earlier = topic.has_reasons() && earlier::is_earlier(body);
         let work = match topic.read(body).map_err(|error| error.to_string())? {
             AnyQuestion::Report(query) if asker == Asker::OwnRegion => {
                 ready(&query, *self.report())
@@ -142,6 +178,9 @@ impl Shell {
                 ready(&query, self.core.advert_stamp(&key))
             }
             AnyQuestion::Trace(TraceQuery { to, timeout }) => {
+                if is_earlier {
+                    self.answers.note_earlier_trace(asked.clone());
+                }
                 let timeout = timeout.min(TRACE_TIMEOUT_MAX);
                 return Ok(Some(Event::Trace { asked: asked.clone(), to, timeout }));
             }
@@ -160,10 +199,23 @@ impl Shell {
                 let changes = self.core.node_changes(&query, now);
                 ready(&query, self.answer_with(NODE_CHANGES_SCHEMA, changes))
             }
+            AnyQuestion::Servers(_) => self.servers()?,
             AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };
+        let work = if is_earlier { for_earlier(work) } else { work };
         self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
         Ok(None)
+    }
+
+    /// Returns the work for the facts about our broker's servers.
+    fn servers(&self) -> Result<Work, &'static str> {
+        let monitors = self.interest.as_ref().ok_or("[broker] monitors is empty")?.monitors();
+        let (servers, clock) = (self.answers.servers.clone(), self.clock);
+        let answer = self.answer_with(SERVERS_SCHEMA, ());
+        Ok(awaited::<ServersQuery>(async move {
+            let facts = servers.read(&monitors, clock).await;
+            Ok(answer.map(|()| facts))
+        }))
     }
 
     /// Returns the work for a reload that an operator requests through the gateway `from`.
@@ -270,10 +322,6 @@ impl Shell {
     }
 }
 
-pub(super) fn traced(asked: QuestionKey, trace: &Trace) -> Event {
-    Event::Answer { asked, answer: pack(trace) }
-}
-
 #[cfg(test)]
 mod tests {
     use antiphon_admin::AdvertQuery;
@@ -299,6 +347,8 @@ mod tests {
             unpacked: sender,
             shares,
             folders: watch::Sender::default(),
+            earlier_traces: VecDeque::new(),
+            servers: Servers::default(),
             last_ticket: 0,
             open,
         };

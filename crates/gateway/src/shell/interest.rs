@@ -82,6 +82,10 @@ impl InterestOut {
         self.monitors.set_connection(server);
     }
 
+    pub(crate) fn monitors(&self) -> Arc<Monitors> {
+        Arc::clone(&self.monitors)
+    }
+
     pub(crate) fn read(&self, wanted: WantedSubscriptions) {
         if self.reads.try_send(wanted).is_err() {
             tracing::debug!(

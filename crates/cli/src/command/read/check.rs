@@ -141,7 +141,7 @@ fn explain(code: &str) -> Result<Exit, Failure> {
 pub(crate) async fn examine(admin: &AdminArgs) -> Result<Checked, Failure> {
     let (mut evidence, gateway) = ask::ask(admin).await?;
     let tls = monitor_tls(&evidence, &ClientSource { lab: admin.lab(), file: None });
-    brokers::look(&mut evidence, brokers::Scope::Own, tls).await;
+    brokers::look(&mut evidence, &gateway, brokers::Scope::Own, tls).await;
     evidence.pairs = ping::unproven(&evidence);
     probe::probe(&mut evidence, &gateway).await;
     run_blocking(move || Ok(judge(evidence))).await
@@ -199,7 +199,7 @@ async fn look(args: &Args) -> Result<Checked, Failure> {
         let who = ClientSource { lab: args.admin.lab(), file: args.client.as_deref() };
         let tls = monitor_tls(&evidence, &who);
         let scope = if args.all_monitors { brokers::Scope::All } else { brokers::Scope::Own };
-        brokers::look(&mut evidence, scope, tls).await;
+        brokers::look(&mut evidence, &gateway, scope, tls).await;
         if !args.no_ping {
             Box::pin(nodes::list(&mut evidence, &gateway)).await;
         }

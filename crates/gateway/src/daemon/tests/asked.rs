@@ -37,7 +37,9 @@ impl Fabric {
             Topic::Audit => serde_json::to_vec(&AuditQuery::default()),
             Topic::NodeChanges => serde_json::to_vec(&NodeChangesQuery::default()),
             Topic::Reload => serde_json::to_vec(&antiphon_admin::ReloadQuery::default()),
-            Topic::Report | Topic::Advert | Topic::Trace | Topic::Explain => Ok(Vec::new()),
+            Topic::Report | Topic::Advert | Topic::Trace | Topic::Explain | Topic::Servers => {
+                Ok(Vec::new())
+            }
         };
         let (topic, body) = (topic.as_str().to_owned(), Bytes::from(body.unwrap()));
         let timeout = Duration::from_secs(5);
@@ -80,6 +82,7 @@ async fn a_region_can_keep_each_answer_to_itself() {
         Topic::Explain,
         Topic::Nodes,
         Topic::NodeChanges,
+        Topic::Servers,
         Topic::Audit,
     ] {
         let refused = fabric.ask("us-1", "eu-1", topic).await;

@@ -4,15 +4,18 @@ mod document;
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
+use antiphon_admin::servers::ServersQuery;
 use antiphon_broker::{MonitorPages, MonitorUrl, TlsOptions};
+use antiphon_gateway::servers::read_overview;
 use anyhow::anyhow;
 use axum::http::Uri;
 use tokio::{task::JoinSet, time::timeout};
 
-use self::document::{Accounts, connection, routes, server, with_own_nodes};
+use self::document::{Accounts, connection, with_own_nodes};
 use crate::{
     check::{Evidence, evidence::GatewayAnswer, facts::ServerFacts},
     output::human,
+    source::{self, admin::AdminConnection, patience::with_travel, target::Target},
 };
 
 /// The time that one server may take, without the list of its connections.
@@ -20,6 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// The time that a server may take to list its connections, which is enough for a few hundred
 /// thousand. After that, the nodes on this server remain unknown.
 const LIST_PATIENCE: Duration = Duration::from_secs(20);
+/// The most servers that count of those which a gateway reports.
+const REPORTED_MAX: usize = 256;
 
 /// The brokers whose monitoring ports are queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,16 +39,52 @@ pub(super) enum Scope {
 type Place = (String, String);
 
 /// Queries the monitoring ports that gateways name, in parallel. `tls` is used for `https` URLs.
-pub(super) async fn look(evidence: &mut Evidence, scope: Scope, tls: Option<TlsOptions>) {
+/// The servers of the remaining regions are read by their own gateways.
+pub(super) async fn look(
+    evidence: &mut Evidence,
+    gateway: &AdminConnection,
+    scope: Scope,
+    tls: Option<TlsOptions>,
+) {
     let (places, mut elsewhere) = places(evidence, scope);
     let mut servers = ask_all(places, tls).await;
     let closed = servers.iter().filter(|server| is_closed_here(evidence, &server.region, &servers));
     let closed: BTreeSet<String> = closed.map(|server| server.region.clone()).collect();
     let closed = servers.extract_if(.., |server| closed.contains(&server.region));
     elsewhere.extend(closed.map(|server| (server.region, server.url)));
+    let reported = ask_gateways(evidence, gateway, &servers).await;
+    elsewhere.retain(|(region, _)| reported.iter().all(|server| server.region != *region));
+    servers.extend(reported);
     let names = elsewhere.iter().map(|(region, url)| format!("{url} in region {region}"));
     evidence.servers_elsewhere = names.collect();
     evidence.servers = servers;
+}
+
+/// Asks one gateway of each region from which no server was `read`. Those of 0.1.0 decline.
+async fn ask_gateways(
+    evidence: &Evidence,
+    gateway: &AdminConnection,
+    read: &[ServerFacts],
+) -> Vec<ServerFacts> {
+    let mut covered: BTreeSet<&str> = read.iter().map(|server| server.region.as_str()).collect();
+    let mut targets = Vec::new();
+    for GatewayAnswer { report, .. } in &evidence.asked {
+        let can_read = report.core.broker.up && !report.daemon.settings.monitors.is_empty();
+        if can_read && covered.insert(report.core.region.as_str()) {
+            targets.push(Target::of(&report.core));
+        }
+    }
+    let patience = with_travel(PATIENCE, evidence.slowest_round_trip());
+    let asking = source::ask_all(gateway, targets, |gateway, target| async move {
+        gateway.ask(&target, &ServersQuery, patience).await
+    });
+    let mut servers = Vec::new();
+    for answer in asking.await.map(|(answers, _)| answers).unwrap_or_default() {
+        let in_region = |server| ServerFacts { region: answer.region.to_string(), ..server };
+        servers.extend(answer.content.into_iter().take(REPORTED_MAX).map(in_region));
+    }
+    servers.sort_by(|one, other| (&one.region, &one.url).cmp(&(&other.region, &other.url)));
+    servers
 }
 
 /// Returns true if no monitoring port of the region answers this host, but all answer the region's
@@ -145,13 +186,7 @@ async fn overview(
     tls: Option<&TlsOptions>,
 ) -> anyhow::Result<MonitorPages> {
     let mut pages = MonitorPages::connect(url, tls).await?;
-    let asked = super::unix();
-    let (varz, routez) = pages.server().await?;
-    server(facts, varz, asked);
-    routes(facts, routez);
-    facts.leaf_nodes = pages.leaf_nodes().await?;
-    // Older servers and Choria's broker do not have this page.
-    facts.nats_gateways = pages.gateways().await.into_iter().flatten().collect();
+    read_overview(facts, &mut pages, super::unix()).await?;
     Ok(pages)
 }
 
