@@ -37,6 +37,7 @@ mod services;
 mod shown;
 mod strangers;
 mod tasks;
+mod teams;
 mod upgrade;
 mod verdicts;
 

@@ -1,14 +1,20 @@
 //! Every command that reads has the whole result, or names what is missing.
 
-use std::{fs, time::Duration};
+use std::{fs, process::Stdio, time::Duration};
 
 use antiphon_lab::wait;
 use antiphon_tests::{Fabric, program};
 use futures_util::future::join_all;
 use serde_json::{Deserializer, Value};
-use tokio::{process::Command, time::timeout};
+use tokio::{
+    io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
+    net::TcpStream,
+    process::Command,
+    time::timeout,
+};
 
 const PATIENCE: Duration = Duration::from_secs(60);
+const SETTINGS: &str = "[audit]\nfile = 'audit-{gateway}.jsonl'\n[admin.answer]\naudit = 'all'";
 
 /// The way in which a command gets its result, which determines what it can lack.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -23,12 +29,15 @@ enum Reads {
     Regions,
     /// It asks all gateways for what they remember.
     Memory,
+    /// It asks all gateways, and judges the fabric.
+    Verdict,
 }
 
-const COMMANDS: [(&str, Reads); 19] = [
+const COMMANDS: [(&str, Reads); 22] = [
     ("ping --timeout 5", Reads::Nodes),
     ("req rpcutil ping --discovery-timeout 5", Reads::Nodes),
     ("tasks run hello --discovery-timeout 5", Reads::Nodes),
+    ("tasks status TASK --discovery-timeout 5", Reads::Nodes),
     ("find --discovery-timeout 5", Reads::BareNodes),
     ("facts region -n --discovery-timeout 5", Reads::BareNodes),
     ("status -A", Reads::State),
@@ -45,6 +54,8 @@ const COMMANDS: [(&str, Reads); 19] = [
     ("nodes", Reads::Regions),
     ("requests -A", Reads::Memory),
     ("events --no-follow", Reads::Memory),
+    ("audit", Reads::Memory),
+    ("check --no-ping", Reads::Verdict),
 ];
 
 const PLAYBOOK: &str = "playbook: 1\nname: touch\nnodes: {all: {agents: [rpcutil]}}\nsteps:\n\
@@ -74,11 +85,12 @@ async fn run(fabric: &Fabric, line: &str) -> Ended {
     Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
 }
 
-/// Runs all commands, and returns the text and the JSON of each.
-async fn run_all(fabric: &Fabric) -> Vec<(&'static str, Reads, Ended, Ended)> {
+/// Runs all commands, and returns the text and the JSON of each. `task` is the id of a task that ran.
+async fn run_all(fabric: &Fabric, task: &str) -> Vec<(&'static str, Reads, Ended, Ended)> {
     let both = async |(line, reads): (&'static str, Reads)| {
-        let json = format!("{line} -o json");
-        let (text, json) = tokio::join!(run(fabric, line), run(fabric, &json));
+        let text = line.replace("TASK", task);
+        let json = format!("{text} -o json");
+        let (text, json) = tokio::join!(run(fabric, &text), run(fabric, &json));
         (line, reads, text, json)
     };
     // Commands that wait for nodes run side by side. Gateways limit the questions that are open at a
@@ -105,23 +117,65 @@ async fn until(fabric: &Fabric, line: &str, marks: [&str; 2]) {
     assert!(wait::until(PATIENCE, shown).await.is_some(), "{:?}", run(fabric, line).await);
 }
 
+/// Returns the first screen of `antiphon top`, with the codes that control the terminal.
+async fn top(fabric: &Fabric) -> String {
+    let line = format!("stty rows 40 cols 160; exec {} top --lab lab", program().display());
+    let mut script = Command::new("script");
+    script.args(["--quiet", "--command", &line, "/dev/null"]).current_dir(fabric.folder());
+    script.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
+    let mut script = script.spawn().unwrap();
+    let mut keys = script.stdin.take().unwrap();
+    keys.write_all(b"q\n").await.unwrap();
+    let output = timeout(PATIENCE, script.wait_with_output()).await.unwrap().unwrap();
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Returns the first page of `antiphon console`.
+async fn console(fabric: &Fabric) -> String {
+    let mut command = Command::new(program());
+    command.args(["console", "--no-open", "--port", "0", "--lab", "lab"]);
+    command.current_dir(fabric.folder()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut console = command.kill_on_drop(true).spawn().unwrap();
+    let mut lines = BufReader::new(console.stdout.take().unwrap()).lines();
+    let reading = async {
+        let url = lines.next_line().await.unwrap().unwrap();
+        let (host, token) = url.trim_start_matches("http://").split_once("/?token=").unwrap();
+        let (_, port) = host.rsplit_once(':').unwrap();
+        let request =
+            format!("GET / HTTP/1.0\r\nHost: {host}\r\nCookie: antiphon-{port}={token}\r\n\r\n");
+        let (mut stream, mut page) = (TcpStream::connect(host).await.unwrap(), String::new());
+        stream.write_all(request.as_bytes()).await.unwrap();
+        stream.read_to_string(&mut page).await.unwrap();
+        page
+    };
+    timeout(PATIENCE, reading).await.unwrap()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_has_the_whole_result_or_names_what_is_missing() {
-    let mut fabric = Fabric::up(|options| (options.regions, options.nodes) = (2, 1)).await;
+    let mut fabric = Fabric::up(|options| {
+        (options.regions, options.nodes) = (2, 1);
+        options.gateway_settings = toml::from_str(SETTINGS).unwrap();
+    })
+    .await;
     let tasks = fabric.lab.dir().join("modules/hello/tasks");
     fs::create_dir_all(&tasks).unwrap();
     fs::write(tasks.join("init.sh"), "#!/bin/sh\necho hello\n").unwrap();
     fs::write(fabric.folder().join("touch.yaml"), PLAYBOOK).unwrap();
+    let ran =
+        run(&fabric, "tasks run hello -I n1.eu.example.net -I n1.us.example.net -o json").await;
+    let ran: Value = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{ran:?}"));
+    let task = ran["task_id"].as_str().unwrap();
 
     let stopped = fabric.lab.gateway_mut("us-2").unwrap().process_mut();
     stopped.terminate();
     assert!(stopped.end(PATIENCE).await.is_some());
     until(&fabric, "gateways", ["us-2", "left"]).await;
-    with_a_stopped_gateway(&fabric).await;
+    with_a_stopped_gateway(&fabric, task).await;
 
     fabric.lab.gateway_mut("us-1").unwrap().process_mut().kill();
     until(&fabric, "regions", ["us", "no route"]).await;
-    tokio::join!(with_a_lost_region(&fabric), playbooks_and_inventories(&fabric));
+    tokio::join!(with_a_lost_region(&fabric, task), playbooks_and_inventories(&fabric));
 
     for name in ["eu-1", "eu-2"] {
         fabric.lab.gateway_mut(name).unwrap().process_mut().kill();
@@ -129,10 +183,18 @@ async fn every_command_has_the_whole_result_or_names_what_is_missing() {
     let alone = run(&fabric, "find --discovery-timeout 0.1").await;
     assert_eq!(alone.code, Some(2), "{alone:?}");
     assert!(alone.err.contains("cannot find out whether regions are missing"), "{alone:?}");
+
+    // After a restart, gateways know as little about the region as ten minutes after its loss: they
+    // have neither its adverts nor its gossip.
+    for name in ["eu-1", "eu-2"] {
+        fabric.lab.gateway_mut(name).unwrap().process_mut().start().unwrap();
+    }
+    until(&fabric, "links", ["eu-2", "up"]).await;
+    with_a_lost_region(&fabric, task).await;
 }
 
-async fn with_a_stopped_gateway(fabric: &Fabric) {
-    for (line, reads, text, json) in run_all(fabric).await {
+async fn with_a_stopped_gateway(fabric: &Fabric, task: &str) {
+    for (line, reads, text, json) in run_all(fabric, task).await {
         let is_right = match reads {
             Reads::Nodes | Reads::BareNodes => {
                 let mark = if line.starts_with("tasks") { "us" } else { "n1.us.example.net" };
@@ -144,13 +206,17 @@ async fn with_a_stopped_gateway(fabric: &Fabric) {
             Reads::Memory => {
                 text.code == Some(2) && text.err.contains("us-2") && json.lists("silent", "us-2")
             }
+            Reads::Verdict => text.out.contains("us-2") && json.lists("asked", "us-2"),
         };
         assert!(is_right, "{line}:\n{text:#?}\n{json:#?}");
     }
+    let (screen, page) = tokio::join!(top(fabric), console(fabric));
+    assert!(screen.contains("us") && !screen.contains("silent"), "{screen}");
+    assert!(page.contains("us-1") && !page.contains("no route"), "{page}");
 }
 
-async fn with_a_lost_region(fabric: &Fabric) {
-    for (line, reads, text, json) in run_all(fabric).await {
+async fn with_a_lost_region(fabric: &Fabric, task: &str) {
+    for (line, reads, text, json) in run_all(fabric, task).await {
         let warns = |ended: &Ended| ended.err.contains("region us was not reached");
         let is_named = match reads {
             Reads::Nodes => warns(&text) && json.lists("missing_regions", "us"),
@@ -162,10 +228,14 @@ async fn with_a_lost_region(fabric: &Fabric) {
             Reads::State | Reads::Memory => {
                 text.err.contains("us-1") && json.lists("silent", "us-1")
             }
+            Reads::Verdict => text.out.contains("us-1") && json.out.contains("\"complete\": false"),
         };
         let codes = (text.code, json.code);
         assert!(is_named && codes == (Some(2), Some(2)), "{line}:\n{text:#?}\n{json:#?}");
     }
+    let (screen, page) = tokio::join!(top(fabric), console(fabric));
+    assert!(screen.contains("silent:") && screen.contains("us-1"), "{screen}");
+    assert!(page.contains("no route"), "{page}");
     for line in ["archive all.gz", "trace us --timeout 1s", "explain mcollective.broadcast.agent.x"]
     {
         let ended = run(fabric, line).await;

@@ -55,6 +55,9 @@ fn a_region_that_is_lost_for_ten_minutes_is_still_named() {
         // Commands that ask all gateways take them from this list.
         ("gateways", ["za-1", "za"], json!({"gateway": "za-1"})),
         ("topology", ["za", "za"], json!({"region": "za"})),
+        ("status", ["za", "no route"], json!({"verdict": "problem"})),
+        ("check", ["za", "problem"], json!({"verdict": "problem"})),
+        ("drops", ["za", "no-route"], json!({"to": "za", "reason": "no-route"})),
     ] {
         let text = antiphon(&[command, "--archive", path]);
         let has_marks = |line: &str| marks.iter().all(|mark| line.contains(mark));
