@@ -197,6 +197,7 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
         origin_key: None,
         grouped_replies: true,
         carriers: Default::default(),
+        presence: None,
         adjacencies: [("eu-1".parse().unwrap(), 1)].into(),
         native: [].into(),
     };

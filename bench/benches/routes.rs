@@ -97,6 +97,7 @@ impl Fabric {
             origin_key: None,
             grouped_replies: true,
             carriers: Default::default(),
+            presence: None,
             adjacencies: linked.iter().map(|(to, cost)| (name(*to), *cost)).collect(),
             native: BTreeSet::new(),
         };

@@ -256,6 +256,7 @@ fn topology(region: usize, regions: usize, cost: u32) -> AdvertContent {
         origin_key: None,
         grouped_replies: true,
         carriers: Default::default(),
+        presence: None,
         adjacencies: others.map(adjacency).collect(),
         native: [].into(),
     };

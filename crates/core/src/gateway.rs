@@ -170,6 +170,13 @@ impl Gateway {
             Event::Reconfigured { config } => self.on_reconfigured(*config),
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),
             Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
+            Event::CredentialsChanged { is_renewed } => {
+                self.review_refusals();
+                if is_renewed {
+                    self.advertise_again();
+                }
+            }
+            Event::Unverified { gateways } => self.on_unverified(gateways),
             Event::Ask { ticket, to, topic, body, timeout } => {
                 self.on_ask(Ask { ticket, to, topic, body, timeout });
             }

@@ -30,18 +30,20 @@ pub use fabric::routes::{PathUse, PeerPath, RegionPaths};
 pub use gateway::Gateway;
 pub use model::action::{Action, Alarm, Connection, DialTarget, Dropped};
 pub use model::advert::{
-    Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Stamp, Topology,
+    Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Presence,
+    Stamp, Topology,
 };
 pub use model::audit::{
     AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, BodyFault,
 };
 pub use model::bucket::{BUCKETS_AGENT, BUCKETS_MAX, BucketMessage, BucketSource, CopiedBuckets};
 pub use model::config::{
-    BEACON_WAIT, Config, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach,
+    BEACON_WAIT, Config, Contact, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach,
     ServicePolicy, VOUCH_RATE_DEFAULT,
 };
 pub use model::control::{
-    Accept, Ack, ArrivedRequest, Control, Open, Outcome, Receipt, Receipts, Relayed, SealedMessage,
+    Accept, Ack, ArrivedRequest, Control, Open, Outcome, Pace, Receipt, Receipts, Relayed,
+    SealedMessage,
 };
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;

@@ -265,6 +265,10 @@ impl Config {
             incarnation,
             grouped_replies: true,
             refuses_replays: true,
+            contact: Some(antiphon_core::Contact {
+                endpoint: self.link.advertise.clone(),
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+            }),
             beacon_wait: antiphon_core::BEACON_WAIT,
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
             vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),

@@ -1,4 +1,9 @@
-//! Discovery of gateways: the gossip library chitchat, running over the links.
+//! Discovery of gateways.
+//!
+//! Gateways advertise their addresses, and the core knows which of them are present. Those of 0.1.0
+//! do not: they use the gossip library chitchat, whose members exchange the whole list every second.
+//! So chitchat runs only while such a gateway is known, and this module reports the members of both
+//! sources.
 //!
 //! Each gateway is one member. Gossip only suggests which gateways to dial: each member publishes
 //! an endpoint record that it has signed, and only a record with a valid signature becomes a
@@ -26,6 +31,7 @@ use std::{
 
 use antiphon_core::{GatewayId, Incarnation, Member, RegionId};
 use bytes::Bytes;
+use chitchat::ChitchatId;
 use tokio::{
     sync::{Mutex, mpsc, watch},
     time::{MissedTickBehavior, interval},
@@ -57,7 +63,7 @@ const EVENTS_LEN_MAX: usize = 256;
 pub enum GossipEvent {
     /// A new or changed member, whose record has a valid signature.
     MemberSeen(Member),
-    /// A member that has been silent for several rounds.
+    /// A member that neither adverts nor gossip have reported for some seconds.
     MemberGone {
         /// The gateway.
         gateway: GatewayId,
@@ -89,12 +95,22 @@ pub struct Identity {
     pub incarnation: Incarnation,
 }
 
+/// The core's knowledge from adverts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Advertised {
+    /// The gateways that advertise their addresses.
+    pub members: Vec<Member>,
+    /// True if a known gateway finds others only by gossip.
+    pub needs_gossip: bool,
+}
+
 /// The shell's handle for gossip. None of its methods waits.
 #[derive(Debug)]
 pub struct Gossip {
     linked: Arc<LinkedGateways>,
     messages: mpsc::Sender<Input>,
     keys: watch::Sender<Keys>,
+    advertised: watch::Sender<Advertised>,
     fabric: RegionId,
     status: Status,
 }
@@ -104,7 +120,7 @@ pub struct Gossip {
 pub struct Status {
     /// Counts of messages.
     pub traffic: Arc<Traffic>,
-    /// Number of members with a valid record, without this gateway.
+    /// Number of members with a valid record or advert, without this gateway.
     pub members: Arc<AtomicU64>,
     /// Number of restarts of chitchat.
     pub restarts: Arc<AtomicU64>,
@@ -129,6 +145,7 @@ pub struct Driver {
     linked: Arc<LinkedGateways>,
     inputs: mpsc::Receiver<Input>,
     keys: watch::Receiver<Keys>,
+    advertised: watch::Receiver<Advertised>,
     events: mpsc::Sender<GossipEvent>,
     members: Members,
     status: Status,
@@ -146,6 +163,7 @@ pub fn gossip(
 ) -> (Gossip, Driver, mpsc::Receiver<GossipEvent>) {
     let (messages, inputs) = mpsc::channel(MESSAGES_LEN_MAX);
     let (keys, keys_receiver) = watch::channel(Keys::new());
+    let (advertised, advertised_receiver) = watch::channel(Advertised::default());
     let (events, events_receiver) = mpsc::channel(EVENTS_LEN_MAX);
     let linked = Arc::<LinkedGateways>::default();
     let status = Status::default();
@@ -153,6 +171,7 @@ pub fn gossip(
         linked: Arc::clone(&linked),
         messages,
         keys,
+        advertised,
         fabric: identity.fabric.clone(),
         status: status.clone(),
     };
@@ -163,6 +182,7 @@ pub fn gossip(
         linked,
         inputs,
         keys: keys_receiver,
+        advertised: advertised_receiver,
         events,
         members: Members::default(),
         status,
@@ -181,6 +201,11 @@ impl Gossip {
     pub fn publish(&self, member: &Member, sealed: &Bytes) -> Result<(), OverBudget> {
         self.keys.send_replace(record::keys(&self.fabric, member, sealed)?);
         Ok(())
+    }
+
+    /// Takes the current knowledge from adverts, which starts or stops chitchat.
+    pub fn follow(&self, advertised: Advertised) {
+        self.advertised.send_replace(advertised);
     }
 
     /// Notes that a link to this gateway is up.
@@ -216,54 +241,59 @@ impl Gossip {
 impl Driver {
     /// Runs gossip until cancelled.
     pub async fn run(mut self, cancelled: CancellationToken) {
-        let Some(()) = self.first_keys(&cancelled).await else { return };
-        loop {
-            let (reason, pause) = tokio::select! {
-                () = cancelled.cancelled() => return,
-                ended = self.run_engine() => ended,
-            };
+        cancelled.run_until_cancelled(self.discover()).await;
+    }
+
+    /// Reports members until the shell has ended.
+    async fn discover(&mut self) {
+        while self.rest().await.is_ok() {
+            let Some((reason, pause)) = self.run_engine().await else { continue };
             self.status.restarts.fetch_add(1, Ordering::Relaxed);
+            self.report(GossipEvent::Restarted { reason }).await;
             // The cause may persist, so chitchat restarts at most once per round.
-            tokio::select! {
-                () = cancelled.cancelled() => return,
-                () = async {
-                    self.report(GossipEvent::Restarted { reason }).await;
-                    tokio::time::sleep(pause).await;
-                } => {}
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Reports the members in adverts, until gossip is needed and there is a record to publish.
+    async fn rest(&mut self) -> Result<(), watch::error::RecvError> {
+        while !self.advertised.borrow().needs_gossip || self.keys.borrow().is_empty() {
+            self.update_members(&[]).await;
+            loop {
+                tokio::select! {
+                    changed = self.advertised.changed() => break changed?,
+                    changed = self.keys.changed() => break changed?,
+                    // A gateway may gossip before its adverts have arrived. It does so every second.
+                    Some(_) = self.inputs.recv() => {}
+                }
             }
         }
+        Ok(())
     }
 
-    /// Waits until there is something to publish.
-    async fn first_keys(&mut self, cancelled: &CancellationToken) -> Option<()> {
-        tokio::select! {
-            () = cancelled.cancelled() => None,
-            published = self.keys.wait_for(|keys| !keys.is_empty()) => published.ok().map(|_| ()),
-        }
-    }
-
-    /// Runs chitchat until it has to be replaced. Returns the reason, and the pause before the next
-    /// start.
-    async fn run_engine(&mut self) -> (String, Duration) {
+    /// Runs chitchat while it is needed. If it has to be replaced, returns the reason, and the pause
+    /// before the next start.
+    async fn run_engine(&mut self) -> Option<(String, Duration)> {
         let engine = match self.start().await {
             Ok(engine) => engine,
-            Err(error) => return (error.to_string(), GOSSIP_PERIOD),
+            Err(error) => return Some((error.to_string(), GOSSIP_PERIOD)),
         };
         let ended = engine.ended();
         tokio::pin!(ended);
         let mut round = interval(GOSSIP_PERIOD);
         round.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
+        while self.advertised.borrow().needs_gossip {
             tokio::select! {
-                reason = &mut ended => return (reason, GOSSIP_PERIOD),
+                reason = &mut ended => return Some((reason, GOSSIP_PERIOD)),
                 Some(input) = self.inputs.recv() => self.take(&engine, input),
                 _ = round.tick() => {
                     if let Err(reason) = self.round(&engine).await {
-                        return (reason.to_string(), reason.pause());
+                        return Some((reason.to_string(), reason.pause()));
                     }
                 }
             }
         }
+        None
     }
 
     async fn start(&mut self) -> anyhow::Result<Engine> {
@@ -302,14 +332,19 @@ impl Driver {
         if let Some(address) = self.turn {
             engine.exchange_with(address);
         }
-        let live = engine.live().await;
+        self.update_members(&engine.live().await).await;
+        Ok(())
+    }
+
+    /// Reports the changes among the members in adverts and these live members of chitchat.
+    async fn update_members(&mut self, live: &[(ChitchatId, String)]) {
+        self.members.advertised.clone_from(&self.advertised.borrow().members);
         let live = live.iter().map(|(id, record)| (id, record.as_str()));
         let events = self.members.update(&self.identity.gateway, live, &self.notary);
         self.status.members.store(self.members.len() as u64, Ordering::Relaxed);
         for event in events {
             self.report(event).await;
         }
-        Ok(())
     }
 
     /// Sends an event to the shell, and waits while the queue is full. The shell never waits for

@@ -17,6 +17,7 @@
 //! certificates, delays and outages.
 
 mod acceptor;
+mod chains;
 mod compress;
 mod config;
 mod context;

@@ -52,13 +52,14 @@ use self::{
     rates::Rates,
     reach::Reach,
     report::{ReportCounters, RouteCache},
+    trust::Reverification,
 };
 use crate::{
     audit::AuditLog,
     clock::Clock,
     config::Config,
     credentials::{certificates::OwnCertificates, notary::Notary},
-    gossip::{Gossip, GossipEvent},
+    gossip::{Advertised, Gossip, GossipEvent},
     link::{LinkCommand, LinkEvent, LinkHandle, Via},
     nodes::Nodes,
     record::Recorder,
@@ -148,6 +149,9 @@ pub(crate) struct State {
     /// The value of [`OwnCertificates::loads`] when `trust` was collected.
     trust_loads: u64,
     expiry: Expiry,
+    /// The value of [`Gateway::member_reviews`] when gossip last got the members.
+    member_reviews: u64,
+    reverification: Reverification,
     rates: Rates,
     reach: Reach,
     route_cache: RouteCache,
@@ -225,6 +229,7 @@ impl Shell {
                 self.replace_expiring_links();
                 self.try_one_way_peers();
                 self.warn_of_expiry();
+                self.reverify_adverts();
                 self.sample_links();
                 self.drive(Event::Tick);
                 self.store_regions();
@@ -259,6 +264,17 @@ impl Shell {
         }
         self.state.reach.update(&self.core);
         self.orders.follow(&self.core);
+        self.follow_members();
+    }
+
+    /// Passes the members that adverts describe to gossip, if they may have changed.
+    fn follow_members(&mut self) {
+        let reviews = self.core.member_reviews();
+        if std::mem::replace(&mut self.state.member_reviews, reviews) != reviews {
+            let members = self.core.advertised_members();
+            let needs_gossip = self.core.has_earlier_release();
+            self.gossip.follow(Advertised { members, needs_gossip });
+        }
     }
 
     /// Passes one event to the state machine, and records it if a recording is wanted.

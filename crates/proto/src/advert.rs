@@ -8,13 +8,14 @@ use std::{
 };
 
 use antiphon_core::{
-    AdvertContent, AdvertDraft, GatewayId, Incarnation, Offer, OriginKey, Stamp, Topology,
-    policy::Carriers,
+    AdvertContent, AdvertDraft, Contact, GatewayId, Incarnation, Offer, OriginKey, Presence, Reach,
+    Stamp, Topology, policy::Carriers,
 };
 
 use crate::{
     ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem,
     field::{list, micros, name, state},
+    hello::{endpoint, version},
     v1,
 };
 
@@ -88,7 +89,34 @@ impl From<&Topology> for v1::Topology {
             origin_key: topology.origin_key.map(|key| key.0.to_vec().into()).unwrap_or_default(),
             grouped_replies: topology.grouped_replies,
             carriers: (!topology.carriers.is_all()).then(|| (&topology.carriers).into()),
+            presence: topology.presence.as_ref().map(Into::into),
         }
+    }
+}
+
+impl From<&Presence> for v1::Presence {
+    fn from(Presence { contact, reach, unrouted }: &Presence) -> Self {
+        Self {
+            endpoint: contact.endpoint.to_string(),
+            version: contact.version.clone(),
+            siblings_only: !reach.is_all(),
+            unrouted: unrouted.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::Presence> for Presence {
+    type Error = FieldError;
+
+    fn try_from(presence: v1::Presence) -> Result<Self, FieldError> {
+        Ok(Self {
+            contact: Contact {
+                endpoint: endpoint("presence.endpoint", presence.endpoint)?,
+                version: version("presence.version", presence.version)?,
+            },
+            reach: if presence.siblings_only { Reach::Siblings } else { Reach::All },
+            unrouted: set("presence.unrouted", &presence.unrouted, ADJACENCIES_MAX)?,
+        })
     }
 }
 
@@ -126,6 +154,7 @@ impl TryFrom<v1::Topology> for Topology {
             native: set("native", &topology.native, ADJACENCIES_MAX)?,
             grouped_replies: topology.grouped_replies,
             carriers: topology.carriers.unwrap_or_default().try_into()?,
+            presence: topology.presence.map(TryInto::try_into).transpose()?,
             // An invalid key becomes a key of zeros. No signature matches it, so the gateway's
             // frames are rejected.
             origin_key: match topology.origin_key.len() {

@@ -1,15 +1,17 @@
 //! Messages of the control connection after the hello.
 
+use std::time::Duration;
+
 use antiphon_core::{
     ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, ArrivedRequest, Control, Epoch, Incarnation,
-    Open, RECEIPTS_MAX, Stamp,
+    Open, Pace, RECEIPTS_MAX, Stamp,
 };
 use antiphon_wire::Fingerprint;
 use bytes::Bytes;
 
 use crate::{
     DIGEST_MAX, FieldError,
-    field::{list, name},
+    field::{list, micros, name},
     v1::{self, control_message::Body},
 };
 
@@ -50,7 +52,15 @@ pub fn encode_control(message: &Control) -> v1::ControlMessage {
         Control::Adverts { adverts, answered } => Body::Adverts(v1::Adverts {
             sealed: adverts.iter().map(|advert| advert.sealed.clone()).collect(),
             answered: *answered,
+            chains: Vec::new(),
         }),
+        Control::Checksum(checksum) => Body::Checksum(*checksum),
+        Control::Renew(keys) => Body::Renew(v1::Digest {
+            entries: keys.iter().map(|key| digest_entry(key, Stamp::default())).collect(),
+        }),
+        Control::Pace(Pace { ping, timeout }) => {
+            Body::Pace(v1::Pace { ping_us: micros(*ping), timeout_us: micros(*timeout) })
+        }
         Control::Receipts(receipts) => Body::Receipts(receipts.into()),
         Control::DrainRequest => Body::DrainRequest(v1::DrainRequest {}),
         Control::LastFrame { epoch, next } => {
@@ -84,7 +94,8 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
             Body::Ping(ping) => Self::Ping(ping.nonce),
             Body::Pong(pong) => Self::Pong(pong.nonce),
             Body::Gossip(gossip) => Self::Gossip(gossip),
-            Body::Adverts(v1::Adverts { sealed, answered }) => {
+            // The link has already put the certificates back.
+            Body::Adverts(v1::Adverts { sealed, answered, chains: _ }) => {
                 let sealed = list("adverts.sealed", sealed, ADVERTS_MAX)?;
                 // Adverts are kept for long. A copy does not keep the whole received message in
                 // memory.
@@ -95,6 +106,15 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
             Body::Open(open) => Self::Message(Control::Open(open.into())),
             Body::Accept(accept) => Self::Message(Control::Accept(accept.into())),
             Body::Digest(digest) => Self::Message(Control::Digest(digest_entries(digest)?)),
+            Body::Checksum(checksum) => Self::Message(Control::Checksum(checksum)),
+            Body::Renew(wanted) => {
+                let keys = digest_entries(wanted)?.into_iter().map(|(key, _)| key);
+                Self::Message(Control::Renew(keys.collect()))
+            }
+            Body::Pace(v1::Pace { ping_us, timeout_us }) => Self::Message(Control::Pace(Pace {
+                ping: Duration::from_micros(ping_us),
+                timeout: Duration::from_micros(timeout_us),
+            })),
             Body::Receipts(receipts) => Self::Message(Control::Receipts(
                 receipts.try_into().map_err(|error: FieldError| error.within("receipts"))?,
             )),

@@ -18,6 +18,8 @@ pub const PROTOCOL: u32 = 1;
 pub const PROTOCOL_OLDEST: u32 = 1;
 /// The feature of gateways that read compressed batches. See `Batch` in the schema.
 pub const BATCH_ZSTD: &str = "batch-zstd";
+/// The feature of gateways that keep the certificates of adverts. See `AdvertChain` in the schema.
+pub const ADVERT_CHAINS: &str = "advert-chains";
 /// The feature of gateways that read frames with several replies. See [`Hello::grouped_replies`].
 const GROUPED_REPLIES: &str = "grouped-replies";
 /// Length of a [`Token`], in bytes.
@@ -51,7 +53,7 @@ impl Greeting {
             hello,
             protocol: PROTOCOL,
             protocol_oldest: PROTOCOL_OLDEST,
-            features: BTreeSet::from([BATCH_ZSTD.to_owned()]),
+            features: BTreeSet::from([ADVERT_CHAINS, BATCH_ZSTD].map(str::to_owned)),
         }
     }
 

@@ -84,6 +84,8 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::RegionsRestored { regions } => (151, regions.len() as u64),
         Event::Reconfigured { .. } => (71, 0),
         Event::Distrusted { gateways } => (72, gateways.len() as u64),
+        Event::CredentialsChanged { is_renewed } => (85, u64::from(*is_renewed)),
+        Event::Unverified { gateways } => (86, gateways.len() as u64),
         Event::Ask { ticket, .. } => (23, *ticket),
         Event::Answer { asked, .. } => (24, asked.number),
         Event::Undrain => (25, 0),

@@ -58,7 +58,8 @@ impl Name {
 /// Returns one row for each collective in each region.
 ///
 /// `NODES` shows `17+` if there may be more nodes than the gateway knows. `AGE` is the time since
-/// the gateways of the region last read their brokers' lists of nodes.
+/// the gateways of the region read their brokers' lists of nodes. Other regions advertise only the
+/// readings that find a change.
 #[must_use]
 pub fn rows(report: &Report) -> Table {
     let columns = vec![

@@ -1,5 +1,5 @@
-//! The adverts of all gateways. The newest version replaces older ones, old adverts expire, and
-//! peers get the adverts that they lack.
+//! The adverts of all gateways. The newest version replaces older ones, and adverts expire unless
+//! they are held or refreshed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,11 +8,14 @@ use std::{
 
 use super::lost::{LostRegion, LostRegions};
 use crate::model::{
-    advert::{Advert, AdvertContent, AdvertKey, AdvertKind, GatewayState, Offer, Stamp, Topology},
+    advert::{
+        Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Stamp,
+        Topology,
+    },
     config::Periods,
     expiring_map::ExpiringMap,
     frame::OriginKey,
-    id::{GatewayId, RegionId},
+    id::{GatewayId, Incarnation, RegionId},
 };
 
 /// Kinds of advert kept here for each gateway. Hints are kept in another place.
@@ -24,8 +27,8 @@ const BYTES_MAX: usize = 64 << 20;
 /// The link-state database.
 ///
 /// Limits: `gateways_max` gateways, one advert of each kind for each, and [`BYTES_MAX`] in total.
-/// An advert that is not refreshed expires after `expiry`, and its stamp is remembered for twice as
-/// long. If there is no room, the region that uses the most space loses adverts, so no region can
+/// An advert that is neither held nor refreshed expires after `expiry`, and its stamp is remembered
+/// for twice as long. If there is no room, the region that uses the most space loses adverts, so no region can
 /// keep another one out.
 #[derive(Debug)]
 pub(crate) struct Database {
@@ -33,8 +36,12 @@ pub(crate) struct Database {
     /// The stamps of expired adverts, by region. A peer that still has such an advert must not bring
     /// it back.
     buried: ExpiringMap<(RegionId, AdvertKey), Stamp>,
-    /// The time when each entry expires.
+    /// The time when each entry expires, unless it is held then.
     deadlines: BTreeSet<(Duration, AdvertKey)>,
+    /// The gateways that links lead to. Their adverts of these incarnations do not expire.
+    held: BTreeMap<GatewayId, Incarnation>,
+    /// A number that grows when an advert is added, changed or removed.
+    changes: u64,
     /// Other regions whose adverts have expired, and that are expected back.
     lost: LostRegions,
     /// The space that each region uses.
@@ -68,7 +75,7 @@ struct Share {
 #[derive(Debug)]
 struct Entry {
     advert: Advert,
-    /// The time when the advert was last replaced by a newer one.
+    /// The time when the advert was last replaced by a newer one, or ceased to be held.
     refreshed: Duration,
 }
 
@@ -77,6 +84,8 @@ struct Entry {
 pub(crate) enum Taken {
     /// The advert was known, or is older than the known one.
     Known,
+    /// The advert is the known one, signed again with a later date.
+    Renewed,
     /// The advert is newer and has the same content.
     Refreshed,
     /// The advert is newer and has different content.
@@ -85,12 +94,32 @@ pub(crate) enum Taken {
     Full,
 }
 
+impl Taken {
+    /// Compares an advert with the known one of the same key.
+    pub(crate) fn compare(new: &AdvertDraft, known: &AdvertDraft) -> Self {
+        let is_later = (new.stamp, new.made) > (known.stamp, known.made);
+        if new.region != known.region || !is_later {
+            return Self::Known;
+        }
+        let same = new.content == known.content;
+        if new.stamp == known.stamp {
+            if same { Self::Renewed } else { Self::Known }
+        } else if same {
+            Self::Refreshed
+        } else {
+            Self::Changed
+        }
+    }
+}
+
 impl Database {
     pub(crate) fn new(ours: RegionId, gateways_max: usize, periods: &Periods) -> Self {
         Self {
             entries: BTreeMap::new(),
             buried: ExpiringMap::default(),
             deadlines: BTreeSet::new(),
+            held: BTreeMap::new(),
+            changes: 0,
             lost: LostRegions::new(gateways_max),
             regions: BTreeMap::new(),
             bytes: 0,
@@ -134,10 +163,10 @@ impl Database {
     fn store(&mut self, advert: &Advert, now: Duration) -> Taken {
         self.note_key(advert);
         let key = advert.draft.key();
-        let elsewhere = |entry: &Entry| entry.advert.draft.region != advert.draft.region;
         let Some(entry) = self.entries.get(&key) else { return self.enter(key, advert, now) };
-        if elsewhere(entry) || advert.draft.stamp <= entry.advert.draft.stamp {
-            return Taken::Known;
+        let taken = Taken::compare(&advert.draft, &entry.advert.draft);
+        if taken == Taken::Known {
+            return taken;
         }
         let (before, after) = (entry.advert.sealed.len(), advert.sealed.len());
         let replaced = key_of(&entry.advert).filter(|old| key_of(advert) != Some(*old));
@@ -152,7 +181,9 @@ impl Database {
         if let Some(share) = self.regions.get_mut(&advert.draft.region) {
             share.bytes = share.bytes - before + after;
         }
-        let same = entry.advert.draft.content == advert.draft.content;
+        let same = taken != Taken::Changed;
+        let restarted = entry.advert.draft.stamp.incarnation != advert.draft.stamp.incarnation;
+        self.changes += u64::from(!same || restarted);
         let counted = is_ungrouped(&entry.advert);
         self.ungrouped = self.ungrouped - usize::from(counted) + usize::from(is_ungrouped(advert));
         let before = std::mem::replace(&mut entry.refreshed, now);
@@ -168,7 +199,7 @@ impl Database {
         self.deadlines.remove(&due);
         due.0 = now + self.expiry;
         self.deadlines.insert(due);
-        if same { Taken::Refreshed } else { Taken::Changed }
+        taken
     }
 
     /// Notes that a region signs what others carry for it, if this advert contains a key.
@@ -204,6 +235,7 @@ impl Database {
         if !self.make_room(&advert.draft.region, size) {
             return Taken::Full;
         }
+        self.changes += 1;
         self.bytes += size;
         let share = self.regions.entry(advert.draft.region.clone()).or_default();
         share.entries += 1;
@@ -251,14 +283,51 @@ impl Database {
         keys.iter().for_each(|key| drop(self.remove(key)));
     }
 
-    /// Removes adverts that were not refreshed. Returns true if any advert was removed, now or
-    /// earlier to make room.
+    /// Holds the adverts of exactly these gateways. Returns the gateways that are no longer held:
+    /// their adverts expire from now on.
+    pub(crate) fn hold(
+        &mut self,
+        gateways: BTreeMap<GatewayId, Incarnation>,
+        now: Duration,
+    ) -> Vec<GatewayId> {
+        let mut released = std::mem::replace(&mut self.held, gateways);
+        released.retain(|gateway, incarnation| self.held.get(gateway) != Some(incarnation));
+        for gateway in released.keys() {
+            let first = AdvertKey { gateway: gateway.clone(), kind: AdvertKind::Topology };
+            let entries = self.entries.range_mut(first..);
+            for (key, entry) in entries.take_while(|(key, _)| key.gateway == *gateway) {
+                let before = std::mem::replace(&mut entry.refreshed, now);
+                self.deadlines.remove(&(before + self.expiry, key.clone()));
+                self.deadlines.insert((now + self.expiry, key.clone()));
+            }
+        }
+        released.into_keys().collect()
+    }
+
+    /// Returns true if the adverts of this gateway are held.
+    pub(crate) fn holds(&self, gateway: &GatewayId) -> bool {
+        self.held.contains_key(gateway)
+    }
+
+    /// Returns true if an advert does not expire. Those of earlier incarnations are never held.
+    pub(crate) fn is_held(&self, draft: &AdvertDraft) -> bool {
+        self.held.get(&draft.gateway) == Some(&draft.stamp.incarnation)
+    }
+
+    pub(crate) fn changes(&self) -> u64 {
+        self.changes
+    }
+
+    /// Removes adverts that are neither held nor refreshed. Returns true if any advert was removed,
+    /// now or earlier to make room.
     pub(crate) fn expire(&mut self, now: Duration) -> bool {
         let mut any = std::mem::take(&mut self.displaced) | self.lost.expire(now);
         while self.deadlines.first().is_some_and(|(due, _)| *due <= now) {
             let Some((_, key)) = self.deadlines.pop_first() else { break };
-            self.bury(key, now);
-            any = true;
+            if !self.advert(&key).is_some_and(|advert| self.is_held(&advert.draft)) {
+                self.bury(key, now);
+                any = true;
+            }
         }
         any
     }
@@ -268,6 +337,7 @@ impl Database {
         self.deadlines.remove(&(entry.refreshed + self.expiry, key.clone()));
         let region = &entry.advert.draft.region;
         let size = entry.advert.sealed.len();
+        self.changes += 1;
         self.bytes -= size;
         self.ungrouped -= usize::from(is_ungrouped(&entry.advert));
         if let Some(share) = self.regions.get_mut(region) {
@@ -284,11 +354,17 @@ impl Database {
         if matches!(key.kind, AdvertKind::Topology | AdvertKind::Offer) {
             self.expect_back(&key.gateway);
         }
+        let refreshes = self.topology(&key.gateway).is_some_and(|(_, it)| it.presence.is_none());
         let Some(entry) = self.remove(&key) else { return };
+        let mut stamp = entry.advert.draft.stamp;
+        if !refreshes && entry.advert.draft.made.is_some() {
+            // After a partition, the gateway returns with the very same advert.
+            stamp.version = stamp.version.saturating_sub(1);
+        }
         self.buried.expire(now);
         if self.buried.len() < self.gateways_max * KINDS {
             let key = (entry.advert.draft.region, key);
-            self.buried.insert(key, entry.advert.draft.stamp, now + self.expiry * 2);
+            self.buried.insert(key, stamp, now + self.expiry * 2);
         }
     }
 
@@ -321,18 +397,12 @@ impl Database {
         if self.displaced { Some(Duration::ZERO) } else { due }
     }
 
-    /// Returns the stamps of all adverts.
-    pub(crate) fn digest(&self) -> Vec<(AdvertKey, Stamp)> {
-        self.entries.iter().map(|(key, entry)| (key.clone(), entry.advert.draft.stamp)).collect()
+    pub(crate) fn adverts(&self) -> impl Iterator<Item = &Advert> {
+        self.entries.values().map(|entry| &entry.advert)
     }
 
-    /// Returns the adverts that a peer with this digest lacks.
-    pub(crate) fn newer_than(&self, digest: &[(AdvertKey, Stamp)]) -> Vec<Advert> {
-        let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
-        let lacks = |(key, entry): &(&AdvertKey, &Entry)| {
-            theirs.get(key).is_none_or(|stamp| *stamp < entry.advert.draft.stamp)
-        };
-        self.entries.iter().filter(lacks).map(|(_, entry)| entry.advert.clone()).collect()
+    pub(crate) fn advert(&self, key: &AdvertKey) -> Option<&Advert> {
+        self.entries.get(key).map(|entry| &entry.advert)
     }
 
     /// Returns the stamp of a gateway's advert of one kind.
@@ -492,12 +562,12 @@ fn key_of(advert: &Advert) -> Option<OriginKey> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{model::id::Incarnation, testing::at};
+    use crate::testing::at;
     use bytes::Bytes;
 
     fn advert(gateway: &str, incarnation: u64, version: u64, broker: bool) -> Advert {
         let content = AdvertContent::Topology(Topology { broker, ..Topology::default() }.into());
-        let draft = crate::AdvertDraft {
+        let draft = AdvertDraft {
             gateway: gateway.parse().unwrap(),
             region: "eu".parse().unwrap(),
             stamp: Stamp { incarnation: Incarnation(incarnation), version },
@@ -519,6 +589,18 @@ mod tests {
         assert_eq!(database.take(&advert("a", 2, 1, true), at(0).mono), Taken::Refreshed);
         assert_eq!(database.take(&advert("a", 1, 10, false), at(0).mono), Taken::Known);
         assert_eq!(database.take(&advert("a", 2, 2, false), at(0).mono), Taken::Changed);
+    }
+
+    #[test]
+    fn a_later_date_renews_an_advert_but_cannot_change_it() {
+        let mut database = database();
+        let mut take = |broker, second| {
+            let mut advert = advert("a", 1, 1, broker);
+            advert.draft.made = Some(at(second).unix);
+            database.take(&advert, at(0).mono)
+        };
+        assert_eq!([take(true, 5), take(true, 9)], [Taken::Changed, Taken::Renewed]);
+        assert_eq!([take(true, 9), take(true, 7), take(false, 20)], [Taken::Known; 3]);
     }
 
     fn advert_of(region: &str, gateway: &str, bytes: usize) -> Advert {
@@ -559,14 +641,18 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_gets_the_adverts_that_it_lacks() {
+    fn held_adverts_expire_only_after_their_release() {
         let mut database = database();
-        database.take(&advert("a", 1, 5, true), at(0).mono);
-        assert_eq!(database.newer_than(&[]).len(), 1);
-        assert_eq!(database.newer_than(&database.digest()).len(), 0);
-        let mut old = database.digest();
-        old[0].1.version = 4;
-        assert_eq!(database.newer_than(&old).len(), 1);
+        database.take(&advert("a", 2, 1, true), at(0).mono);
+        database.take(&advert("b", 1, 1, true), at(0).mono);
+        let held = ["a", "b"].map(|name| (name.parse().unwrap(), Incarnation(2)));
+        database.hold(held.into(), at(0).mono);
+        database.expire(at(500).mono);
+        assert_eq!(database.adverts().count(), 1, "b is from an earlier incarnation");
+        assert_eq!(database.next_deadline(), None);
+        database.hold(BTreeMap::new(), at(500).mono);
+        assert!(!database.expire(at(599).mono));
+        assert!(database.expire(at(600).mono));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 pub(crate) mod adverts;
 pub(crate) mod drain;
 pub(crate) mod duplicates;
+pub(crate) mod exchange;
 pub(crate) mod expected;
 pub(crate) mod health;
 pub(crate) mod hints;
@@ -12,10 +13,14 @@ pub(crate) mod members;
 pub(crate) mod names;
 pub(crate) mod peer;
 pub(crate) mod peers;
+pub(crate) mod presence;
 pub(crate) mod relay;
 pub(crate) mod topology;
 
-use self::{adverts::Adverts, names::ReservedNames, topology::StaleTopology};
+use self::{
+    adverts::Adverts, exchange::Renewals, names::ReservedNames, presence::Presences,
+    topology::StaleTopology,
+};
 use crate::{
     Config,
     fabric::{damping::Damping, database::Database, routes::Routes},
@@ -28,6 +33,9 @@ pub(crate) struct Fabric {
     pub(crate) database: Database,
     /// The adverts of this gateway.
     pub(crate) adverts: Adverts,
+    /// The gateways that links lead to.
+    pub(crate) presences: Presences,
+    pub(crate) renewals: Renewals,
     pub(crate) reserved_names: ReservedNames,
     pub(crate) routes: Routes,
     pub(crate) damping: Damping,
@@ -41,6 +49,8 @@ impl Fabric {
         Self {
             database: Database::new(config.region.clone(), limits.gateways_max, periods),
             adverts: Adverts::new(config.incarnation),
+            presences: Presences::default(),
+            renewals: Renewals::default(),
             reserved_names: ReservedNames::default(),
             routes: Routes::default(),
             damping: Damping::new(limits, periods),

@@ -29,6 +29,11 @@ impl Gateway {
         self.reconfigure_hints(&before);
         self.reconfigure_dialing();
         self.apply_limits();
+        self.recheck_agreement();
+        if self.config.periods != before.periods {
+            let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
+            links.collect::<Vec<_>>().into_iter().for_each(|link| self.request_pace(link));
+        }
         if self.config.audit != before.audit {
             // The open entries belong in the log as it was configured when they began.
             self.write_audit(std::time::Duration::MAX);

@@ -59,6 +59,7 @@ const STEPS: &[Step] = &[
         Gateway::send_due_reply_batches,
         Due(|gateway| gateway.traffic.reply_batches.next_deadline()),
     ),
+    step(Gateway::update_presence, Due(Gateway::presence_deadline)),
     step(Gateway::update_routes, Changed(|gateway| !gateway.fabric.stale.is_empty())),
     step(Gateway::update_routes, Due(|gateway| gateway.fabric.stale.next_deadline())),
     step(Gateway::update_queue_groups, When::Task(|gateway| &gateway.local.joining)),

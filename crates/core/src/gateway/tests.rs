@@ -44,6 +44,7 @@ mod origin;
 mod policing;
 mod probes;
 mod questions;
+mod quiet;
 mod random;
 mod reconfigured;
 mod records;
@@ -252,6 +253,7 @@ fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
         origin_key: None,
         grouped_replies: true,
         carriers: Default::default(),
+        presence: None,
         adjacencies: [(adjacent.parse().unwrap(), 1)].into(),
         native: [].into(),
     };

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{
     bucket::CopiedBuckets,
+    config::{Contact, Reach},
     frame::OriginKey,
     hints::{Hints, HintsPart},
     id::{GatewayId, Incarnation, RegionId},
@@ -125,6 +126,21 @@ pub struct Topology {
     /// The regions that may carry messages from and to its region.
     #[serde(default, skip_serializing_if = "Carriers::is_all")]
     pub carriers: Carriers,
+    /// `None` for a release that refreshes its adverts, and needs refreshes and gossip from others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub presence: Option<Presence>,
+}
+
+/// The part of a topology that replaces refreshes and gossip. The adverts of a gateway that has it
+/// are kept for as long as links lead to the gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Presence {
+    /// The address and the release of the gateway.
+    pub contact: Contact,
+    /// The gateways that can dial it.
+    pub reach: Reach,
+    /// The peers with a working link that carries adverts, but that routes must not use.
+    pub unrouted: BTreeSet<GatewayId>,
 }
 
 impl Topology {

@@ -93,6 +93,10 @@ pub struct Config {
     /// of earlier releases.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refuses_replays: bool,
+    /// The address and the release that this gateway advertises. `None`, as in recordings of earlier
+    /// releases: it relies on gossip, refreshes its adverts, and keeps only those that are refreshed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contact: Option<Contact>,
     /// Regions with their own CA whose callers our region vouches for: their requests are signed
     /// again for our nodes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -167,6 +171,7 @@ impl Config {
             origin_key: None,
             grouped_replies: false,
             refuses_replays: false,
+            contact: None,
             vouch_for: BTreeSet::new(),
             vouch_rate: VOUCH_RATE_DEFAULT,
             transit_trust: Some(BTreeSet::new()),
@@ -179,6 +184,15 @@ impl Config {
             periods: Periods::default(),
         }
     }
+}
+
+/// The address and the release of a gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contact {
+    /// The address at which other gateways dial it.
+    pub endpoint: Endpoint,
+    /// Its release, for display.
+    pub version: String,
 }
 
 /// The gateways that can dial a gateway.
@@ -271,7 +285,8 @@ pub struct Limits {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Periods {
-    /// The interval between pings on each connection of a link.
+    /// The interval between pings on each connection of a link. If it is longer than the default,
+    /// peers are asked to use it too, together with `link_timeout`.
     pub ping: Duration,
     /// The interval between updates of measured link costs. Default 10 s: the shortest of ten round
     /// trips depends on the path, not on a busy machine.
@@ -287,9 +302,11 @@ pub struct Periods {
     pub resume: Duration,
     /// The longest delay before received frames are acknowledged.
     pub ack_delay: Duration,
-    /// The interval between refreshes of an unchanged advert.
+    /// The interval at which peers compare their adverts. While a gateway of an earlier release is
+    /// known, unchanged adverts are refreshed at this interval instead.
     pub advert_refresh: Duration,
-    /// The time after which an advert that was not refreshed expires.
+    /// The time after which an advert expires, if it is not refreshed and no links lead to its
+    /// gateway.
     pub advert_expiry: Duration,
     /// The interval between beacons.
     pub beacon: Duration,

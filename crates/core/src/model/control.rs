@@ -1,5 +1,7 @@
 //! Messages that two gateways exchange on the control connection.
 
+use std::time::Duration;
+
 use antiphon_wire::Fingerprint;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -36,6 +38,14 @@ pub enum Control {
         /// True if this is the last part of the answer to the receiver's digest.
         answered: bool,
     },
+    /// A hash of the adverts that both ends should have. If the receiver's hash differs, it sends a
+    /// [`Control::Digest`].
+    Checksum(u64),
+    /// A request for copies of these adverts with a current date. The answer is
+    /// [`Control::Adverts`].
+    Renew(Vec<AdvertKey>),
+    /// The slower pace that the sender wants for this link, in both directions.
+    Pace(Pace),
     /// The outcomes of units, on their way to the gateway that created them.
     Receipts(Receipts),
     /// A probe that records the route a message would take. Gateways pass it on as they would a
@@ -76,6 +86,15 @@ pub enum Control {
     /// Receipts, a question, a roll call or one of their answers, signed because a third region
     /// carries it.
     Relayed(Relayed),
+}
+
+/// The pace at which the two ends of a link check each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pace {
+    /// The interval between pings.
+    pub ping: Duration,
+    /// The least silence after which the link is suspect.
+    pub timeout: Duration,
 }
 
 /// A request of another region that is published in ours.

@@ -163,6 +163,16 @@ pub enum Event {
         /// The gateways.
         gateways: Vec<GatewayId>,
     },
+    /// The trusted CAs or our own certificate may have changed.
+    CredentialsChanged {
+        /// True if this gateway has a new certificate.
+        is_renewed: bool,
+    },
+    /// The known adverts of these gateways no longer verify. They expire unless they are replaced.
+    Unverified {
+        /// The gateways.
+        gateways: Vec<GatewayId>,
+    },
 
     /// A command to send a message about a bucket. It may be lost without notice.
     AboutBucket {

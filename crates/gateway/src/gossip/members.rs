@@ -1,4 +1,4 @@
-//! Verifies the records in gossip, and reports the members that they describe.
+//! Verifies the records in gossip, and reports the members that they and the adverts describe.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +12,15 @@ use crate::credentials::notary::{Notary, StatementError};
 /// The members that the core knows, and the records from which they were read.
 ///
 /// There are at most as many records as chitchat has live states, and at most one member for each
-/// valid record. Gateways of several regions may use the same name. The core decides which of them
+/// valid record or advert. Gateways of several regions may use the same name. The core decides which of them
 /// it accepts.
 #[derive(Debug, Default)]
 pub(super) struct Members {
     /// The records that were checked, valid or not. So each is verified only once, and again when
     /// the trusted CAs have changed.
     checked: BTreeMap<ChitchatId, CheckedRecord>,
+    /// The members that the core has read from adverts.
+    pub(super) advertised: Vec<Member>,
     announced: BTreeMap<MemberKey, Member>,
     /// The notary's number of renewals when the records were checked.
     renewals: u64,
@@ -79,11 +81,12 @@ impl Members {
         self.announced = current;
     }
 
-    /// Returns the newest incarnation of each gateway, as stated in its signed record. chitchat's
-    /// own generation number is not signed.
+    /// Returns the newest incarnation of each gateway, as stated in its signed record or advert.
+    /// chitchat's own generation number is not signed.
     fn newest(&self) -> BTreeMap<MemberKey, Member> {
         let mut newest = BTreeMap::<MemberKey, Member>::new();
-        for member in self.checked.values().filter_map(|checked| checked.member.as_ref()) {
+        let gossiped = self.checked.values().filter_map(|checked| checked.member.as_ref());
+        for member in gossiped.chain(&self.advertised) {
             let key = (member.gateway.clone(), member.region.clone());
             let known = newest.get(&key);
             if known.is_none_or(|known| known.incarnation <= member.incarnation) {

@@ -49,6 +49,7 @@ impl Net {
         };
         let send = self.sender(name);
         let (gossip, driver, events) = gossip(identity, Arc::clone(&notary), send);
+        gossip.follow(Advertised { members: Vec::new(), needs_gossip: true });
         let gossip = Arc::new(gossip);
         let stop = CancellationToken::new();
         self.tasks.spawn(driver.run(stop.clone()));
@@ -176,6 +177,25 @@ async fn a_dead_member_disappears_and_its_next_incarnation_is_found() {
         })
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn gossip_runs_only_while_a_gateway_needs_it() {
+    let mut net = six_around_one_seed().await;
+    let follow = |net: &Net, needs_gossip| {
+        let advertised = Advertised { members: vec![member("sa-1", 1)], needs_gossip };
+        net.members.values().for_each(|running| running.gossip.follow(advertised.clone()));
+    };
+    let sent = |net: &Net| net.members["eu-1"].gossip.status().traffic.sent.load(Ordering::Relaxed);
+    follow(&net, false);
+    net.until("adverts remain", |net| SIX.iter().all(|name| net.knows(name) == ["sa-1"].into()))
+        .await;
+    let before = sent(&net);
+    tokio::time::advance(Duration::from_secs(60)).await;
+    assert_eq!(sent(&net), before);
+    follow(&net, true);
+    net.until("both sources count", |net| SIX.iter().all(|name| net.knows(name).len() == 6)).await;
+    assert!(net.members.values().all(|running| running.refused.is_empty()));
 }
 
 #[tokio::test(start_paused = true)]

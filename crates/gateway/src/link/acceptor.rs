@@ -133,6 +133,10 @@ impl Acceptor {
             compression: Compression::between(&context.own, &peer),
             control: Arc::clone(&self.wire),
         })?;
+        let hello = Some(v1::Hello { padding, ..(&context.own).into() });
+        let welcome = control_message::Body::Welcome(v1::Welcome { hello, token: token.into() });
+        let outbox = ControlOutbox::new(welcome, control_queue, Arc::clone(&context.notary));
+        outbox.features().agree(&context.own, &peer);
         let stop_on_drop = self.stop.clone().drop_guard();
         let control = ControlSide { inbound, queue, stop_on_drop };
         let waiting = Waiting {
@@ -146,10 +150,7 @@ impl Acceptor {
         };
         self.hello_accepted.cancel();
         context.tasks.spawn("link", waiting.run(Arc::clone(context), join));
-        let hello = Some(v1::Hello { padding, ..(&context.own).into() });
-        let welcome = v1::Welcome { hello, token: token.into() };
-        let notary = Arc::clone(&context.notary);
-        Ok(ControlOutbox::new(control_message::Body::Welcome(welcome), control_queue, notary))
+        Ok(outbox)
     }
 
     /// Accepts a data connection, and joins it to the control connection that waits for it.

@@ -10,13 +10,14 @@ use std::{
 use antiphon_core::{Advert, Connection, Control, LinkFact, LinkId};
 use antiphon_proto::{
     ControlIn, decode_sequenced,
-    v1::{ControlMessage, DataMessage, data_message},
+    v1::{ControlMessage, DataMessage, control_message, data_message},
 };
 use bytes::Bytes;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep, timeout};
 use tonic::Streaming;
 
 use super::{
+    chains::ReceivedChains,
     context::LinkContext,
     expand::{ExpandError, Expander, Frames},
     outbox::ControlItem,
@@ -79,12 +80,18 @@ impl Reader<'_> {
 
     async fn read_control(&self, mut inbound: Streaming<ControlMessage>) -> ControlEnd {
         let mut activity = self.activity(Connection::Control, &self.meter.control);
+        let mut chains = ReceivedChains::default();
         loop {
-            let message = match self.next(&mut inbound, &mut activity).await {
+            let mut message = match self.next(&mut inbound, &mut activity).await {
                 Ok(Some(message)) => message,
                 Ok(None) => return ControlEnd::InOrder,
                 Err(reason) => return ControlEnd::Broken(reason),
             };
+            if let Some(control_message::Body::Adverts(adverts)) = &mut message.body
+                && let Err(error) = chains.restore(adverts)
+            {
+                return ControlEnd::Broken(format!("malformed message: {error}"));
+            }
             match ControlIn::try_from(message) {
                 Ok(ControlIn::Greeting) => {
                     return ControlEnd::Broken("unexpected second hello".to_owned());

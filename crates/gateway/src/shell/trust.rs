@@ -1,7 +1,7 @@
 //! The trust in other gateways: the CAs, their revocation lists, and the rules by which certificates
 //! name regions. [`Shell::replace_trust`] is the only place where it changes.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
 use antiphon_core::{Event, GatewayId, Hello, LinkOrder};
@@ -23,6 +23,20 @@ use crate::{
 
 /// Limit for renewed credentials that wait for the shell.
 const RENEWALS_LEN_MAX: usize = 1;
+
+/// Interval at which the known adverts are verified again, because their certificates expire.
+const REVERIFY_PERIOD: Duration = Duration::from_secs(600);
+/// Limit for the adverts that are verified again in one step, because the loop waits meanwhile.
+const REVERIFY_STEP: usize = 16;
+
+/// The progress of verifying the known adverts again.
+#[derive(Debug, Default)]
+pub(super) struct Reverification {
+    /// When the next step is due.
+    due: Duration,
+    /// The last gateway of the previous step; `None` between two rounds.
+    after: Option<GatewayId>,
+}
 
 /// The parts besides the notary that depend on trust.
 pub(crate) struct TrustUsers {
@@ -63,8 +77,7 @@ impl Shell {
         self.trust_users.renewal.replace(Renewal { files, shell }.run());
     }
 
-    /// Starts to use renewed credentials. Earlier statements stay valid until the old certificate
-    /// expires, and are signed again at their next refresh.
+    /// Starts to use renewed credentials. Our adverts are signed again with them.
     pub(super) fn on_renewed(&mut self, credentials: Credentials) {
         tracing::info!(not_after = %Date(credentials.not_after()), "certificate renewed");
         self.replace_trust(credentials, self.notary.names(), TrustChange::Files);
@@ -84,6 +97,7 @@ impl Shell {
         let same = credentials.fingerprint() == self.notary.credentials().fingerprint();
         self.notary.replace(credentials, names);
         self.close_untrusted_links();
+        self.drive(Event::CredentialsChanged { is_renewed: !same });
         self.forget_untrusted_gateways(cause);
         if !same {
             self.state.open_links.renew_all(self.clock.now().unix);
@@ -123,16 +137,44 @@ impl Shell {
     fn forget_untrusted_gateways(&mut self, cause: TrustChange) {
         let revoked = IdentityError::Revoked.kind();
         let counts = |kind| cause == TrustChange::Reload || kind == revoked;
-        let refused = self.core.signed_topologies().filter(|(_, sealed)| {
-            self.notary.open_advert((*sealed).clone()).is_err_and(|error| counts(error.kind()))
-        });
-        let gateways: Vec<GatewayId> = refused.map(|(gateway, _)| gateway.clone()).collect();
+        let (mut gateways, mut unverified) = (Vec::new(), Vec::new());
+        for (gateway, sealed) in self.core.signed_topologies() {
+            match self.notary.open_advert(sealed.clone()) {
+                Ok(_) => {}
+                Err(error) if counts(error.kind()) => gateways.push(gateway.clone()),
+                Err(_) => unverified.push(gateway.clone()),
+            }
+        }
+        if !unverified.is_empty() {
+            self.drive(Event::Unverified { gateways: unverified });
+        }
         for gateway in &gateways {
             tracing::warn!(%gateway, "this gateway is no longer trusted");
             self.state.troubles.gone(gateway);
         }
         if !gateways.is_empty() {
             self.drive(Event::Distrusted { gateways });
+        }
+    }
+
+    /// Verifies some known adverts again, if that is due. A peer could otherwise keep a gateway with
+    /// an expired certificate in the fabric, by advertising a link to it.
+    pub(super) fn reverify_adverts(&mut self) {
+        let now = self.clock.now().mono;
+        let Reverification { due, after } = &mut self.state.reverification;
+        if now < *due {
+            return;
+        }
+        let rest = self.core.signed_topologies().filter(|(it, _)| Some(*it) > after.as_ref());
+        let step: Vec<_> = rest.take(REVERIFY_STEP).collect();
+        *after = step.last().map(|(gateway, _)| (*gateway).clone());
+        *due = now + if after.is_some() { Duration::from_secs(1) } else { REVERIFY_PERIOD };
+        let refused = step
+            .into_iter()
+            .filter(|(_, sealed)| self.notary.open_advert((*sealed).clone()).is_err());
+        let gateways: Vec<GatewayId> = refused.map(|(gateway, _)| gateway.clone()).collect();
+        if !gateways.is_empty() {
+            self.drive(Event::Unverified { gateways });
         }
     }
 }

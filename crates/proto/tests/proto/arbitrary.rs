@@ -136,6 +136,10 @@ pub(crate) fn control() -> impl Strategy<Value = Control> {
             granted
         })),
         vec((key(), stamp()), 0..5).prop_map(Control::Digest),
+        any::<u64>().prop_map(Control::Checksum),
+        vec(key(), 0..5).prop_map(Control::Renew),
+        (micros(), micros())
+            .prop_map(|(ping, timeout)| Control::Pace(antiphon_core::Pace { ping, timeout })),
         receipts().prop_map(Control::Receipts),
         Just(Control::DrainRequest),
         (epoch(), number()).prop_map(|(epoch, next)| Control::LastFrame { epoch, next }),
@@ -377,8 +381,9 @@ fn topology() -> impl Strategy<Value = Topology> {
     let silent = btree_set(gateway(), 0..3);
     let regions = || btree_set(region(), 0..3);
     let carriers = (proptest::option::of(regions()), regions());
-    (state(), any::<[bool; 4]>(), key, adjacencies, silent, regions(), carriers).prop_map(
-        |(state, said, origin_key, adjacencies, silent, native, (only, never))| {
+    let presence = proptest::option::of(presence());
+    (state(), any::<[bool; 4]>(), key, adjacencies, silent, regions(), carriers, presence).prop_map(
+        |(state, said, origin_key, adjacencies, silent, native, (only, never), presence)| {
             let [broker, transit, transit_ruled, grouped_replies] = said;
             Topology {
                 state,
@@ -391,9 +396,18 @@ fn topology() -> impl Strategy<Value = Topology> {
                 silent,
                 native,
                 carriers: antiphon_core::policy::Carriers { only, never },
+                presence,
             }
         },
     )
+}
+
+fn presence() -> impl Strategy<Value = antiphon_core::Presence> {
+    (member(), btree_set(gateway(), 0..3)).prop_map(|(member, unrouted)| {
+        let Member { endpoint, version, reach, .. } = member;
+        let contact = antiphon_core::Contact { endpoint, version };
+        antiphon_core::Presence { contact, reach, unrouted }
+    })
 }
 
 pub(crate) fn member() -> impl Strategy<Value = Member> {

@@ -11,11 +11,11 @@ use std::{
 };
 
 use antiphon_core::{
-    Accept, Ack, AdvertContent, AdvertDraft, Answer, AnswerPart, ArrivedRequest, Beacon, Body,
-    Control, Creator, DropReason, EndToEnd, Epoch, Frame, GatewayState, Hello, Hop, IdentityHash,
-    Incarnation, Member, NodeEvent, Offer, Order, Orders, Outcome, Question, QuestionKey, Reach,
-    Receipt, Receipts, Registered, ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target,
-    Topology, UnitId, WantedEvents,
+    Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart,
+    ArrivedRequest, Beacon, Body, Contact, Control, Creator, DropReason, EndToEnd, Epoch, Frame,
+    GatewayState, Hello, Hop, IdentityHash, Incarnation, Member, NodeEvent, Offer, Order, Orders,
+    Outcome, Pace, Presence, Question, QuestionKey, Reach, Receipt, Receipts, Registered,
+    ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target, Topology, UnitId, WantedEvents,
 };
 use antiphon_proto::{
     ControlIn, Greeting, Statement, StatementBody, decode_sequenced, encode_control,
@@ -199,6 +199,8 @@ fn end(body: Body) -> EndToEnd {
 }
 
 fn controls() -> Vec<(&'static str, Control)> {
+    let offer = AdvertKey { gateway: "us-1".parse().unwrap(), kind: AdvertKind::Offer };
+    let pace = Pace { ping: Duration::from_secs(15), timeout: Duration::from_secs(45) };
     let epoch = Epoch(3);
     let receipt = |unit, outcome| Receipt { unit: UnitId(unit), count: 2, outcome };
     let receipts = vec![
@@ -230,6 +232,9 @@ fn controls() -> Vec<(&'static str, Control)> {
             Control::Arrived(vec![ArrivedRequest { fingerprint: Fingerprint(7), seconds: 120 }]),
         ),
         ("control-arrived-ack", Control::ArrivedAck),
+        ("control-checksum", Control::Checksum(0x0102_0304_0506_0708)),
+        ("control-renew", Control::Renew(vec![offer])),
+        ("control-pace", Control::Pace(pace)),
         ("control-question", Control::Question(question())),
         ("control-answer", Control::Answer(answer())),
     ]
@@ -273,9 +278,14 @@ fn statements() -> Vec<(&'static str, Statement)> {
         origin_key: None,
         grouped_replies: false,
         carriers: Default::default(),
+        presence: None,
         adjacencies: BTreeMap::from([("us-1".parse().unwrap(), 80)]),
         native: ["ap".parse().unwrap()].into(),
     };
+    let contact = Contact { endpoint: member().endpoint, version: "0.2.0".into() };
+    let unrouted = ["ap-1".parse().unwrap()].into();
+    let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted });
+    let present = Topology { presence, ..topology.clone() };
     let collectives = BTreeSet::from(["mcollective".parse().unwrap()]);
     let offer = Offer { collectives: collectives.clone(), ..Offer::default() };
     let observed = Offer { observed: collectives, ..Offer::default() };
@@ -312,6 +322,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
     let statement = |body| Statement { fabric: "acme".parse().unwrap(), body };
     vec![
         ("statement-topology", statement(advert(AdvertContent::Topology(topology.into())))),
+        ("statement-presence", statement(advert(AdvertContent::Topology(present.into())))),
         ("statement-offer", statement(advert(AdvertContent::Offer(offer)))),
         ("statement-offer-events", statement(advert(AdvertContent::Offer(wanting)))),
         ("statement-offer-buckets", statement(advert(AdvertContent::Offer(copying)))),

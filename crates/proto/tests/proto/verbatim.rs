@@ -94,7 +94,11 @@ fn batches_of_adverts_and_receipts_have_their_bounds() {
     let read = |body| ControlIn::try_from(v1::ControlMessage { body: Some(body) });
     let adverts = |count| {
         let sealed = vec![Bytes::new(); count];
-        read(v1::control_message::Body::Adverts(v1::Adverts { sealed, answered: true }))
+        read(v1::control_message::Body::Adverts(v1::Adverts {
+            sealed,
+            answered: true,
+            chains: Vec::new(),
+        }))
     };
     assert!(adverts(ADVERTS_MAX).is_ok());
     assert!(adverts(ADVERTS_MAX + 1).is_err());

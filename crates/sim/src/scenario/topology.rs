@@ -98,6 +98,9 @@ impl Topology {
         let (limits, periods) = bounds(&scenario.gateway);
         let name = |error| fault(span, format!("{gateway:?}: {error}"));
         let fabric = "acme".parse().expect("a plain token");
+        let endpoint = format!("{gateway}:7440").parse().ok().filter(|_| is_current);
+        let version = "0.1.0".to_owned();
+        let contact = endpoint.map(|endpoint| antiphon_core::Contact { endpoint, version });
         let gateway = gateway.parse().map_err(name)?;
         let export = BTreeSet::from(["mcollective".parse().expect("a plain token")]);
         Ok(Config {
@@ -116,6 +119,7 @@ impl Topology {
             beacon_wait: antiphon_core::BEACON_WAIT,
             grouped_replies: is_current,
             refuses_replays: is_current,
+            contact,
             events: if is_current { events } else { NodeEventsConfig::default() },
             ..Config::new(fabric, id, gateway, Incarnation(0))
         })

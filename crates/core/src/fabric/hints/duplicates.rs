@@ -9,7 +9,7 @@
 //! a region that learns of a duplicate reads them, and does not answer for that identity until then.
 //! The alarm needs the own reading, and an answer after it.
 //!
-//! Cost: a question for about every hundredth identity. Identities are compared by hashes of 64
+//! Cost: a question for about every hundredth identity, after each change of the filters. Identities are compared by hashes of 64
 //! bits, which may collide.
 
 use std::{
@@ -26,6 +26,8 @@ use crate::model::id::{GatewayId, RegionId};
 const DUPLICATES_MAX: usize = 64;
 /// Limit on the matches that wait for a question. The matches of one step share their questions.
 const MATCHES_MAX: usize = 4096;
+/// Limit on the identities that other gateways have denied. Further ones are asked about again.
+const DENIED_MAX: usize = 1 << 18;
 /// Time from a change in another gateway's filters to their comparison with our identities.
 const SPACING: Duration = Duration::from_secs(30);
 /// The same for the first filters of a gateway, and for a change in our identities.
@@ -43,7 +45,7 @@ const NAME_WAIT: Duration = Duration::from_secs(30);
 
 /// The duplicates, and the state of the comparison that finds them.
 ///
-/// Limits: [`DUPLICATES_MAX`], [`MATCHES_MAX`], and one entry for each gateway whose filters are
+/// Limits: [`DUPLICATES_MAX`], [`MATCHES_MAX`], [`DENIED_MAX`], and one entry for each gateway whose filters are
 /// kept. A duplicate is forgotten [`EXPIRY`] after its last confirmation.
 #[derive(Debug, Default)]
 pub(crate) struct DuplicateFinder {
@@ -52,6 +54,9 @@ pub(crate) struct DuplicateFinder {
     step: Option<Step>,
     matches: BTreeMap<(GatewayId, Collective), BTreeMap<IdentityHash, String>>,
     matches_len: usize,
+    /// The false positives of each gateway's current filters, by collective.
+    denied: BTreeMap<GatewayId, BTreeSet<(Collective, IdentityHash)>>,
+    denied_len: usize,
     found: BTreeMap<(RegionId, IdentityHash), DuplicateIdentity>,
     wake: Option<Duration>,
 }
@@ -114,6 +119,7 @@ impl DuplicateFinder {
 
     /// Schedules a comparison, because another region's gateway has sent new filters.
     pub(crate) fn on_filters(&mut self, gateway: &GatewayId, now: Duration) {
+        self.denied_len -= self.denied.remove(gateway).map_or(0, |denied| denied.len());
         let due = self.compare.entry(gateway.clone()).or_insert(now + FIRST);
         *due = (*due).min(now + SPACING);
         let due = *due;
@@ -190,6 +196,26 @@ impl DuplicateFinder {
             self.matches_len += 1;
         }
         self.wake_by(now);
+    }
+
+    /// Records that a gateway's region does not have an identity. Each gateway has its share of the
+    /// room.
+    pub(crate) fn on_denied(&mut self, suspect: Suspect<'_>) {
+        if self.denied_len >= DENIED_MAX || !self.compare.contains_key(suspect.gateway) {
+            return;
+        }
+        let denied = self.denied.entry(suspect.gateway.clone()).or_default();
+        if denied.len() < DENIED_MAX / self.compare.len() {
+            let is_new = denied.insert((suspect.collective.clone(), suspect.identity));
+            self.denied_len += usize::from(is_new);
+        }
+    }
+
+    /// Returns true if the gateway has denied the identity since its filters last changed.
+    pub(crate) fn is_denied(&self, suspect: Suspect<'_>) -> bool {
+        let denied = self.denied.get(suspect.gateway);
+        denied
+            .is_some_and(|denied| denied.contains(&(suspect.collective.clone(), suspect.identity)))
     }
 
     /// Returns everything to ask about: new matches, and duplicates that were last confirmed long
@@ -327,6 +353,8 @@ impl DuplicateFinder {
     /// Forgets the comparisons with gateways that are no longer known.
     pub(crate) fn forget(&mut self, known: impl Fn(&GatewayId) -> bool) {
         self.compare.retain(|gateway, _| known(gateway));
+        self.denied.retain(|gateway, _| self.compare.contains_key(gateway));
+        self.denied_len = self.denied.values().map(BTreeSet::len).sum();
     }
 
     fn wake_by(&mut self, due: Duration) {

@@ -12,7 +12,7 @@ use crate::{
         lost::{FormerServices, LOST_FOR},
     },
     model::{
-        advert::{Advert, AdvertContent, AdvertKey, AdvertKind, Stamp},
+        advert::{Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind},
         id::{GatewayId, RegionId},
     },
 };
@@ -23,8 +23,8 @@ const COLLECTIVE_BYTES: usize = 256;
 /// The hints of all gateways, ours included.
 ///
 /// Limits: `gateways_max` summaries, `bytes_max` bytes in total, and [`HINT_PARTS_MAX`]
-/// adverts with filters for each gateway. A summary that is not refreshed expires after `expiry`,
-/// together with its filters. If there is no room, the region that uses the most space loses hints.
+/// adverts with filters for each gateway. A summary that is neither held nor refreshed expires after
+/// `expiry`, together with its filters. If there is no room, the region that uses the most space loses hints.
 #[derive(Debug)]
 pub(crate) struct HintStore {
     entries: BTreeMap<AdvertKey, Entry>,
@@ -85,17 +85,11 @@ impl HintStore {
     /// Takes an advert with hints if it is newer than the known one.
     pub(crate) fn take(&mut self, advert: Advert, now: Duration) -> Taken {
         let key = advert.draft.key();
-        let taken = match self.entries.get(&key) {
-            None => Taken::Changed,
-            Some(entry) => {
-                let elsewhere = advert.draft.region != entry.advert.draft.region;
-                if elsewhere || advert.draft.stamp <= entry.advert.draft.stamp {
-                    return Taken::Known;
-                }
-                let same = entry.advert.draft.content == advert.draft.content;
-                if same { Taken::Refreshed } else { Taken::Changed }
-            }
-        };
+        let known = self.entries.get(&key).map(|entry| &entry.advert.draft);
+        let taken = known.map_or(Taken::Changed, |known| Taken::compare(&advert.draft, known));
+        if taken == Taken::Known {
+            return taken;
+        }
         if !self.make_room(&key, &advert) {
             return Taken::Full;
         }
@@ -179,15 +173,25 @@ impl HintStore {
             .take_while(move |(key, _)| key.gateway == *gateway)
     }
 
-    /// Removes hints that were not refreshed.
-    pub(crate) fn expire(&mut self, now: Duration) {
+    /// Lets the hints of a gateway expire from now on, because they are no longer held.
+    pub(crate) fn release(&mut self, gateway: &GatewayId, now: Duration) {
+        let entries = self.entries.range_mut(summary_of(gateway)..);
+        for (_, entry) in entries.take_while(|(key, _)| key.gateway == *gateway) {
+            entry.refreshed = now;
+            self.wake = self.wake.or(Some(now + self.expiry));
+        }
+    }
+
+    /// Removes hints that are neither held nor refreshed.
+    pub(crate) fn expire(&mut self, now: Duration, is_held: impl Fn(&AdvertDraft) -> bool) {
         if self.wake.is_none_or(|due| now < due) {
             return;
         }
         let expiry = self.expiry;
         let old = |entry: &Entry| entry.refreshed + expiry <= now;
         let summaries = |key: &&AdvertKey| key.kind == AdvertKind::Hints;
-        let gone = self.entries.iter().filter(|(_, entry)| old(entry));
+        let gone =
+            self.entries.iter().filter(|(_, entry)| old(entry) && !is_held(&entry.advert.draft));
         let gone: Vec<GatewayId> =
             gone.map(|(key, _)| key).filter(summaries).map(|key| key.gateway.clone()).collect();
         for gateway in gone {
@@ -196,12 +200,8 @@ impl HintStore {
                 self.remember_services(&old.advert, now);
             }
         }
-        let orphans = self.entries.iter().filter(|(key, entry)| match key.kind {
-            AdvertKind::HintsPart(index) => old(entry) && index >= self.parts_of(&key.gateway),
-            AdvertKind::Hints | AdvertKind::Topology | AdvertKind::Offer | AdvertKind::Orders => {
-                false
-            }
-        });
+        let is_over = |entry: &Entry| old(entry) && self.is_orphan(&entry.advert.draft);
+        let orphans = self.entries.iter().filter(|(_, entry)| is_over(entry));
         let orphans: Vec<AdvertKey> = orphans.map(|(key, _)| key.clone()).collect();
         for key in orphans {
             if let Some(old) = self.entries.remove(&key) {
@@ -251,18 +251,17 @@ impl HintStore {
         self.wake
     }
 
-    /// Returns the stamps of all adverts with hints.
-    pub(crate) fn digest(&self) -> impl Iterator<Item = (AdvertKey, Stamp)> {
-        self.entries.iter().map(|(key, entry)| (key.clone(), entry.advert.draft.stamp))
+    pub(crate) fn adverts(&self) -> impl Iterator<Item = &Advert> {
+        self.entries.values().map(|entry| &entry.advert)
     }
 
-    /// Returns the adverts that a peer with this digest lacks.
-    pub(crate) fn newer_than(&self, digest: &[(AdvertKey, Stamp)]) -> Vec<Advert> {
-        let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
-        let lacks = |(key, entry): &(&AdvertKey, &Entry)| {
-            theirs.get(key).is_none_or(|stamp| *stamp < entry.advert.draft.stamp)
-        };
-        self.entries.iter().filter(lacks).map(|(_, entry)| entry.advert.clone()).collect()
+    pub(crate) fn advert(&self, key: &AdvertKey) -> Option<&Advert> {
+        self.entries.get(key).map(|entry| &entry.advert)
+    }
+
+    /// Returns true for filters that the summary of their gateway does not name.
+    pub(crate) fn is_orphan(&self, draft: &AdvertDraft) -> bool {
+        matches!(draft.content.kind(), AdvertKind::HintsPart(index) if index >= self.parts_of(&draft.gateway))
     }
 
     /// Returns one part of a gateway's filters, and the time when it was last refreshed.
@@ -411,7 +410,7 @@ fn weight(advert: &Advert) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AdvertDraft, Incarnation};
+    use crate::{Incarnation, Stamp};
 
     const EXPIRY: Duration = Duration::from_secs(100);
 
@@ -438,7 +437,7 @@ mod tests {
         let kept: usize = store.entries.values().map(|entry| entry.advert.sealed.len()).sum();
         assert!((40_000..=50_000).contains(&kept), "{kept}");
         assert_eq!(store.take(summary("us", 1, 5000), Duration::ZERO), Taken::Changed);
-        store.expire(EXPIRY);
+        store.expire(EXPIRY, |_| false);
         assert_eq!((store.entries.len(), store.bytes), (0, 0));
     }
 

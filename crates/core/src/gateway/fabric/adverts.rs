@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Alarm, Control,
-    DropReason, Gateway, GatewayId, Incarnation, LinkId, RegionId, Stamp,
+    ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKind, Alarm, Control,
+    DropReason, Gateway, GatewayId, Incarnation, LinkId, Now, RegionId, Stamp, Stop,
     fabric::database::Taken,
     gateway::{
         fabric::{links::send, names::NameUse},
@@ -28,9 +28,12 @@ const AGE_MAX: Duration = Duration::from_secs(600);
 /// Largest advert that is accepted, in bytes. The fields that we read need less.
 const ADVERT_BYTES_MAX: usize = 2 << 20;
 
-/// Limit on the bytes of adverts in one message, except for a single larger advert. Each link keeps
-/// a buffer of the size of its largest message.
-const BATCH_BYTES_MAX: usize = 8 << 10;
+/// Interval between refreshes of an advert with orders. A gateway that restarts without its files
+/// learns them from its own advert, which therefore must not reach [`AGE_MAX`].
+const ORDERS_REFRESH: Duration = Duration::from_secs(240);
+
+/// The largest step of the wall clock that is not a jump.
+const CLOCK_STEP_MAX: Duration = Duration::from_secs(60);
 
 /// The adverts that this gateway has last sent, and when.
 #[derive(Debug)]
@@ -39,21 +42,38 @@ pub(crate) struct Adverts {
     incarnation: Incarnation,
     version: u64,
     advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
-    /// The task that advertises: woken when our topology changes, due when an advert has to be
-    /// refreshed.
+    /// The task that advertises: woken when our topology changes, and due at each interval of
+    /// refreshes.
     pub(crate) task: Task,
     /// Number of times that another gateway has used our name.
     usurped: u32,
+    /// When the task last ran.
+    checked: Option<Now>,
 }
 
 impl Adverts {
     pub(crate) fn new(incarnation: Incarnation) -> Self {
-        Self { incarnation, version: 0, advertised: BTreeMap::new(), task: Task::new(), usurped: 0 }
+        Self {
+            incarnation,
+            version: 0,
+            advertised: BTreeMap::new(),
+            task: Task::new(),
+            usurped: 0,
+            checked: None,
+        }
     }
 
     /// Returns true if this gateway has advertised something of this kind since it started.
     pub(crate) fn has_advertised(&self, kind: AdvertKind) -> bool {
         self.advertised.contains_key(&kind)
+    }
+
+    /// Returns true if the wall clock has jumped since the last call.
+    fn has_clock_jumped(&mut self, now: Now) -> bool {
+        self.checked.replace(now).is_some_and(|then| {
+            let expected = then.unix.saturating_add(now.mono.saturating_sub(then.mono));
+            now.unix.abs_diff(expected) > CLOCK_STEP_MAX
+        })
     }
 
     fn next_stamp(&mut self) -> Stamp {
@@ -63,10 +83,15 @@ impl Adverts {
 }
 
 impl Gateway {
-    /// Advertises what has changed, and refreshes unchanged adverts from time to time.
+    /// Advertises what has changed, and refreshes the unchanged adverts that need it.
     pub(crate) fn advertise(&mut self) {
         if !self.fabric.adverts.task.begin(self.now.mono) {
             return;
+        }
+        if self.fabric.adverts.has_clock_jumped(self.now) && self.config.contact.is_some() {
+            // With the wrong time, others may have refused our adverts, and this gateway theirs.
+            self.review_refusals();
+            self.advertise_again();
         }
         let refresh = self.config.periods.advert_refresh;
         self.fabric.adverts.task.due = None;
@@ -76,12 +101,13 @@ impl Gateway {
         ];
         for content in usual.into_iter().chain(self.orders_to_advertise()) {
             let advertised = self.fabric.adverts.advertised.get(&content.kind());
-            let (changed, at) = match advertised {
-                None => (true, None),
-                Some((before, at)) => (*before != content, Some(*at)),
+            let due = match advertised {
+                None => self.now.mono,
+                Some((before, at)) if *before != content => *at + SPACING,
+                Some((_, at)) if self.has_earlier_release() => *at + refresh,
+                Some((_, at)) if has_lasting_orders(&content) => *at + ORDERS_REFRESH,
+                Some(_) => self.now.mono + refresh,
             };
-            let wait = if changed { SPACING } else { refresh };
-            let due = at.map_or(self.now.mono, |at| at + wait);
             if due <= self.now.mono {
                 self.advertise_one(content);
                 self.note_due(self.now.mono + refresh);
@@ -89,6 +115,13 @@ impl Gateway {
                 self.note_due(due);
             }
         }
+    }
+
+    /// Makes this gateway sign and flood all its adverts again.
+    pub(crate) fn advertise_again(&mut self) {
+        self.fabric.adverts.advertised.clear();
+        self.fabric.adverts.task.wake();
+        self.hints.advertise_again();
     }
 
     fn note_due(&mut self, due: Duration) {
@@ -115,22 +148,8 @@ impl Gateway {
 
     pub(crate) fn on_originated(&mut self, advert: Advert) {
         if advert.draft.gateway == self.me.gateway {
-            self.keep_and_flood(advert, None);
+            self.keep_and_flood(&advert, None);
         }
-    }
-
-    /// Answers a peer's digest with the adverts that the peer lacks.
-    pub(crate) fn on_digest(&mut self, link: LinkId, digest: &[(AdvertKey, Stamp)]) {
-        if self.peers.of(link).is_none() {
-            return;
-        }
-        let mut lacking = self.fabric.database.newer_than(digest);
-        lacking.extend(self.hints.store.newer_than(digest));
-        let batches = batches(lacking);
-        let last = batches.len() - 1;
-        self.actions.extend(batches.into_iter().enumerate().map(|(index, adverts)| {
-            send(link, Control::Adverts { adverts, answered: index == last })
-        }));
     }
 
     pub(crate) fn on_adverts(&mut self, link: LinkId, adverts: Vec<Advert>, answered: bool) {
@@ -164,7 +183,7 @@ impl Gateway {
                 self.raise_name_alarm(name, region);
             } else {
                 self.assign_name(name, region);
-                self.keep_and_flood(advert, Some(&gateway));
+                self.keep_and_flood(&advert, Some(&gateway));
             }
         }
     }
@@ -197,6 +216,7 @@ impl Gateway {
     /// wrong. Only topologies count, because one kind of advert is enough to notice that. One that
     /// is not newer than the known topology does not count: it was only repeated.
     fn drop_misdated(&mut self, advert: &Advert, date: Duration) {
+        self.on_refused(&advert.draft);
         let AdvertDraft { gateway, region, stamp, content, .. } = &advert.draft;
         let known = self.fabric.database.stamp(gateway, AdvertKind::Topology);
         if content.kind() != AdvertKind::Topology || known >= Some(*stamp) {
@@ -228,22 +248,21 @@ impl Gateway {
             let gateway = self.me.gateway.clone();
             self.raise_transient_alarm(Alarm::DuplicateGateway { gateway, region: None });
         }
-        self.fabric.adverts.advertised.clear();
-        self.fabric.adverts.task.wake();
-        self.hints.advertise_again();
+        self.advertise_again();
         self.advertise();
     }
 
-    fn keep_and_flood(&mut self, advert: Advert, from: Option<&GatewayId>) {
+    fn keep_and_flood(&mut self, advert: &Advert, from: Option<&GatewayId>) {
         let is_hint = advert.draft.content.kind().is_hint();
         let taken = if is_hint {
             self.hints.store.take(advert.clone(), self.now.mono)
         } else {
-            self.fabric.database.take(&advert, self.now.mono)
+            self.fabric.database.take(advert, self.now.mono)
         };
         match taken {
-            Taken::Known | Taken::Full => return,
-            Taken::Refreshed => {}
+            Taken::Full => return,
+            Taken::Known => return self.on_repeated(advert, from),
+            Taken::Renewed | Taken::Refreshed => {}
             Taken::Changed if is_hint => {
                 self.on_new_filters(&advert.draft.gateway, &advert.draft.region);
             }
@@ -252,7 +271,16 @@ impl Gateway {
                 self.on_topology_changed(&advert.draft);
             }
         }
-        let maker = &advert.draft.gateway;
+        self.fabric.presences.on_replaced(&advert.draft);
+        if taken != Taken::Renewed {
+            self.flood(advert, from, taken);
+        }
+        self.pass_to_waiting_peers(advert, from);
+    }
+
+    /// Sends a newer advert to the peers, except for those that wait for it.
+    fn flood(&mut self, advert: &Advert, from: Option<&GatewayId>, taken: Taken) {
+        let (maker, key) = (&advert.draft.gateway, advert.draft.key());
         let reached = if taken == Taken::Refreshed && from == Some(maker) {
             self.fabric.database.topology(maker).map(|(_, topology)| &topology.adjacencies)
         } else {
@@ -265,7 +293,10 @@ impl Gateway {
             // the creator, because they get it from there. In a full mesh this takes one message
             // for each peer, not one for each pair. If a refresh is lost with its link, the next
             // one is in time, because three of them fit into the expiry.
-            if reached.is_some_and(|peers| peers.contains_key(gateway)) {
+            if reached.is_some_and(|peers| peers.contains_key(gateway))
+                || link.exchange.owes(&key)
+                || !self.shares(peer, &advert.draft)
+            {
                 continue;
             }
             let adverts = vec![advert.clone()];
@@ -300,26 +331,12 @@ impl Gateway {
     }
 }
 
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+/// Returns true for an advert with orders that outlast a restart. An order to forward does not.
+fn has_lasting_orders(content: &AdvertContent) -> bool {
+    let AdvertContent::Orders(all) = content else { return false };
+    all.orders.iter().any(|order| order.is_stop || !matches!(order.stop, Stop::Forwarding { .. }))
 }
 
-/// Splits adverts into messages with a limited number of adverts and bytes, so that a ping never
-/// waits long behind one. Returns at least one message.
-fn batches(adverts: Vec<Advert>) -> Vec<Vec<Advert>> {
-    let mut batches = vec![Vec::new()];
-    let mut bytes = 0;
-    for advert in adverts {
-        let size = advert.sealed.len();
-        let last = batches.last().map_or(0, Vec::len);
-        if last == ADVERTS_MAX || (last > 0 && bytes + size > BATCH_BYTES_MAX) {
-            batches.push(Vec::new());
-            bytes = 0;
-        }
-        bytes += size;
-        if let Some(batch) = batches.last_mut() {
-            batch.push(advert);
-        }
-    }
-    batches
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

@@ -86,7 +86,9 @@ impl Gateway {
         for identity in some.into_iter().filter(|identity| index.may_hold(*identity)) {
             let (gateway, collective) = (&step.gateway, &step.collective);
             let suspect = Suspect { gateway, collective, identity, name: "" };
-            hinting.duplicates.on_match(suspect, self.now.mono);
+            if !hinting.duplicates.is_denied(suspect) {
+                hinting.duplicates.on_match(suspect, self.now.mono);
+            }
         }
         hinting.duplicates.go_on(step, next, collectives(), self.now.mono);
     }
@@ -152,6 +154,14 @@ impl Gateway {
         let Some((region, _)) = self.fabric.database.topology(&answer.from) else { return };
         for node in answer.nodes.iter().filter(|node| node.held) {
             self.hints.duplicates.on_answered(region, node.identity);
+        }
+        if self.has_earlier_release() {
+            return;
+        }
+        for node in answer.nodes.iter().filter(|node| !node.held) {
+            let (gateway, collective) = (&answer.from, &answer.collective);
+            let suspect = Suspect { gateway, collective, identity: node.identity, name: "" };
+            self.hints.duplicates.on_denied(suspect);
         }
     }
 

@@ -13,15 +13,21 @@
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{
-    Action, Connection, Gateway, GatewayId, LinkId, LinkOrder, Periods, Route,
+    Action, Connection, Control, Gateway, GatewayId, LinkId, LinkOrder, Pace, Periods, Route,
     gateway::fabric::{
         line::{Line, Segments},
-        links::close,
+        links::{close, send},
     },
 };
 
 /// Limit on the unanswered pings that are remembered. Further ones are sent, but not measured.
 const PINGS_MAX: usize = 64;
+
+/// Limit on the pace that a peer may ask for, so that a dead link is closed in the end.
+const PACE_MAX: Pace = Pace { ping: Duration::from_secs(300), timeout: Duration::from_secs(900) };
+/// Round trips from which the cost of a link with a slower pace is taken. Single ones vary, and
+/// each new cost is sent to all gateways.
+const SLOW_SAMPLES: u32 = 10;
 
 /// Round trips that an operator's question may need: its answer fills several packets.
 const QUESTION_TRIPS: u64 = 3;
@@ -36,6 +42,8 @@ pub(crate) struct Health {
     control: Duration,
     data: Duration,
     next_ping: Duration,
+    /// The pace that the peer has asked for.
+    requested: Option<Pace>,
     /// The nonce and time of each unanswered ping on the control connection, oldest first.
     pings: VecDeque<(u64, Duration)>,
     /// TCP's counts at the last report; `None` if the link has been silent since.
@@ -54,6 +62,7 @@ impl Health {
             control: now,
             data: now,
             next_ping: now,
+            requested: None,
             pings: VecDeque::new(),
             segments: None,
             silent: false,
@@ -83,8 +92,24 @@ impl Health {
 
     /// Returns when the link next needs a ping, becomes suspect, or has to be closed.
     pub(crate) fn next_deadline(&self, line: &Line, periods: &Periods) -> Duration {
-        let silence = if self.silent { fatal(line, periods) } else { line.silence_max(periods) };
+        let silence = if self.silent {
+            self.fatal_silence(line, periods)
+        } else {
+            line.silence_max(self.pace(periods))
+        };
         self.next_ping.min(self.both_heard() + silence)
+    }
+
+    /// Returns the pace of the link: ours or the peer's, whichever is slower.
+    fn pace(&self, periods: &Periods) -> Pace {
+        let ours = Pace { ping: periods.ping, timeout: periods.link_timeout };
+        let theirs = self.requested.unwrap_or(ours);
+        Pace { ping: ours.ping.max(theirs.ping), timeout: ours.timeout.max(theirs.timeout) }
+    }
+
+    /// Returns the silence after which the link is closed.
+    fn fatal_silence(&self, line: &Line, periods: &Periods) -> Duration {
+        periods.link_close.max(line.silence_max(self.pace(periods)) * 2)
     }
 
     /// Returns when the more silent of the two connections was last heard, because a link needs
@@ -98,11 +123,6 @@ impl Health {
         let index = self.pings.iter().position(|(sent, _)| *sent == nonce)?;
         self.pings.drain(..=index).next_back().map(|(_, at)| at)
     }
-}
-
-/// Returns the silence after which a link is closed.
-fn fatal(line: &Line, periods: &Periods) -> Duration {
-    periods.link_close.max(line.silence_max(periods) * 2)
 }
 
 impl Gateway {
@@ -119,6 +139,29 @@ impl Gateway {
         let rtt = peers.filter_map(|peer| self.peers.get(peer)?.line.rtt()).max();
         let millis = u64::try_from(rtt.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
         Duration::from_secs((millis.saturating_mul(QUESTION_TRIPS) / 1000).min(TRAVEL_SECONDS_MAX))
+    }
+
+    /// Returns the pace that this gateway asks its peers for. The default is not requested, because
+    /// it would slow down a peer whose operator wants to notice failures sooner.
+    fn slower_pace(&self) -> Option<Pace> {
+        let Periods { ping, link_timeout, .. } = self.config.periods;
+        let is_slower = ping > Periods::default().ping && self.config.contact.is_some();
+        is_slower.then_some(Pace { ping, timeout: link_timeout })
+    }
+
+    /// Asks the peer of a link to ping as rarely as this gateway does, and to wait as long.
+    pub(crate) fn request_pace(&mut self, link: LinkId) {
+        self.actions.extend(self.slower_pace().map(|pace| send(link, Control::Pace(pace))));
+    }
+
+    pub(crate) fn on_pace(&mut self, link: LinkId, pace: Pace) {
+        if self.config.contact.is_some()
+            && let Some(link) = self.peers.at_mut(link).and_then(|peer| peer.link.as_mut())
+        {
+            let ping = pace.ping.min(PACE_MAX.ping);
+            let timeout = pace.timeout.max(ping * 2).min(PACE_MAX.timeout);
+            link.health.requested = Some(Pace { ping, timeout });
+        }
     }
 
     pub(crate) fn on_heard(&mut self, link: LinkId, connection: Connection) {
@@ -173,7 +216,7 @@ impl Gateway {
         self.review_health(gateway, None);
         let Some(peer) = self.peers.get(gateway) else { return };
         let Some(link) = &peer.link else { return };
-        let fatal = fatal(&peer.line, &self.config.periods);
+        let fatal = link.health.fatal_silence(&peer.line, &self.config.periods);
         if link.health.both_heard() + fatal <= self.now.mono {
             let (link, reason) = (link.id, format!("nothing received for {} s", fatal.as_secs()));
             self.actions.push(close(link, &reason));
@@ -191,7 +234,8 @@ impl Gateway {
         let Some(link) = &mut peer.link else { return };
         let health = &mut link.health;
         let was_suspect = health.suspect_since().is_some();
-        let silent = health.both_heard() + peer.line.silence_max(&self.config.periods) <= now;
+        let silence_max = peer.line.silence_max(health.pace(&self.config.periods));
+        let silent = health.both_heard() + silence_max <= now;
         if silent != health.silent {
             health.silent = silent;
             self.fabric.stale.ours = true;
@@ -234,9 +278,14 @@ impl Gateway {
     fn ping(&mut self, gateway: &GatewayId) {
         // The peer reads our clock from the nonce; see `PeerClock`.
         let nonce = u64::try_from(self.now.mono.as_micros()).unwrap_or(u64::MAX);
-        let next = self.peers.next_beat(self.now.mono, self.config.periods.ping);
-        let peer = self.peers.get_mut(gateway);
-        let Some(link) = peer.and_then(|peer| peer.link.as_mut()) else { return };
+        let Some(link) = self.peers.get(gateway).and_then(|peer| peer.link.as_ref()) else {
+            return;
+        };
+        let next = self.peers.next_beat(self.now.mono, link.health.pace(&self.config.periods).ping);
+        let is_slower = link.health.requested.or(self.slower_pace()).is_some();
+        let Some(peer) = self.peers.get_mut(gateway) else { return };
+        let Some(link) = &mut peer.link else { return };
+        peer.line.round_trip.samples_min = if is_slower { SLOW_SAMPLES } else { 0 };
         link.health.next_ping = next;
         // A pong can arrive after the next ping has left, so several pings are remembered.
         if link.health.pings.len() < PINGS_MAX {

@@ -97,11 +97,16 @@ impl Hinting {
             .min()
     }
 
-    /// Makes this gateway advertise all hints again, because another gateway has used its name.
+    /// Makes this gateway advertise all hints again.
     pub(crate) fn advertise_again(&mut self) {
         self.advertised = None;
         self.generation += 1;
         self.dirty = (0..self.layout.len()).collect();
+        self.due = Duration::ZERO;
+    }
+
+    /// Makes this gateway check at once whether its summary has to be advertised.
+    pub(crate) fn wake(&mut self) {
         self.due = Duration::ZERO;
     }
 
@@ -147,7 +152,7 @@ impl Gateway {
     /// Does the work that is due: forgets old hints, reads the brokers, builds filters and
     /// advertises them.
     pub(crate) fn update_hints(&mut self) {
-        self.hints.store.expire(self.now.mono);
+        self.hints.store.expire(self.now.mono, |draft| self.fabric.database.is_held(draft));
         if self.hints.local.expire(self.now.mono, !self.hints.reads) {
             self.hints.touch(self.now);
         }
@@ -318,9 +323,15 @@ impl Gateway {
             Err(wait) => {
                 let advertised = self.hints.advertised.as_ref();
                 let hints = self.own_hints();
-                let changed = advertised.is_none_or(|(advertised, _)| **advertised != hints);
-                let due = advertised
-                    .map_or(self.now.mono, |(_, at)| *at + if changed { SPACING } else { refresh });
+                let due = advertised.map_or(self.now.mono, |(advertised, at)| {
+                    if self.is_news(&hints, advertised) {
+                        *at + SPACING
+                    } else if self.has_earlier_release() {
+                        *at + refresh
+                    } else {
+                        self.now.mono + refresh
+                    }
+                });
                 let due = if due <= self.now.mono {
                     let hints = Arc::new(hints);
                     self.hints.advertised = Some((Arc::clone(&hints), self.now.mono));
@@ -331,6 +342,16 @@ impl Gateway {
                 };
                 self.hints.due = wait.map_or(due, |wait| wait.min(due));
             }
+        }
+    }
+
+    /// Returns true if a summary has to replace the advertised one. A reading that has found no
+    /// change is no news.
+    fn is_news(&self, hints: &Hints, advertised: &Hints) -> bool {
+        if self.has_earlier_release() {
+            hints != advertised
+        } else {
+            hints.undated() != advertised.undated()
         }
     }
 

@@ -8,7 +8,7 @@ use std::{collections::VecDeque, time::Duration};
 
 pub(crate) use self::loss::Segments;
 use self::{cost::Cost, loss::Loss, round_trip::RoundTrip};
-use crate::{LineView, Periods};
+use crate::{LineView, Pace};
 
 /// Time for which a silence counts after it has ended.
 const SILENCE_MEMORY: Duration = Duration::from_secs(80);
@@ -41,9 +41,9 @@ impl Line {
 
     /// Returns the silence after which a link on this line is suspect: the configured timeout, or
     /// more if TCP may need longer to repeat one lost ping.
-    pub(crate) fn silence_max(&self, periods: &Periods) -> Duration {
+    pub(crate) fn silence_max(&self, pace: Pace) -> Duration {
         let repeat = self.round_trip.timeout().unwrap_or(EXCUSED_MAX);
-        periods.link_timeout.max((periods.ping + repeat).min(EXCUSED_MAX))
+        pace.timeout.max((pace.ping + repeat).min(EXCUSED_MAX))
     }
 
     /// Notes that a link has been silent since it was last `heard`.

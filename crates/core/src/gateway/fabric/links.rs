@@ -10,6 +10,7 @@ use crate::{
         session::{Breach, Inbox},
     },
     gateway::fabric::{
+        exchange::Exchange,
         health::Health,
         line::Segments,
         names::{NAME_TAKEN, NameUse},
@@ -138,19 +139,18 @@ impl Gateway {
             phase,
             since: self.now.mono,
             health: Health::new(self.now.mono),
+            exchange: Exchange::new(self.now.mono + self.config.periods.advert_refresh),
         });
         let open = peer.outbox.open();
         self.peers.arm(&gateway, self.now.mono);
         if let Some(member) = self.members.get_mut(&gateway) {
             member.down = None;
         }
-        let digest = self.fabric.database.digest().into_iter().chain(self.hints.store.digest());
-        let digest = digest.collect();
         self.peers.link(link, gateway);
         self.fabric.stale.ours = true;
-        for message in [Control::Open(open), Control::Digest(digest)] {
-            self.actions.push(send(link, message));
-        }
+        self.actions.push(send(link, Control::Open(open)));
+        self.request_pace(link);
+        self.send_digest(link);
         self.begin_reports(link);
     }
 
@@ -242,6 +242,9 @@ impl Gateway {
             Control::Adverts { adverts, answered } => {
                 self.on_adverts(link, adverts, answered);
             }
+            Control::Checksum(checksum) => self.on_checksum(link, checksum),
+            Control::Renew(keys) => self.on_renew(link, keys),
+            Control::Pace(pace) => self.on_pace(link, pace),
             Control::Probe(probe) => self.on_probe(*probe),
             Control::DrainRequest => self.on_drain_request(link),
             Control::LastFrame { epoch, next } => self.on_last_frame(link, epoch, next),
@@ -375,6 +378,7 @@ impl Gateway {
             return self.forget_peer(gateway);
         }
         self.update_health(gateway);
+        self.update_exchange(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
         if peer.is_previous_over(self.now.mono) {
             self.actions.extend(peer.close_previous(REPLACED));

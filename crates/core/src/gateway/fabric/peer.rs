@@ -9,7 +9,7 @@ use crate::{
         send_window::SendWindow,
         session::{Inbox, Outbox},
     },
-    gateway::fabric::{health::Health, line::Line, links::close},
+    gateway::fabric::{exchange::Exchange, health::Health, line::Line, links::close},
 };
 
 /// Round trips until a new link has resumed a session: six for its two connections, one to open
@@ -86,6 +86,7 @@ pub(crate) struct Link {
     pub(crate) phase: Phase,
     pub(crate) since: Duration,
     pub(crate) health: Health,
+    pub(crate) exchange: Exchange,
 }
 
 impl Peer {
@@ -177,7 +178,8 @@ impl Peer {
     pub(crate) fn next_deadline(&self, periods: &Periods) -> Option<Duration> {
         let link = self.link.as_ref().map(|link| link.health.next_deadline(&self.line, periods));
         let ack = self.link.as_ref().and(self.inbox.as_ref()).and_then(Inbox::ack_due);
-        [link, ack, self.forget_at(periods)].into_iter().flatten().min()
+        let answer = self.link.as_ref().and_then(|link| link.exchange.next_deadline());
+        [link, ack, answer, self.forget_at(periods)].into_iter().flatten().min()
     }
 
     /// Numbers a frame that is sent now, and retains it until the peer acknowledges it.

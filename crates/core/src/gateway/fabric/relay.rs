@@ -203,6 +203,9 @@ impl Gateway {
             | Control::Ack(_)
             | Control::Digest(_)
             | Control::Adverts { .. }
+            | Control::Checksum(_)
+            | Control::Renew(_)
+            | Control::Pace(_)
             | Control::Probe(_)
             | Control::DrainRequest
             | Control::LastFrame { .. }
@@ -308,6 +311,9 @@ impl Control {
             | Self::Ack(_)
             | Self::Digest(_)
             | Self::Adverts { .. }
+            | Self::Checksum(_)
+            | Self::Renew(_)
+            | Self::Pace(_)
             | Self::Probe(_)
             | Self::DrainRequest
             | Self::LastFrame { .. }

@@ -152,6 +152,7 @@ impl Gateway {
             silent: silent.map(|(name, _)| name.clone()).collect(),
             native: self.native_regions(),
             carriers: self.carriers(),
+            presence: self.presence(),
         }
     }
 

@@ -240,10 +240,11 @@ impl Gateway {
         known.into_iter().filter_map(view).collect()
     }
 
-    /// Returns when a gateway was last heard. A link is more recent than an advert.
+    /// Returns when a gateway was last heard. One that working links lead to counts as heard now.
     fn heard(&self, gateway: &GatewayId) -> Option<Duration> {
         let link = self.peers.get(gateway).and_then(|peer| peer.link.as_ref());
         let link = link.map(|link| link.health.last_heard());
+        let link = link.or_else(|| self.fabric.database.holds(gateway).then_some(self.now.mono));
         link.or_else(|| self.fabric.database.refreshed(gateway, AdvertKind::Topology))
     }
 

@@ -8,7 +8,7 @@ use crate::fabric::routes::Graph;
 /// An advert of another gateway, a change of our own, or time that passes.
 #[derive(Clone, Debug)]
 enum Step {
-    Says { gateway: usize, incarnation: u64, version: u64, topology: Topology },
+    Says { gateway: usize, incarnation: u64, version: u64, topology: Arc<Topology> },
     Wait(u64),
     OurLink(bool),
     OurBroker(bool),
@@ -41,13 +41,14 @@ fn steps() -> impl Strategy<Value = Step> {
         origin_key: None,
         grouped_replies: true,
         carriers: Default::default(),
+        presence: None,
         adjacencies: links.into_iter().map(|(to, cost)| (name(to), cost)).collect(),
         native: [].into(),
     });
     prop_oneof![
         12 => (1..GATEWAYS, 5..7u64, 1..40u64, topology).prop_map(
             |(gateway, incarnation, version, topology)| {
-                Step::Says { gateway, incarnation, version, topology }
+                Step::Says { gateway, incarnation, version, topology: Arc::new(topology) }
             }
         ),
         2 => (1..20u64).prop_map(Step::Wait),
@@ -61,7 +62,7 @@ fn take(bench: &mut Bench, step: Step) {
     match step {
         Step::Says { gateway, incarnation, version, topology } => {
             let (name, home) = (name(gateway), region(gateway));
-            let content = AdvertContent::Topology(topology.into());
+            let content = AdvertContent::Topology(topology);
             let mut advert = advert(name.as_str(), home.as_str(), content);
             advert.draft.stamp = Stamp { incarnation: Incarnation(incarnation), version };
             let message = Control::Adverts { adverts: vec![advert], answered: false };

@@ -24,6 +24,17 @@ pub struct Hints {
     pub collectives: BTreeMap<Collective, CollectiveHints>,
 }
 
+impl Hints {
+    /// Returns this summary with the same time for every reading.
+    pub(crate) fn undated(&self) -> Self {
+        let mut hints = self.clone();
+        for collective in hints.collectives.values_mut() {
+            collective.read = collective.read.min(Duration::from_secs(1));
+        }
+        hints
+    }
+}
+
 /// The hints about one collective of a region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CollectiveHints {
@@ -32,8 +43,8 @@ pub struct CollectiveHints {
     pub complete: bool,
     /// The number of identities.
     pub identities: u64,
-    /// The time when the servers were last read, in whole seconds since 1970-01-01 UTC. Zero if
-    /// they were never read.
+    /// The time of the reading, in whole seconds since 1970-01-01 UTC. Zero if the servers were
+    /// never read. Later readings that find no change are not advertised.
     pub read: Duration,
     /// Agents that have a subscriber.
     pub agents: NameList,

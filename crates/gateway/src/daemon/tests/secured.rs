@@ -82,15 +82,16 @@ impl Secured {
         self.fabric.gateways.insert(gateway.to_owned(), daemon);
     }
 
-    /// Waits until gossip has carried the current record of each gateway to the others. An exchange
-    /// takes three messages.
-    async fn gossiped(&self) {
-        for gateway in self.endpoints.keys() {
-            let before = self.fabric.report(gateway).await.daemon.gossip.received;
-            self.until(gateway, "has gossiped", |report| {
-                report.daemon.gossip.received > before + 6
-            })
-            .await;
+    /// Waits until each gateway has the current topology of the others.
+    async fn agreed(&self) {
+        for (gateway, other) in [("eu-1", "us-1"), ("us-1", "eu-1")] {
+            let stamp = |report: &Report| {
+                let mut members = report.core.gateways.iter();
+                members.find(|member| member.gateway.as_str() == other)?.advert
+            };
+            let own = self.fabric.report(other).await;
+            let current = stamp(&own);
+            self.until(gateway, "has the advert", |report| stamp(report) >= current).await;
         }
     }
 
@@ -184,7 +185,7 @@ async fn links_survive_a_change_of_the_ca() {
             }
         }
         if step == 3 {
-            secured.gossiped().await;
+            secured.agreed().await;
         }
         for name in ["eu-1", "us-1"] {
             let report = secured.fabric.report(name).await;

@@ -53,6 +53,7 @@ impl Plan {
                 origin_key: None,
                 grouped_replies: true,
                 carriers: Default::default(),
+                presence: None,
                 adjacencies,
                 native: BTreeSet::new(),
             };

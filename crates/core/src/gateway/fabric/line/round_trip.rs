@@ -14,6 +14,10 @@ pub(crate) struct RoundTrip {
     handshake: Option<Duration>,
     /// The shortest round trip since the last review of the cost.
     least: Option<Duration>,
+    /// The number of round trips since that review.
+    samples: u32,
+    /// The number of round trips that a review needs, except for the first one.
+    pub(crate) samples_min: u32,
     /// The shortest round trip between the last two reviews.
     reviewed: Option<Duration>,
     /// The shortest round trip of the period before, and of the current one.
@@ -34,6 +38,7 @@ impl RoundTrip {
                 self.smoothed = Some(sample);
             }
         }
+        self.samples = self.samples.saturating_add(1);
         if self.floor_period_end <= now {
             self.floors = [self.floors[1], None];
             self.floor_period_end = now + FLOOR_PERIOD;
@@ -77,6 +82,10 @@ impl RoundTrip {
         if self.smoothed.is_none() {
             return self.handshake;
         }
+        if self.reviewed.is_some() && self.samples < self.samples_min {
+            return None;
+        }
+        self.samples = 0;
         self.reviewed = self.least.or(self.reviewed);
         self.least.take()
     }
@@ -106,6 +115,16 @@ mod tests {
         assert_eq!(review(&[80, 3000, 2000]), 0);
         assert_eq!(review(&[2080, 1880]), 1800);
         assert_eq!(review(&[2080, 80]), 0);
+    }
+
+    #[test]
+    fn a_review_waits_for_enough_round_trips() {
+        let mut trip = RoundTrip { samples_min: 3, ..RoundTrip::default() };
+        let reviews = [80, 500, 90, 400].map(|millis| {
+            trip.measure(Duration::from_millis(millis), Duration::ZERO);
+            trip.take_least().map(|least| least.as_millis())
+        });
+        assert_eq!(reviews, [Some(80), None, None, Some(90)]);
     }
 
     #[test]

@@ -1,0 +1,248 @@
+//! The gateways that are present: a chain of working links leads to them, and both ends advertise
+//! each of these links.
+//!
+//! Their adverts are held without refreshes, and they are the members that this gateway may dial.
+//! Routes cannot decide this, because adverts also cross links and regions that carry no frames.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    time::Duration,
+};
+
+use crate::{
+    AdvertDraft, AdvertKey, AdvertKind, Gateway, GatewayId, Incarnation, LinkId, Member, Presence,
+    SUSPECT_COST, gateway::fabric::peer::Peer,
+};
+
+/// Least time between two searches, because each visits all gateways. Routes do not wait for it.
+const SPACING: Duration = Duration::from_secs(1);
+/// Time for which a gateway stays a member after the links to it are gone. Members are dialled more
+/// often than lost gateways.
+const MEMBER_GRACE: Duration = Duration::from_secs(15);
+
+/// The result of the last search. Limit: one entry for each advert that is kept.
+#[derive(Debug, Default)]
+pub(crate) struct Presences {
+    /// The peer on the way to each gateway that is present.
+    next_hops: BTreeMap<GatewayId, GatewayId>,
+    /// Adverts that are outdated or no longer verify. The adverts of their gateways are not held.
+    doubted: BTreeSet<AdvertKey>,
+    /// True if a known gateway refreshes its adverts.
+    has_earlier_release: bool,
+    /// The database's number of changes at the last search; `None` if a search is needed anyway.
+    changes: Option<u64>,
+    not_before: Duration,
+    /// When the next gateway ceases to be a member.
+    grace_ends: Option<Duration>,
+    searches: u64,
+}
+
+impl Presences {
+    /// Ends the doubt about an advert that a valid one has replaced.
+    pub(crate) fn on_replaced(&mut self, draft: &AdvertDraft) {
+        if !self.doubted.is_empty() && self.doubted.remove(&draft.key()) {
+            self.changes = None;
+        }
+    }
+
+    fn doubt(&mut self, key: AdvertKey) {
+        if self.doubted.insert(key) {
+            self.changes = None;
+        }
+    }
+}
+
+impl Gateway {
+    /// Returns true if the fabric has a gateway that needs refreshed adverts and gossip.
+    #[must_use]
+    pub fn has_earlier_release(&self) -> bool {
+        self.config.contact.is_none() || self.fabric.presences.has_earlier_release
+    }
+
+    /// Returns the other gateways that advertise their addresses, and are present or recently were.
+    #[must_use]
+    pub fn advertised_members(&self) -> Vec<Member> {
+        let database = &self.fabric.database;
+        let current = database.topologies().filter(|(gateway, ..)| {
+            **gateway != self.me.gateway
+                && (database.holds(gateway) || self.grace_end(gateway).is_some())
+        });
+        let members = current.filter_map(|(gateway, region, topology)| {
+            let Presence { contact, reach, .. } = topology.presence.as_ref()?;
+            Some(Member {
+                gateway: gateway.clone(),
+                region: region.clone(),
+                incarnation: database.stamp(gateway, AdvertKind::Topology)?.incarnation,
+                endpoint: contact.endpoint.clone(),
+                reach: *reach,
+                state: topology.state,
+                version: contact.version.clone(),
+            })
+        });
+        members.collect()
+    }
+
+    /// Returns a number that grows whenever [`Self::advertised_members`] or
+    /// [`Self::has_earlier_release`] may have changed.
+    #[must_use]
+    pub const fn member_reviews(&self) -> u64 {
+        self.fabric.presences.searches
+    }
+
+    /// Returns the presence that this gateway advertises.
+    pub(crate) fn presence(&self) -> Option<Presence> {
+        let contact = self.config.contact.clone()?;
+        let is_bystander = self.is_bystander();
+        let unrouted =
+            self.peers.iter().filter(|(_, peer)| works(peer) && (peer.disabled || is_bystander));
+        let unrouted = unrouted.map(|(gateway, _)| gateway.clone()).collect();
+        Some(Presence { contact, reach: self.config.reach, unrouted })
+    }
+
+    /// Returns the first link on the way to a gateway that is present.
+    pub(crate) fn link_to_present(&self, gateway: &GatewayId) -> Option<LinkId> {
+        let peer = self.peers.get(self.fabric.presences.next_hops.get(gateway)?)?;
+        peer.link.as_ref().map(|link| link.id)
+    }
+
+    /// Handles an advert that is refused for its date. If it is newer than the known one, that one
+    /// is outdated.
+    pub(crate) fn on_refused(&mut self, draft: &AdvertDraft) {
+        let key = draft.key();
+        let known = self.stored_advert(&key).map(|known| &known.draft);
+        if known.is_some_and(|known| known.region == draft.region && known.stamp < draft.stamp) {
+            self.fabric.presences.doubt(key);
+        }
+    }
+
+    pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
+        for gateway in gateways {
+            self.fabric.presences.doubt(AdvertKey { gateway, kind: AdvertKind::Topology });
+        }
+    }
+
+    /// Gives refused adverts another chance, because trust or the clock has changed.
+    pub(crate) fn review_refusals(&mut self) {
+        self.fabric.presences.doubted.clear();
+        self.fabric.presences.changes = None;
+        self.recheck_agreement();
+    }
+
+    /// Returns when the next search is due.
+    pub(crate) fn presence_deadline(&self) -> Option<Duration> {
+        self.config.contact.as_ref()?;
+        let Presences { not_before, grace_ends, .. } = self.fabric.presences;
+        let due = if self.is_presence_stale() { Some(not_before) } else { grace_ends };
+        due.map(|due| due.max(not_before))
+    }
+
+    pub(crate) fn update_presence(&mut self) {
+        if self.presence_deadline().is_some_and(|due| due <= self.now.mono) {
+            self.review_presence();
+        }
+    }
+
+    /// Searches at once if adverts have changed, because a peer waits for the result.
+    pub(crate) fn hasten_presence(&mut self) {
+        if self.config.contact.is_some() && self.is_presence_stale() {
+            self.review_presence();
+        }
+    }
+
+    fn is_presence_stale(&self) -> bool {
+        self.fabric.presences.changes != Some(self.fabric.database.changes())
+    }
+
+    /// Finds the gateways that are present, and holds their adverts.
+    fn review_presence(&mut self) {
+        let mut doubted = std::mem::take(&mut self.fabric.presences.doubted);
+        doubted.retain(|key| self.stored_advert(key).is_some());
+        let next_hops = self.search();
+        let held = self.holdable(next_hops.keys(), &doubted);
+        for gateway in self.fabric.database.hold(held, self.now.mono) {
+            self.hints.store.release(&gateway, self.now.mono);
+        }
+        let database = &self.fabric.database;
+        let has_earlier_release = database.topologies().any(|(.., it)| it.presence.is_none());
+        if has_earlier_release && !self.has_earlier_release() {
+            self.fabric.adverts.task.wake();
+            self.hints.wake();
+        }
+        let absent = database.topologies().filter(|(gateway, ..)| !database.holds(gateway));
+        self.fabric.presences = Presences {
+            next_hops,
+            doubted,
+            has_earlier_release,
+            changes: Some(database.changes()),
+            not_before: self.now.mono + SPACING,
+            grace_ends: absent.filter_map(|(gateway, ..)| self.grace_end(gateway)).min(),
+            searches: self.fabric.presences.searches + 1,
+        };
+        self.send_all_owed();
+    }
+
+    /// Returns the gateways that are present, each with the peer on a shortest way to it.
+    fn search(&self) -> BTreeMap<GatewayId, GatewayId> {
+        let peers = self.peers.iter().filter(|(_, peer)| works(peer)).map(|(peer, _)| (peer, peer));
+        let mut frontier: VecDeque<(&GatewayId, &GatewayId)> = peers.collect();
+        let mut found: BTreeMap<_, _> = frontier.iter().copied().collect();
+        let known = self.fabric.database.topologies().map(|(gateway, ..)| gateway);
+        let mut missing: BTreeSet<&GatewayId> =
+            known.filter(|it| **it != self.me.gateway && !found.contains_key(it)).collect();
+        while !missing.is_empty()
+            && let Some((gateway, next_hop)) = frontier.pop_front()
+        {
+            for other in self.working_links(gateway) {
+                if missing.contains(other) && self.has_working_link(other, gateway) {
+                    missing.remove(other);
+                    found.insert(other, next_hop);
+                    frontier.push_back((other, next_hop));
+                }
+            }
+        }
+        found.into_iter().map(|(gateway, next_hop)| (gateway.clone(), next_hop.clone())).collect()
+    }
+
+    /// Returns the peers with which a gateway advertises a working link.
+    fn working_links(&self, gateway: &GatewayId) -> impl Iterator<Item = &GatewayId> {
+        self.fabric.database.topology(gateway).into_iter().flat_map(|(_, topology)| {
+            let unrouted = topology.presence.iter().flat_map(|presence| &presence.unrouted);
+            topology.working_adjacencies().map(|(peer, _)| peer).chain(unrouted)
+        })
+    }
+
+    /// Returns true if a gateway advertises a working link with this peer.
+    fn has_working_link(&self, gateway: &GatewayId, peer: &GatewayId) -> bool {
+        self.fabric.database.topology(gateway).is_some_and(|(_, topology)| {
+            topology.adjacencies.get(peer).is_some_and(|cost| *cost < SUSPECT_COST)
+                || topology.presence.as_ref().is_some_and(|it| it.unrouted.contains(peer))
+        })
+    }
+
+    /// Returns this gateway and the present ones whose adverts may be held, with their incarnations.
+    fn holdable<'a>(
+        &'a self,
+        present: impl Iterator<Item = &'a GatewayId>,
+        doubted: &BTreeSet<AdvertKey>,
+    ) -> BTreeMap<GatewayId, Incarnation> {
+        let database = &self.fabric.database;
+        let doubted: BTreeSet<&GatewayId> = doubted.iter().map(|key| &key.gateway).collect();
+        let all = present.filter(|gateway| !doubted.contains(gateway)).chain([&self.me.gateway]);
+        let held = all.filter_map(|gateway| {
+            database.topology(gateway)?.1.presence.as_ref()?;
+            Some((gateway.clone(), database.stamp(gateway, AdvertKind::Topology)?.incarnation))
+        });
+        held.collect()
+    }
+
+    /// Returns until when a gateway that is not present stays a member, or `None` if that is over.
+    fn grace_end(&self, gateway: &GatewayId) -> Option<Duration> {
+        let end = self.fabric.database.refreshed(gateway, AdvertKind::Topology)? + MEMBER_GRACE;
+        (end > self.now.mono).then_some(end)
+    }
+}
+
+/// Returns true if adverts pass between this gateway and a peer.
+fn works(peer: &Peer) -> bool {
+    peer.is_adjacent() && !peer.is_suspect()
+}
