@@ -33,7 +33,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "MEMB-012",
         title: "Every region has two gateways",
         meaning: "Only one gateway of a region works. The region is cut off while that gateway \
-                  restarts, and no other takes over when it fails.",
+                  restarts, and no other takes over when it fails. Spokes that have only one \
+                  gateway do not count.",
         next: Advice::hint("start a second gateway in that region"),
         test: Test::Running(single),
     },
@@ -134,14 +135,25 @@ pub(super) fn with_working(evidence: &Evidence, gateways: u64) -> BTreeSet<&str>
 }
 
 fn single(evidence: &Evidence) -> Outcome {
-    let findings = with_working(evidence, 1)
-        .into_iter()
+    let mut spokes: BTreeMap<&str, u64> = BTreeMap::new();
+    for member in evidence.members().values().filter(|member| evidence.is_spoke(&member.region)) {
+        *spokes.entry(member.region.as_str()).or_default() += 1;
+    }
+    // One gateway is usual at a small site. A warning for each would hide those that matter.
+    let (small, single): (Vec<&str>, Vec<&str>) =
+        with_working(evidence, 1).into_iter().partition(|region| spokes.get(region) == Some(&1));
+    let findings = single
+        .iter()
         .map(|region| Finding::warning(format!("region {region} has a single working gateway")));
     let none = with_working(evidence, 0);
-    let some = evidence.region_names().len() - none.len();
+    let some = evidence.region_names().len() - none.len() - small.len();
+    let mut good = human::count(some as u64, "region");
+    if !small.is_empty() {
+        good += &format!(", besides {} with one", human::count(small.len() as u64, "spoke"));
+    }
     let none =
         coverage::regions(none).map(|names| format!("no gateway works in {names}: see MEMB-013"));
-    Outcome::of(findings, human::count(some as u64, "region")).lacking(none).independent()
+    Outcome::of(findings, good).lacking(none).independent()
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {

@@ -10,7 +10,7 @@ use super::{Advice, Answer, Finding, State, facts::Pair, order};
 use crate::output::{
     human, render,
     screen::Screen,
-    summary::{Detail, shorten_lists},
+    summary::Detail,
     table::{Cell, Column, Table, Tone},
 };
 
@@ -106,10 +106,7 @@ impl Checked {
             };
             for finding in all.iter().take(listed) {
                 let (state, next) = (state_of(finding.severity).label(), next_of(answer, finding));
-                let found = match self.detail {
-                    Detail::Whole => finding.text.clone(),
-                    Detail::Summary => shorten_lists(&finding.text),
-                };
+                let found = self.detail.text(&finding.text);
                 let line = Cell::from(format!("{code} {state}: {found} -> {next}"));
                 text += &format!("{}\n", line.text);
             }

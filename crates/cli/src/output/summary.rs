@@ -25,6 +25,14 @@ impl Detail {
     pub const fn of(regions: usize) -> Self {
         if regions > REGIONS_MAX { Self::Summary } else { Self::Whole }
     }
+
+    /// Returns a text, in a summary with its long lists shortened.
+    pub(crate) fn text(self, text: &str) -> String {
+        match self {
+            Self::Whole => text.to_owned(),
+            Self::Summary => shorten_lists(text),
+        }
+    }
 }
 
 /// Returns the first names and the number of the others, or `None` if there are none.

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The most gateways with the same fault that have a row each in a summary.
-const ALIKE_MAX: usize = 3;
+const ALIKE_MAX: usize = 10;
 /// The position of the verdict in a gateway's row.
 const VERDICT: usize = 7;
 

@@ -1,9 +1,11 @@
 //! The commands in a large fabric: what is healthy is counted, and what is not is listed.
 
+mod console;
 mod fabric;
 
 use std::{collections::BTreeSet, process::Command};
 
+use antiphon_admin::Report;
 use antiphon_cli::{
     check::{self, Evidence},
     drawing::{self, Topology},
@@ -20,8 +22,7 @@ const SCREEN: usize = 24;
 /// Returns a function that runs a command on an archive of the fabric, on 80 columns, and returns
 /// its standard output.
 fn commands(star: &Star) -> impl Fn(&str) -> String + use<> {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&file, serde_json::to_vec(&star.archive()).unwrap()).unwrap();
+    let file = star.file();
     move |line| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
         command.args(line.split(' ')).arg("--archive").arg(file.path());
@@ -57,6 +58,17 @@ fn check_reports_the_same_sites_if_they_are_no_spokes() {
     let found = findings(&evidence);
     let codes: BTreeSet<&str> = found.iter().filter_map(|text| text.split(' ').next()).collect();
     assert!(codes.is_superset(&["MEMB-008", "MEMB-014", "POLI-011"].into()), "{found:?}");
+}
+
+#[test]
+fn check_accepts_one_gateway_at_a_spoke_but_not_at_the_hub() {
+    let mut evidence = Star::new(2, 0).evidence();
+    for Report { core, .. } in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+        core.gateways.retain(|member| member.gateway.as_str().ends_with("-1"));
+    }
+    let mut found = findings(&evidence);
+    found.retain(|text| text.starts_with("MEMB-012"));
+    assert_eq!(found, ["MEMB-012 region hub has a single working gateway"]);
 }
 
 #[test]

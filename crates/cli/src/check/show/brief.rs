@@ -1,79 +1,88 @@
 //! The results for a large fabric, on one screen.
 
-use antiphon_admin::Severity;
+use std::collections::BTreeMap;
 
 use super::{Checked, cell, columns, next_of, state_of};
 use crate::{
-    check::Answer,
+    check::{Answer, Finding, State},
     output::{
-        render,
+        human, render,
         screen::Screen,
-        summary::{names, shorten_lists},
+        summary::shorten_lists,
         table::{Cell, Table},
     },
 };
 
 /// The lines of a small terminal, without that of the prompt.
 const LINES_MAX: usize = 23;
-/// The most findings of one check.
+/// The most findings of one check that are listed. Of more, the first is shown as an example.
 const FINDINGS_MAX: usize = 10;
-/// The findings that are shown as examples of a check with more than that.
-const EXAMPLES: usize = 2;
-/// The most lines of one finding.
-const FINDING_LINES_MAX: usize = 3;
 
 /// The amount that is shown of each check that found a fault.
 #[derive(Clone, Copy, Debug)]
-enum Share {
-    /// This number of findings, and the advice.
-    Findings(usize),
-    /// The first finding, cut to this number of lines.
-    Lines(usize),
+struct Share {
+    findings: usize,
+    /// The lines after which a row is cut off.
+    lines: usize,
+    has_advice: bool,
 }
+
+/// The shares that are tried, from the largest to the smallest.
+const SHARES: [Share; 6] = [
+    Share { findings: FINDINGS_MAX, lines: 4, has_advice: true },
+    Share { findings: 3, lines: 3, has_advice: true },
+    Share { findings: FINDINGS_MAX, lines: 2, has_advice: false },
+    Share { findings: 3, lines: 2, has_advice: false },
+    Share { findings: 1, lines: 2, has_advice: false },
+    Share { findings: 1, lines: 1, has_advice: false },
+];
 
 /// Returns as much of each fault as fits, and the number of the other checks. Every check that
 /// found a fault has a line, even if the screen is then too small.
 pub(super) fn table(checked: &Checked, screen: Screen) -> String {
-    let faults = checked.faults();
-    let unknown = checked.answers.iter().filter(|answer| answer.outcome.gap().is_some());
-    let unknown = names(unknown.map(|answer| answer.check.code));
-    let unknown = unknown.map(|codes| format!("incomplete: {codes}\n")).unwrap_or_default();
-    let end = format!("{unknown}{}-o wide lists everything\n", checked.summary());
-    if faults.is_empty() {
-        return end;
-    }
-    let draw = |share| {
-        let lines = match share {
-            Share::Findings(_) => FINDING_LINES_MAX,
-            Share::Lines(lines) => lines,
-        };
-        let mut table = Table::new(columns()).cut_after(lines);
+    let (faults, summary) = (checked.faults(), checked.summary());
+    let mut text = String::new();
+    for share in SHARES {
+        let mut table = Table::new(columns()).cut_after(share.lines);
         table.rows = faults.iter().flat_map(|answer| rows(answer, share)).collect();
-        format!("{}\n{end}", render::table(&table, screen))
-    };
-    let shares = (1..=FINDINGS_MAX).rev().map(Share::Findings).chain([Share::Lines(2)]);
-    let fitting = shares.map(&draw).find(|text| text.lines().count() <= LINES_MAX);
-    fitting.unwrap_or_else(|| draw(Share::Lines(1)))
+        table.rows.extend(unknown(checked));
+        let drawn = if table.rows.is_empty() {
+            String::new()
+        } else {
+            render::table(&table, screen) + "\n"
+        };
+        text = format!("{drawn}{summary}-o wide lists everything, --explain CODE has advice\n");
+        if text.lines().count() <= LINES_MAX {
+            break;
+        }
+    }
+    text
 }
 
 fn rows(answer: &Answer, share: Share) -> Vec<Vec<Cell>> {
     let all = &answer.outcome.findings;
-    let Some(first) = all.first() else { return Vec::new() };
-    let row = |severity: Severity, text: &str| -> Vec<Cell> {
-        vec![answer.check.code.into(), cell(state_of(severity)), shorten_lists(text).into()]
+    let listed = if all.len() > FINDINGS_MAX { 1 } else { share.findings };
+    let row = |(index, finding): (usize, &Finding)| -> Vec<Cell> {
+        // The number comes first, because the end of the row may be cut off.
+        let number = (all.len() > listed).then(|| format!("({} of {}) ", index + 1, all.len()));
+        let text = number.unwrap_or_default() + &shorten_lists(&finding.text);
+        vec![answer.check.code.into(), cell(state_of(finding.severity)), text.into()]
     };
-    let Share::Findings(most) = share else {
-        // The number comes first, because the end of the line may be cut off.
-        let count = if all.len() > 1 { format!("(1 of {}) ", all.len()) } else { String::new() };
-        return vec![row(first.severity, &format!("{count}{}", first.text))];
-    };
-    let note = |text: String| -> Vec<Cell> { vec!["".into(), "".into(), text.into()] };
-    let listed = if all.len() > FINDINGS_MAX { most.min(EXAMPLES) } else { most };
-    let mut rows: Vec<_> =
-        all.iter().take(listed).map(|finding| row(finding.severity, &finding.text)).collect();
-    if all.len() > listed {
-        rows.push(note(format!("and {} more of this kind", all.len() - listed)));
+    let advice = all.first().filter(|_| share.has_advice).map(|first| next_of(answer, first));
+    let advice = advice.map(|next| vec!["".into(), "".into(), format!("-> {next}").into()]);
+    all.iter().take(listed).enumerate().map(row).chain(advice).collect()
+}
+
+/// Returns one row for all checks that could not look at everything, with the most frequent reason.
+fn unknown(checked: &Checked) -> Option<Vec<Cell>> {
+    let mut reasons: BTreeMap<&str, u64> = BTreeMap::new();
+    let unknown = checked.answers.iter().filter(|answer| answer.outcome.findings.is_empty());
+    for reason in unknown.filter_map(|answer| answer.outcome.gap()) {
+        *reasons.entry(reason).or_default() += 1;
     }
-    rows.push(note(format!("-> {}", next_of(answer, first))));
-    rows
+    let (reason, most) = reasons.iter().max_by_key(|(_, checks)| **checks)?;
+    let all: u64 = reasons.values().sum();
+    let text =
+        if *most == all { (*reason).to_owned() } else { format!("{most} of them: {reason}") };
+    Some(vec![human::count(all, "check").into(), cell(State::Unknown), text.into()])
 }

@@ -18,10 +18,7 @@ use crate::{
         url::PageUrl,
     },
     drawing::Mark,
-    output::{
-        CommandLine, human,
-        summary::{Detail, shorten_lists},
-    },
+    output::{CommandLine, human, summary::Detail},
     resource::{halts, observe},
 };
 
@@ -29,6 +26,8 @@ use crate::{
 const FRESH: Duration = Duration::from_secs(10);
 /// Most findings that are listed for one check. `antiphon check -o wide` lists all.
 const SHOWN_MAX: usize = 12;
+/// The findings that are listed if a check has more than that in a large fabric.
+const EXAMPLES: usize = 2;
 
 pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     let this = Arc::clone(poller);
@@ -51,10 +50,6 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
 
 fn answers(commands: &Commands, checked: &Checked) -> Markup {
     let wrong = checked.faults();
-    let text = |text: &str| match checked.detail {
-        Detail::Whole => text.to_owned(),
-        Detail::Summary => shorten_lists(text),
-    };
     let count = |state| checked.count(state);
     let some = |state, word: &str| human::count(count(state), word);
     html! {
@@ -64,11 +59,11 @@ fn answers(commands: &Commands, checked: &Checked) -> Markup {
                 (count(State::Unknown) - checked.skipped()) " unknown, at " (human::moment(checked.at).get(11..19).unwrap_or_default()) " UTC"
             } }
             @if wrong.is_empty() { p class="fine" { (mark(Mark::Good)) "No problems found." } }
-            @for answer in wrong { (finding(commands, answer, text)) }
+            @for answer in wrong { (finding(commands, answer, checked.detail)) }
             details {
                 summary { "All " (checked.answers.len()) " checks" }
                 ul class="findings" { @for answer in &checked.answers {
-                    li { (state(answer.outcome.state())) div { b { (answer.check.code) } " " (answer.check.title) ": " (text(&answer.outcome.line())) } }
+                    li { (state(answer.outcome.state())) div { b { (answer.check.code) } " " (answer.check.title) ": " (checked.detail.text(&answer.outcome.line())) } }
                 } }
             }
             @if commands.reach_nodes() {
@@ -90,9 +85,11 @@ fn state(state: State) -> Markup {
 
 /// Returns the findings of a check, with the advice for each. The first finding is the heading,
 /// because the title of a check describes the good state.
-fn finding(commands: &Commands, answer: &Answer, text: impl Fn(&str) -> String) -> Markup {
+fn finding(commands: &Commands, answer: &Answer, detail: Detail) -> Markup {
     let all = &answer.outcome.findings;
-    let shown = || all.iter().take(SHOWN_MAX);
+    let is_common = detail == Detail::Summary && all.len() > SHOWN_MAX;
+    let most = if is_common { EXAMPLES } else { SHOWN_MAX };
+    let shown = || all.iter().take(most);
     let following = shown().skip(1).map(|finding| Some(next_of(answer, finding))).chain([None]);
     let is_mixed = all
         .iter()
@@ -101,15 +98,15 @@ fn finding(commands: &Commands, answer: &Answer, text: impl Fn(&str) -> String) 
         article class="check" {
             @for (index, (finding, after)) in shown().zip(following).enumerate() {
                 @if index == 0 {
-                    h3 { (mark(mark_of(finding.severity))) span { (text(&finding.text)) } small { "expected: " (answer.check.title) " (" (answer.check.code) ")" } }
+                    h3 { (mark(mark_of(finding.severity))) span { (detail.text(&finding.text)) } small { "expected: " (answer.check.title) " (" (answer.check.code) ")" } }
                 } @else {
-                    p { @if is_mixed { (mark(mark_of(finding.severity))) " " } (text(&finding.text)) }
+                    p { @if is_mixed { (mark(mark_of(finding.severity))) " " } (detail.text(&finding.text)) }
                 }
                 // Advice for several findings is shown once, below them.
                 @let next = next_of(answer, finding);
                 @if after != Some(next) { (advice(commands, next)) }
             }
-            @if all.len() > SHOWN_MAX { p class="none" { "and " (all.len() - SHOWN_MAX) " more of this kind" } }
+            @if all.len() > most { p class="none" { "and " (all.len() - most) " more of this kind" } }
         }
     }
 }

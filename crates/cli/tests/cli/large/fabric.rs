@@ -127,6 +127,13 @@ impl Star {
         Archive::new("hub-1".parse().unwrap(), reports, silent)
     }
 
+    /// Returns the archive as a file.
+    pub(crate) fn file(&self) -> tempfile::NamedTempFile {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, serde_json::to_vec(&self.archive()).unwrap()).unwrap();
+        file
+    }
+
     pub(crate) fn view(&self) -> View {
         View::of_all(self.archive())
     }
