@@ -12,7 +12,8 @@ use antiphon_proto::{
     SingleConnection,
     admin_v1::{
         ApplyPolicyRequest, AskRequest, DrainRequest, ExplainRequest, LogRequest, OrderRequest,
-        RequestsRequest, SnapshotRequest, UndrainRequest, admin_client::AdminClient,
+        RequestsRequest, SnapshotRequest, SubmitRegionsRequest, UndrainRequest,
+        admin_client::AdminClient,
     },
 };
 use http::Uri;
@@ -29,6 +30,7 @@ use tonic::{Code, Status};
 use crate::{
     Answer, PolicyOutcome, Purpose, Question, Report,
     earlier::{RELEASE, with_release},
+    regions::{ListFile, Submitted},
 };
 
 /// HTTP/2 requests must have an origin, but the gateway ignores it.
@@ -244,6 +246,24 @@ impl Client {
             false => declined(status),
         };
         let reply = self.client.order(OrderRequest { json }).await.map_err(refused)?;
+        Ok(serde_json::from_slice(&reply.into_inner().json)?)
+    }
+
+    /// Adds entries to this gateway's list of regions, from where they reach all others, or only
+    /// tries them. `who` is for the gateway's log.
+    ///
+    /// # Errors
+    /// Returns [`AdminError::InvalidRequest`] if an entry is invalid, and another error if the
+    /// connection is lost or the gateway's release has no list.
+    pub async fn submit_regions(
+        &mut self,
+        file: &ListFile,
+        purpose: Purpose,
+        who: String,
+    ) -> Result<Submitted, AdminError> {
+        let dry_run = purpose == Purpose::Try;
+        let request = SubmitRegionsRequest { text: file.to_text(), dry_run, who };
+        let reply = self.client.submit_regions(request).await.map_err(invalid_or_refused)?;
         Ok(serde_json::from_slice(&reply.into_inner().json)?)
     }
 

@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::{find::usable_gateways, line::LineFault};
-use crate::{CaInUse, UnappliedConfig, Use};
+use crate::{CaInUse, ListFault, UnappliedConfig, Use};
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,6 +54,8 @@ pub enum Fault<'a> {
     PolicyNotApplied(&'a str),
     /// Halts and other orders cannot be stored for the next start, for this reason.
     OrdersNotStored(&'a str),
+    /// The list of regions needs attention.
+    List(ListFault<'a>),
     /// The audit log cannot be written. Its lines wait in memory for a while.
     NotAudited { lasted: Duration, reason: &'a str },
     /// This number of names is used by several nodes of the gateway's region.
@@ -96,6 +98,7 @@ impl Fault<'_> {
         "certificate-not-renewed",
         "audit-log-not-written",
         "audit-log-full",
+        "region-list",
     ];
 
     /// Returns its label in the metric `antiphon_alarms`, or `None` if it has a metric of its own.
@@ -106,6 +109,7 @@ impl Fault<'_> {
             Self::NotRenewed { .. } => Some("certificate-not-renewed"),
             Self::NotAudited { .. } => Some("audit-log-not-written"),
             Self::AuditDisplaced(_) => Some("audit-log-full"),
+            Self::List(_) => Some("region-list"),
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NotActive(_)
@@ -140,6 +144,7 @@ impl Fault<'_> {
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NoRoute(_)
+            | Self::List(ListFault::Excluded(_) | ListFault::OwnRejection(_))
             | Self::Alarm(
                 Alarm::NativelyJoined { .. }
                 | Alarm::TwoClusters { .. }
@@ -162,6 +167,7 @@ impl Fault<'_> {
             | Self::ConfigNotApplied { .. }
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
+            | Self::List(_)
             | Self::NotAudited { .. }
             | Self::DuplicateNodes(_)
             | Self::AuditDisplaced(_)

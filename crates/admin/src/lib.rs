@@ -5,6 +5,7 @@
 //! - [`audit`] and [`nodes`]: the audit log and the list of nodes, as gateways send them.
 //! - [`servers`]: the servers of a region's broker.
 //! - [`earlier`]: replies for commands of 0.1.0.
+//! - [`regions`]: the signed list of regions: signatures and files.
 //! - [`Client`]: a connection to a gateway's admin service.
 
 mod answer;
@@ -13,6 +14,7 @@ mod client;
 pub mod earlier;
 mod fault;
 pub mod nodes;
+pub mod regions;
 mod reload;
 mod report;
 mod rights;

@@ -7,6 +7,7 @@ mod certificates;
 mod files;
 mod links;
 mod policy;
+mod regions;
 mod settings;
 mod troubles;
 mod trust;
@@ -17,8 +18,8 @@ use antiphon_core::{Alarm, RegionId, RegionPaths, Snapshot};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    authorities::*, certificates::*, files::*, links::*, policy::*, settings::*, troubles::*,
-    trust::*,
+    authorities::*, certificates::*, files::*, links::*, policy::*, regions::*, settings::*,
+    troubles::*, trust::*,
 };
 use crate::nodes::NodeCounts;
 
@@ -112,6 +113,9 @@ pub struct Daemon {
     /// The number of nodes in the region; `None`: no gateway of the region has read them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nodes: Option<NodeCounts>,
+    /// The list of regions; `None`: the gateway uses none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub regions: Option<RegionsFacts>,
 }
 
 /// Counters of the broker connection.

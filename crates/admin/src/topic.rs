@@ -18,6 +18,7 @@ use crate::{
     Answer, ReloadOutcome, ReloadQuery, Reply, Report, Right,
     audit::{AuditPage, AuditQuery},
     nodes::{NodesQuery, NodesView},
+    regions::{RegionsQuery, RegionsView},
     servers::{ServerFacts, ServersQuery},
 };
 
@@ -51,6 +52,10 @@ table::topics! {
     /// The servers of the region's broker.
     Servers(ServersQuery) -> Answer<Vec<ServerFacts>> {
         name: "servers", right: Read, audience: Report, paged: false
+    }
+    /// The signed list of regions.
+    Regions(RegionsQuery) -> Answer<RegionsView> {
+        name: "regions", right: Read, audience: Fabric, paged: false
     }
     /// A reload of the gateway's own files.
     Reload(ReloadQuery) -> ReloadOutcome {

@@ -24,6 +24,7 @@ mod identity;
 mod joined;
 pub mod junit;
 mod links;
+mod list;
 mod losses;
 mod membership;
 mod monitors;
@@ -98,7 +99,7 @@ pub struct Category {
 pub const CATEGORIES: &[Category] = &[
     Category {
         name: "identity",
-        checks: &[identity::CHECKS, revocation::CHECKS, shared_roots::CHECKS],
+        checks: &[identity::CHECKS, revocation::CHECKS, shared_roots::CHECKS, list::CHECKS],
     },
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },
     Category { name: "links", checks: &[links::CHECKS, addresses::CHECKS] },

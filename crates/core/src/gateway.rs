@@ -83,7 +83,7 @@ impl Gateway {
             fabric: Fabric::new(&config),
             hints: Hinting::new(&config, now.mono),
             traffic: Traffic::new(&config),
-            rules: Rules::new(config.region.clone(), now),
+            rules: Rules::new(&config, now),
             alarms: Alarms::default(),
             drain: None,
             questions: Questions::default(),
@@ -177,6 +177,11 @@ impl Gateway {
                 }
             }
             Event::Unverified { gateways } => self.on_unverified(gateways),
+            Event::Listed { entries, source } => self.on_entries_given(entries, source),
+            Event::TrustChanged { is_revoked, vouch_for } => {
+                self.rules.membership.vouch_for = vouch_for;
+                self.on_trust_changed(is_revoked);
+            }
             Event::Ask { ticket, to, topic, body, timeout } => {
                 self.on_ask(Ask { ticket, to, topic, body, timeout });
             }

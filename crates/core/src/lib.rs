@@ -84,6 +84,7 @@ pub use model::question::{
     Answer, AnswerPart, AskFailure, PART_BYTES_MAX, PARTS_MAX, QUESTION_BYTES_MAX, Question,
     QuestionKey, TOPIC_BYTES_MAX,
 };
+pub use model::regions;
 pub use model::route::{LINK_COST_MAX, Route, SUSPECT_COST};
 pub use model::snapshot::{
     AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView, LineView,

@@ -27,6 +27,7 @@ pub mod policy;
 pub(crate) mod priority;
 pub(crate) mod probe;
 pub(crate) mod question;
+pub mod regions;
 pub(crate) mod return_address;
 pub(crate) mod route;
 pub(crate) mod snapshot;

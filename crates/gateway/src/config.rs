@@ -12,6 +12,7 @@ mod identity;
 mod link;
 mod policy;
 mod proxy;
+mod regions;
 mod reloadable;
 mod resolve;
 mod selectors;

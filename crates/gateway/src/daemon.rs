@@ -11,9 +11,10 @@ use tokio::{
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use self::builder::Builder;
+use self::builder::{Builder, Restored};
 use crate::{
     config::Config,
+    credentials::notary::Notary,
     environment::Environment,
     link::LinkHandle,
     operator::{
@@ -21,7 +22,10 @@ use crate::{
         http::{self, HttpError},
         policies::Policies,
     },
-    shell::{OrderStorage, OrdersFile, OrdersFileError, Reloads, ShellError, ShellHandle},
+    shell::{
+        OrderStorage, OrdersFile, OrdersFileError, Regions, RegionsFileError, Reloads, ShellError,
+        ShellHandle,
+    },
 };
 
 /// Time limit for closing connections after the gateway has left the fabric.
@@ -54,6 +58,9 @@ pub enum StartError {
     /// The stored orders of operators cannot be read.
     #[error(transparent)]
     Orders(#[from] OrdersFileError),
+    /// The stored list of regions cannot be read.
+    #[error(transparent)]
+    Regions(#[from] RegionsFileError),
     /// The admin service cannot listen.
     #[error(transparent)]
     Admin(#[from] AdminListenError),
@@ -104,14 +111,19 @@ impl Daemon {
         }
         let file = environment.state.as_deref().map(|folder| OrdersFile::new(folder, &config));
         let (orders, storing) = OrderStorage::open(file)?;
+        let (regions, storing_regions) = Regions::open(environment.state.as_deref(), &config)?;
         let admin = AdminListener::open(&config.admin, &environment.certificates).await?;
         let http = match config.http {
             Some(address) => Some(http::bind(address).await?),
             None => None,
         };
-        let mut builder = Builder::new(config, environment.clock, loaded, names);
+        // The list counts from the first handshake on.
+        let credentials = regions.trust.apply(&loaded.credentials);
+        let notary = Notary::new(config.fabric.clone(), names, credentials);
+        let mut builder = Builder::new(config, environment.clock, loaded, notary);
         builder.spawn_for_shell("orders", storing);
-        Ok(builder.build(environment, orders, admin, http))
+        builder.spawn_for_shell("regions", storing_regions);
+        Ok(builder.build(environment, Restored { orders, regions }, admin, http))
     }
 
     /// Returns the handle that queries and drains the gateway.

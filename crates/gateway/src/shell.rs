@@ -22,10 +22,12 @@ mod policy;
 mod query;
 mod rates;
 mod reach;
+mod regions;
 mod reload;
 mod report;
 mod slot;
 mod statements;
+mod stored;
 mod trust;
 mod verifiers;
 
@@ -77,6 +79,8 @@ pub(crate) use orders::{OrderStorage, OrdersFile};
 pub(crate) use policy::PolicyOrder;
 pub(crate) use query::{EncodedQuestion, Query};
 pub use query::{ShellGone, ShellHandle};
+pub(crate) use regions::Regions;
+pub use regions::RegionsFileError;
 pub use reload::Reloads;
 pub(crate) use reload::{NewConfig, ReloadOrder, Reloadable};
 pub(crate) use slot::TaskSlot;
@@ -128,6 +132,7 @@ pub(crate) struct Shell {
     pub(crate) orders: OrderStorage,
     /// The regions to expect at the next start; `None` without a folder for state.
     pub(crate) regions: Option<ExpectedFile>,
+    pub(crate) list: Regions,
     pub(crate) trust_users: TrustUsers,
     pub(crate) reloadable: Reloadable,
     pub(crate) state: State,
@@ -168,6 +173,7 @@ impl Shell {
         self.update_trust(&self.notary.credentials());
         self.publish_member();
         self.policy_at_start();
+        self.restore_list();
         self.restore_orders();
         self.restore_regions();
         self.drive(Event::Tick);
@@ -176,6 +182,7 @@ impl Shell {
             let input = self.inputs.next(deadline).await;
             self.handle(input)?;
             self.handle_queued();
+            self.follow_list();
         }
         self.close_links().await;
         self.close_broker().await;
@@ -255,12 +262,17 @@ impl Shell {
     /// Passes an event to the state machine, carries out the actions, and handles the events that
     /// these cause.
     fn drive(&mut self, event: Event) {
+        let actions = self.turn(event);
+        self.perform_all(actions);
+    }
+
+    /// Carries out actions, and handles the events that these cause.
+    fn perform_all(&mut self, mut actions: Vec<Action>) {
         let mut following = VecDeque::new();
-        let mut next = Some(event);
-        while let Some(event) = next {
-            let actions = self.turn(event);
+        loop {
             following.extend(actions.into_iter().filter_map(|action| self.perform(action)));
-            next = following.pop_front();
+            let Some(event) = following.pop_front() else { break };
+            actions = self.turn(event);
         }
         self.state.reach.update(&self.core);
         self.orders.follow(&self.core);
@@ -332,6 +344,8 @@ impl Shell {
             Action::Alarm { alarm, raised } => report::log_alarm(&alarm, raised),
             Action::Audit(entry) => self.audit.request(entry),
             Action::AuditOrder(view) => self.audit.followed(*view),
+            Action::ListChanged { regions } => self.on_list_changed(&regions),
+            Action::EntryRefused { from, refusal } => self.on_entry_refused(&from, &refusal),
             Action::Ready { ready } => {
                 tracing::info!(ready, "readiness changed");
                 self.audit.listens(ready);

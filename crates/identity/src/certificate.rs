@@ -28,7 +28,8 @@ impl Fingerprint {
     }
 
     /// Returns the fingerprint of several parts, concatenated.
-    pub(crate) fn of_parts(parts: &[&[u8]]) -> Self {
+    #[must_use]
+    pub fn of_parts(parts: &[&[u8]]) -> Self {
         let mut context = ring::digest::Context::new(&ring::digest::SHA256);
         parts.iter().for_each(|part| context.update(part));
         let mut bytes = [0; 32];
@@ -40,6 +41,12 @@ impl Fingerprint {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8; 32] {
         &self.0
+    }
+}
+
+impl From<[u8; 32]> for Fingerprint {
+    fn from(digest: [u8; 32]) -> Self {
+        Self(digest)
     }
 }
 

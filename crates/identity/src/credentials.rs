@@ -222,6 +222,12 @@ impl Credentials {
         &self.trust
     }
 
+    /// Returns the same certificate and key with other trust.
+    #[must_use]
+    pub fn with_trust(&self, trust: TrustBundle) -> Self {
+        Self { trust: Arc::new(trust), ..self.clone() }
+    }
+
     /// Returns the CA of the bundle that issued the certificate, or `None` if another one did.
     #[must_use]
     pub fn issuer(&self, now: UnixTime) -> Option<Authority<'_>> {

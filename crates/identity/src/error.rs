@@ -55,6 +55,12 @@ pub enum IdentityError {
     /// The CA has revoked the certificate, or that of an intermediate CA.
     #[error("certificate is revoked")]
     Revoked,
+    /// The region is removed from the list of regions, or the configuration refuses it.
+    #[error("region {region} is removed or refused")]
+    Removed {
+        /// The region that the certificate identifies.
+        region: String,
+    },
     /// The extended key usage does not include this purpose.
     #[error("certificate does not permit {wanted}")]
     WrongUsage {
@@ -128,6 +134,9 @@ pub enum IdentityError {
 }
 
 impl IdentityError {
+    /// The [`kind`](Self::kind) of [`Self::Removed`].
+    pub const REMOVED: &str = "removed";
+
     /// Returns a stable label: lower-case words joined by `-`.
     #[must_use]
     pub fn kind(&self) -> &'static str {
@@ -138,6 +147,7 @@ impl IdentityError {
             Self::NotYetValid { .. } => "not-yet-valid",
             Self::Untrusted { .. } => "untrusted",
             Self::Revoked => "revoked",
+            Self::Removed { .. } => Self::REMOVED,
             Self::WrongUsage { .. } => "wrong-usage",
             Self::WrongHost { .. } => "wrong-host",
             Self::WrongFabric { .. } => "wrong-fabric",

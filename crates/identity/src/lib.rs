@@ -43,5 +43,8 @@ pub use rustls::pki_types::{CertificateDer, UnixTime};
 pub use statement::{
     Context, SignError, Signature, Signer, Statement, StatementVerifier, VerifyError,
 };
-pub use trust::{Authority, IssuingCa, OtherCas, Purpose, Revocation, TrustBundle, TrustError};
+pub use trust::{
+    Authority, Denied, IssuingCa, ListedCas, ListedRegion, OtherCas, Purpose, Revocation, Standing,
+    TrustBundle, TrustError, key_of,
+};
 pub use validity::Validity;

@@ -32,11 +32,16 @@ pub enum CommonName {
 /// 2. A DNS name that is configured for a region. Case is ignored, and wildcards never match. A
 ///    certificate with names of two regions is rejected.
 /// 3. The Common Name, if enabled, compared with the same configured names.
+///
+/// A configured name with `*` is a pattern. It counts only for certificates that a CA of its region
+/// has issued, so only [`TrustBundle::identify`](crate::TrustBundle::identify) applies it.
 #[derive(Clone, Debug)]
 pub struct Names {
     fabric: String,
     /// The region of each DNS name. The DNS names are in lower case.
     regions: BTreeMap<String, String>,
+    /// The names with `*`, each with its region.
+    patterns: Vec<(String, String)>,
     common_name: CommonName,
 }
 
@@ -84,11 +89,16 @@ impl Names {
             return Err(bad_name("fabric", fabric));
         }
         let mut by_dns_name = BTreeMap::<String, String>::new();
+        let mut patterns = Vec::new();
         for (region, dns_names) in regions {
             if !is_name(region) {
                 return Err(bad_name("region", region));
             }
             for dns_name in dns_names {
+                if dns_name.contains('*') {
+                    patterns.push((dns_name.clone(), region.clone()));
+                    continue;
+                }
                 let known = by_dns_name.insert(dns_name.to_ascii_lowercase(), region.clone());
                 if let Some(first) = known.filter(|first| first != region) {
                     let (dns_name, second) = (dns_name.clone(), region.clone());
@@ -96,7 +106,7 @@ impl Names {
                 }
             }
         }
-        Ok(Self { fabric: fabric.to_owned(), regions: by_dns_name, common_name })
+        Ok(Self { fabric: fabric.to_owned(), regions: by_dns_name, patterns, common_name })
     }
 
     /// Returns the name of the fabric.
@@ -115,19 +125,6 @@ impl Names {
         self.identify_leaf(&Leaf::parse(leaf)?)
     }
 
-    /// Returns the identity of the peer after a finished handshake. `chain` is the result of
-    /// `rustls::CommonState::peer_certificates`.
-    ///
-    /// # Errors
-    /// Returns the errors of [`identify`](Self::identify), and [`IdentityError::NoCertificate`].
-    pub fn peer_identity(
-        &self,
-        chain: Option<&[CertificateDer<'_>]>,
-    ) -> Result<PeerIdentity, IdentityError> {
-        let leaf = chain.and_then(<[_]>::first).ok_or(IdentityError::NoCertificate)?;
-        self.identify(leaf)
-    }
-
     /// Returns the identity in a certificate that is already parsed; see
     /// [`identify`](Self::identify).
     ///
@@ -137,18 +134,31 @@ impl Names {
         if let Some(identity) = self.by_uri(&leaf.uris)? {
             return Ok(identity);
         }
-        if let Some(identity) = self.by_dns_name(&leaf.dns_names)? {
-            return Ok(identity);
+        for hosts in self.hosts_of(leaf) {
+            if let Some(identity) = self.by_dns_name(hosts)? {
+                return Ok(identity);
+            }
         }
-        if self.common_name == CommonName::LastResort
-            && let Some(identity) = self.by_dns_name(&leaf.common_names)?
-        {
-            return Ok(identity);
-        }
-        Err(IdentityError::UnknownRegion { presented: presented(leaf) })
+        Err(unknown_region(leaf))
     }
 
-    fn by_uri(&self, uris: &[String]) -> Result<Option<PeerIdentity>, IdentityError> {
+    /// Returns the DNS names of a certificate, and then its Common Names if they count.
+    pub fn hosts_of<'a>(&self, leaf: &'a Leaf) -> impl Iterator<Item = &'a [String]> + use<'a> {
+        let common = (self.common_name == CommonName::LastResort).then_some(&*leaf.common_names);
+        std::iter::once(&*leaf.dns_names).chain(common)
+    }
+
+    /// Returns the region for which exactly this DNS name is configured.
+    pub(crate) fn region_of(&self, dns_name: &str) -> Option<&str> {
+        self.regions.get(&dns_name.to_ascii_lowercase()).map(String::as_str)
+    }
+
+    /// Returns each pattern with its region.
+    pub(crate) fn patterns(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.patterns.iter().map(|(pattern, region)| (pattern.as_str(), region.as_str()))
+    }
+
+    pub(crate) fn by_uri(&self, uris: &[String]) -> Result<Option<PeerIdentity>, IdentityError> {
         let mut ours = None;
         let mut foreign = None;
         for uri in uris.iter().filter(|uri| has_our_scheme(uri)) {
@@ -173,8 +183,8 @@ impl Names {
     fn by_dns_name(&self, dns_names: &[String]) -> Result<Option<PeerIdentity>, IdentityError> {
         let mut found = None;
         for name in dns_names {
-            if let Some(region) = self.regions.get(&name.to_ascii_lowercase()) {
-                let identity = PeerIdentity { region: region.clone(), gateway: None };
+            if let Some(region) = self.region_of(name) {
+                let identity = PeerIdentity { region: region.to_owned(), gateway: None };
                 keep_single(&mut found, identity)?;
             }
         }
@@ -187,6 +197,26 @@ impl Names {
 pub(crate) fn is_name(text: &str) -> bool {
     (1..=63).contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
+}
+
+/// Returns true if a DNS name of a certificate matches a name or a pattern, in which `*` matches any
+/// characters. Case is ignored, and a wildcard in the certificate never matches.
+pub(crate) fn matches(pattern: &str, dns_name: &str) -> bool {
+    if !pattern.contains('*') {
+        return pattern.eq_ignore_ascii_case(dns_name);
+    }
+    let (pattern, name) = (pattern.to_ascii_lowercase(), dns_name.to_ascii_lowercase());
+    let mut parts = pattern.split('*');
+    let (first, last) = (parts.next().unwrap_or_default(), parts.next_back().unwrap_or_default());
+    let middle = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
+    let rest = middle.and_then(|middle| {
+        parts.try_fold(middle, |rest, part| rest.split_once(part).map(|(_, rest)| rest))
+    });
+    rest.is_some() && !name.contains('*')
+}
+
+pub(crate) fn unknown_region(leaf: &Leaf) -> IdentityError {
+    IdentityError::UnknownRegion { presented: presented(leaf) }
 }
 
 fn keep_single(

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, TrustAnchor, UnixTime};
@@ -12,16 +13,22 @@ use crate::certificate::{Fingerprint, parse_x509, validity_of};
 use crate::date::Date;
 use crate::pem;
 use crate::validity::Validity;
+pub use denied::{Denied, key_of};
 use hierarchy::Hierarchy;
 pub use issuers::IssuingCa;
+use listed::Listed;
+pub use listed::{ListedCas, ListedRegion, Standing};
 pub use purpose::Purpose;
 use regions::{FileCas, RegionCas};
 pub use revocation::Revocation;
 use revocation::RevocationLists;
 
 mod chain;
+mod denied;
 mod hierarchy;
 mod issuers;
+mod listed;
+mod naming;
 mod purpose;
 mod regions;
 mod revocation;
@@ -48,6 +55,10 @@ pub struct TrustBundle {
     regions: RegionCas,
     /// The CAs that certificates must come from, if not every CA below an anchor counts.
     only: Option<FileCas>,
+    /// The certificates that are rejected although their CA has not revoked them.
+    denied: Option<Denied>,
+    /// The list of regions, which takes precedence for the gateways of the regions in it.
+    listed: Arc<Listed>,
 }
 
 /// The rule for CAs that are not in a file, but below a CA that is above another one of the file.
@@ -169,6 +180,8 @@ impl TrustBundle {
             revoked_cas: BTreeSet::new(),
             regions: RegionCas::default(),
             only: None,
+            denied: None,
+            listed: Arc::default(),
         };
         for (index, certificate) in certificates.iter().enumerate() {
             bundle.add(certificate).map_err(|detail| TrustError::Authority {

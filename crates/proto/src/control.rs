@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antiphon_core::{
     ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, ArrivedRequest, Control, Epoch, Incarnation,
-    Open, Pace, RECEIPTS_MAX, Stamp,
+    Open, Pace, RECEIPTS_MAX, RegionId, Stamp, regions::SealedEntry,
 };
 use antiphon_wire::Fingerprint;
 use bytes::Bytes;
@@ -32,6 +32,13 @@ pub enum ControlIn {
         sealed: Vec<Bytes>,
         /// True if these are the last adverts of the answer to our digest.
         answered: bool,
+    },
+    /// The entries of one region for the list of regions. Their signatures are not verified yet.
+    Entries {
+        /// The region.
+        region: RegionId,
+        /// The entries.
+        sealed: Vec<SealedEntry>,
     },
     /// A hello after the handshake, which violates the protocol.
     Greeting,
@@ -75,6 +82,7 @@ pub fn encode_control(message: &Control) -> v1::ControlMessage {
             requests: requests.iter().copied().map(Into::into).collect(),
         }),
         Control::ArrivedAck => Body::ArrivedAck(v1::ArrivedAck {}),
+        Control::List(message) => Body::RegionList(message.into()),
         Control::Probe(probe) => Body::Probe((&**probe).into()),
         Control::Question(question) => Body::Question(question.into()),
         Control::Answer(answer) => Body::Answer(answer.into()),
@@ -134,6 +142,9 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
                 Self::Message(Control::Arrived(requests.into_iter().map(Into::into).collect()))
             }
             Body::ArrivedAck(v1::ArrivedAck {}) => Self::Message(Control::ArrivedAck),
+            Body::RegionList(message) => {
+                message.try_into().map_err(|error: FieldError| error.within("region_list"))?
+            }
             Body::Probe(probe) => Self::Message(Control::Probe(Box::new(
                 probe.try_into().map_err(|error: FieldError| error.within("probe"))?,
             ))),

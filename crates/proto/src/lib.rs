@@ -32,6 +32,7 @@ mod outgoing;
 mod probes;
 mod questions;
 mod receipts;
+mod regions;
 mod relayed;
 mod single_connection;
 mod statement;

@@ -78,6 +78,7 @@ fn carried(message: Bytes) -> Result<Option<Control>, FieldError> {
         | ControlIn::Pong(_)
         | ControlIn::Gossip(_)
         | ControlIn::Adverts { .. }
+        | ControlIn::Entries { .. }
         | ControlIn::Greeting
         | ControlIn::Unknown => Ok(None),
     }

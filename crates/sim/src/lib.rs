@@ -28,11 +28,11 @@ pub use run::{
 };
 pub use scenario::{
     Act, Between, BusySpec, DefaultSpec, DenySpec, ExpectSpec, ForgeSpec, GatewaySpec, LimitsSpec,
-    LineSpec, LinkSpec, MoveSpec, Offset, OrderSpec, Pings, PlaceSpec, Plan, PolicySpec,
-    RegionSpec, ResolveSpec, RuleSpec, Scenario, ScenarioError, SkewSpec, Span, SplitSpec,
-    StepSpec, TrafficSpec, WhatIfError,
+    LineSpec, LinkSpec, ListChange, ListSpec, MoveSpec, Offset, OrderSpec, Pings, PlaceSpec, Plan,
+    PolicySpec, RegionSpec, ResolveSpec, RuleSpec, Scenario, ScenarioError, SkewSpec, Span,
+    SplitSpec, StepSpec, TrafficSpec, WhatIfError,
 };
 pub use watch::{
     Invariant, Question, Recipients, SentEvent, SentRequest, Settled, Violation, Watch,
 };
-pub use world::{Ending, NodeResponses, Slot, Startup, World};
+pub use world::{Ending, NodeResponses, OPERATOR, Slot, Startup, World};

@@ -2,7 +2,7 @@
 
 use std::{fmt::Debug, time::Duration};
 
-use antiphon_core::{Action, Config, Event, Gateway, LinkId, Now, Snapshot};
+use antiphon_core::{Action, Config, Event, Gateway, LinkId, Now, Snapshot, regions::RegionList};
 
 /// The time for which the broker adapter continues to publish on a server that it has left: until all
 /// servers of the cluster know about that.
@@ -20,6 +20,10 @@ pub trait Machine: Debug + Send {
     /// Returns the gateway, if it can answer questions such as those of `antiphon explain`.
     fn gateway(&self) -> Option<&Gateway> {
         None
+    }
+    /// See [`Gateway::region_list`].
+    fn region_list(&self) -> Option<&RegionList> {
+        self.gateway().map(Gateway::region_list)
     }
     /// Returns true for a gateway of a malicious region. The invariants do not cover what concerns
     /// such a region.

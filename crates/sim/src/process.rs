@@ -1,8 +1,8 @@
 //! Gateway processes. They can be started, killed and paused, and can have wrong clocks.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use antiphon_core::{Config, Event, Now, StoredOrder, policy::Policy};
+use antiphon_core::{Config, Event, Now, StoredOrder, policy::Policy, regions::SignedEntry};
 
 use crate::{broker::ConnectionId, machine::Machine, world::FoldedPing};
 
@@ -33,6 +33,8 @@ pub(crate) struct Process {
     pub(crate) policy: Option<Policy>,
     /// The orders in the state directory.
     pub(crate) orders: Vec<StoredOrder>,
+    /// The list of regions in the state directory.
+    pub(crate) entries: Vec<Arc<SignedEntry>>,
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) generation: Generation,
     pub(crate) started: Duration,
@@ -75,6 +77,7 @@ impl Process {
             config,
             policy: None,
             orders: Vec::new(),
+            entries: Vec::new(),
             machine: None,
             generation: Generation(0),
             started: Duration::ZERO,

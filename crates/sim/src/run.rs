@@ -109,6 +109,7 @@ impl<'a> RunState<'a> {
             self.clients.ask(&mut self.world, at);
             if self.next_inspection <= at {
                 self.world.inspect();
+                self.world.forge_entries();
                 self.next_inspection += INSPECTION_INTERVAL;
             }
         }
@@ -157,6 +158,9 @@ pub fn build(plan: &Plan, seed: u64, make: Make) -> World {
     }
     if ids.values().any(|count| *count > 1) {
         world.watch_mut().may_alarm("duplicate-gateway");
+    }
+    if let Some(members) = &plan.topology.listed {
+        world.use_list(members, plan.topology.forgers.clone());
     }
     within_regions(&mut world);
     for (pairs, spec) in &plan.links {
@@ -239,6 +243,7 @@ fn perform(world: &mut World, act: &Act) {
         Act::Skew(slots, skew) => slots.iter().for_each(|slot| world.set_skew(*slot, *skew)),
         Act::Garbage(region) => garbage(world, region),
         Act::Order(slots, given) => world.operate(slots, given),
+        Act::List(slots, region, change) => world.change_list(slots, region, change),
         Act::Move(nodes, to, startup) => {
             nodes.iter().for_each(|node| world.move_node(node, to, *startup));
         }

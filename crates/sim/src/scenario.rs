@@ -2,6 +2,7 @@
 
 mod error;
 mod links;
+mod list;
 mod orders;
 mod plan;
 mod policy;
@@ -24,6 +25,7 @@ pub(crate) use self::plan::{Complete, Expectation, Traffic};
 pub use self::{
     error::ScenarioError,
     links::{LineSpec, LinkSpec},
+    list::{ListChange, ListSpec},
     orders::OrderSpec,
     plan::{Pings, Plan},
     policy::{DefaultSpec, LimitsSpec, PolicySpec, RuleSpec},
@@ -124,6 +126,14 @@ pub struct RegionSpec {
     /// other regions share one CA.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vouches: Option<Vec<String>>,
+    /// True if the signed list of regions has it as a member at the start. If one region has this
+    /// key, all gateways use a list, and the default is true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub listed: Option<bool>,
+    /// True if its gateways ignore removals and revocations, repeat old entries of the list, and
+    /// invent new ones.
+    #[serde(skip_serializing_if = "is_default")]
+    pub forges: bool,
 }
 
 impl RegionSpec {
@@ -385,6 +395,9 @@ pub struct StepSpec {
     /// Links with a region that an operator puts into use again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link_up: Option<OrderSpec>,
+    /// A change of the signed list of regions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub list: Option<ListSpec>,
 }
 
 /// Processes on overloaded hosts.

@@ -15,7 +15,13 @@ use crate::{
     scenario::{Plan, Scenario},
 };
 
+use self::draw::List;
 pub use self::minimise::minimise;
+
+/// The number of successive seeds of which one has a signed list of regions.
+const LISTED_EVERY: u64 = 7;
+/// The seed after which that begins. The first seeds are those that reveal planted defects.
+const LISTED_FROM: u64 = 200;
 
 /// The properties of random scenarios.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +39,14 @@ impl Default for Shape {
 /// Returns the scenario for a seed.
 #[must_use]
 pub fn scenario(seed: u64, shape: &Shape) -> Scenario {
-    draw::scenario(seed, shape)
+    let is_listed = seed > LISTED_FROM && seed % LISTED_EVERY == 1;
+    draw::scenario(seed, shape, if is_listed { List::Changing } else { List::Absent })
+}
+
+/// Returns the scenario for a seed with a signed list of regions, which changes during the faults.
+#[must_use]
+pub fn scenario_with_list(seed: u64, shape: &Shape) -> Scenario {
+    draw::scenario(seed, shape, List::Changing)
 }
 
 /// Runs the scenario for a seed.

@@ -86,6 +86,8 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Distrusted { gateways } => (72, gateways.len() as u64),
         Event::CredentialsChanged { is_renewed } => (85, u64::from(*is_renewed)),
         Event::Unverified { gateways } => (86, gateways.len() as u64),
+        Event::Listed { entries, .. } => (73, entries.len() as u64),
+        Event::TrustChanged { is_revoked, .. } => (74, u64::from(*is_revoked)),
         Event::Ask { ticket, .. } => (23, *ticket),
         Event::Answer { asked, .. } => (24, asked.number),
         Event::Undrain => (25, 0),
@@ -118,6 +120,8 @@ fn action_words(action: &Action) -> (u64, u64) {
         }
         Action::Audit(entry) => (54, text(&entry.request)),
         Action::AuditOrder(view) => (54, text(view.region.as_str())),
+        Action::ListChanged { regions } => (75, regions.len() as u64),
+        Action::EntryRefused { .. } => (76, 0),
         Action::Alarm { raised, .. } => (44, u64::from(*raised)),
         Action::Ready { ready } => (45, u64::from(*ready)),
         Action::Traced { asked, .. } => (53, asked.number),

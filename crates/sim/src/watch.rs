@@ -4,6 +4,7 @@
 mod deliveries;
 mod frames;
 mod locations;
+mod membership;
 mod node_events;
 mod policies;
 mod requests;
@@ -20,7 +21,10 @@ use antiphon_core::{
 };
 use antiphon_wire::Identity;
 
-use self::{deliveries::Deliveries, locations::Locations, policies::Policies, routes::Routes};
+use self::{
+    deliveries::Deliveries, locations::Locations, membership::Membership, policies::Policies,
+    routes::Routes,
+};
 pub use self::{
     node_events::SentEvent,
     requests::{Question, Recipients, SentRequest},
@@ -59,6 +63,9 @@ pub enum Invariant {
     /// Gateways respect the policies. This includes exports, transit, the subjects of replies, and
     /// the names of callers from other regions. Gateways that only observe deliver nothing.
     Policy,
+    /// No gateway serves a region that it knows as removed, accepts a forged entry of the list of
+    /// regions, or undoes one. After the last fault, all members have the same list.
+    Membership,
     /// A drained gateway loses no messages. Scenarios may name this rule, but only their entries
     /// `complete` and `in_doubt` check it.
     Drain,
@@ -78,7 +85,7 @@ pub enum Invariant {
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::NoLoop,
         Self::AtMostOnce,
         Self::Truthful,
@@ -89,6 +96,7 @@ impl Invariant {
         Self::ShortRoutes,
         Self::Agreement,
         Self::Policy,
+        Self::Membership,
         Self::Drain,
         Self::Bounds,
         Self::Liveness,
@@ -112,6 +120,7 @@ impl Invariant {
             Self::ShortRoutes => "short-routes",
             Self::Agreement => "agreement",
             Self::Policy => "policy",
+            Self::Membership => "membership",
             Self::Drain => "drain",
             Self::Bounds => "bounds",
             Self::Liveness => "liveness",
@@ -157,6 +166,7 @@ pub struct Watch {
     locations: Locations,
     deliveries: Deliveries,
     policies: Policies,
+    pub(crate) membership: Membership,
     pub(crate) routes: Routes,
     /// The CAs of the regions, and the callers that their nodes accept.
     pub(crate) trust: Trust,

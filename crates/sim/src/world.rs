@@ -7,6 +7,7 @@ mod dials;
 mod folded_pings;
 mod gossip;
 mod links;
+mod list;
 mod nodes;
 mod processes;
 mod rolling;
@@ -42,7 +43,7 @@ use self::{
 };
 
 pub(crate) use self::folded_pings::FoldedPing;
-pub use self::{brokers::NodeResponses, nodes::Startup, processes::Ending};
+pub use self::{brokers::NodeResponses, list::OPERATOR, nodes::Startup, processes::Ending};
 
 /// The number of wake-ups at the same time after which a machine counts as stuck in a loop.
 const TICKS_MAX: u32 = 1000;
@@ -340,7 +341,8 @@ impl World {
     }
 
     /// Passes an event to a machine, and executes the actions that the machine returns.
-    fn handle(&mut self, slot: Slot, event: Event) {
+    fn handle(&mut self, slot: Slot, mut event: Event) {
+        self.filter_by_list(slot, &mut event);
         self.catch_up(slot);
         self.trace.event(self.now, slot, &event);
         self.handled += 1;
@@ -359,6 +361,7 @@ impl World {
             if self.process(slot).generation != generation {
                 return;
             }
+            self.inspect_action(slot, &action);
             self.perform(slot, action);
         }
         self.reschedule(slot);
@@ -436,6 +439,7 @@ impl World {
             Action::Dropped(dropped) => self.watch.dropped(self.now, &dropped),
             Action::StaysLocal(request) => self.watch.stays_local(self.now, &request),
             Action::Ready { ready } => self.rolled(slot, ready),
+            Action::ListChanged { regions } => self.on_list_changed(slot, &regions),
             // The simulation sends no questions and keeps no logs.
             Action::Answer { .. }
             | Action::AboutBucket { .. }
@@ -443,6 +447,7 @@ impl World {
             | Action::Traced { .. }
             | Action::Suspect { .. }
             | Action::AuditOrder(_)
+            | Action::EntryRefused { .. }
             | Action::Audit(_) => {}
             Action::Stop => {
                 self.kill(slot, processes::Ending::Reset);

@@ -7,7 +7,7 @@ use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, Snapshot};
 use antiphon_identity::{ExpiryStage, Lifetime};
 
 use super::Fault;
-use crate::{CaSetting, Daemon, Report, Use};
+use crate::{CaSetting, Daemon, RegionsFacts, Report, Use};
 
 impl Report {
     /// Returns all faults, in the order in which `antiphon status` shows those of one severity.
@@ -16,6 +16,7 @@ impl Report {
         let Self { core, daemon, at, .. } = self;
         // An expired CA explains most other faults.
         let mut faults: Vec<_> = self.ca_faults().collect();
+        faults.extend(daemon.regions.iter().flat_map(RegionsFacts::faults).map(Fault::List));
         faults.extend((!core.broker.up).then_some(Fault::BrokerDown {
             lasted: core.broker.since,
             reason: daemon.troubles.broker.as_deref(),

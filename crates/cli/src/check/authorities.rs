@@ -41,6 +41,8 @@ pub(super) fn expiring(evidence: &Evidence) -> Outcome {
 pub(super) fn of_links(evidence: &Evidence) -> Outcome {
     let holders = evidence
         .reports()
+        // With a list of regions, each gateway also trusts the CAs in its own file.
+        .filter(|report| report.daemon.regions.is_none())
         .map(|report| (report.core.gateway.as_str(), report.daemon.trust.link.as_slice()));
     let exempt = Exempt::new(evidence, |report| report.core.gateway.as_str(), Use::Link);
     differing(holders.collect(), &exempt, |ca, gateways| {

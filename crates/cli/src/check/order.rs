@@ -15,6 +15,8 @@ const CAUSES_FIRST: &[&str] = &[
     // An expired CA, or one address for several gateways, breaks many links at once.
     "IDENT-005",
     "LINK-015",
+    // A gateway that the list of regions excludes has no links.
+    "IDENT-020",
     // A gateway that is not running, or whose certificate is no longer accepted.
     "MEMB-005",
     "IDENT-002",

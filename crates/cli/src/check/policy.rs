@@ -371,8 +371,13 @@ pub(super) fn unknown_regions(
     let named = reported(evidence).flat_map(|(report, settings)| {
         of(settings).into_iter().map(move |region| (report, region))
     });
-    let unknown =
-        named.filter(|(_, region)| !known.contains(region) && !evidence.is_hidden(region));
+    // The removal of a region needs no edit at the others.
+    let is_removed = |report: &Report, region: &RegionId| {
+        report.daemon.regions.as_ref().is_some_and(|list| list.removed.contains(region))
+    };
+    let unknown = named.filter(|(report, region)| {
+        !known.contains(region) && !evidence.is_hidden(region) && !is_removed(report, region)
+    });
     let findings = unknown.map(|(report, region)| {
         let hint = did_you_mean(region.as_str(), known.iter().map(|known| known.as_str()));
         let gateway = &report.core.gateway;

@@ -3,7 +3,9 @@
 mod advice;
 mod brief;
 
-use antiphon_admin::{Fault, LineFault, Report, Severity, UnappliedConfig, Use};
+use antiphon_admin::{
+    Fault, LineFault, ListFault, Report, Severity, UnappliedConfig, Use, regions::Exclusion,
+};
 use antiphon_core::Alarm;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -138,6 +140,7 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::OrdersNotStored(reason) => {
             format!("halts are not stored, so a restart of all gateways undoes them: {reason}")
         }
+        Fault::List(fault) => describe_list(fault),
         Fault::NotAudited { lasted, reason } => {
             format!("cannot write the audit log: {reason} (first failure {} ago)", span(lasted))
         }
@@ -159,6 +162,41 @@ fn describe(fault: &Fault<'_>) -> String {
             )
         }
         Fault::Alarm(alarm) => describe_alarm(alarm),
+    }
+}
+
+fn describe_list(fault: ListFault<'_>) -> String {
+    match fault {
+        ListFault::Excluded(Exclusion::NoList) => {
+            "carries nothing until it has a list of regions: set [regions] list, or start a sibling \
+             that has one"
+                .to_owned()
+        }
+        ListFault::Excluded(Exclusion::Removed) => {
+            "carries nothing, because its region is removed from the list of regions".to_owned()
+        }
+        ListFault::Excluded(Exclusion::Revoked) => {
+            "carries nothing, because it is revoked".to_owned()
+        }
+        ListFault::OwnRejection(reason) => format!(
+            "the entry of its region does not fit its certificate ({reason}): run antiphon region \
+             update"
+        ),
+        ListFault::Conflicts(regions) => format!(
+            "two operators changed {} at once, and one change is lost: see antiphon region list",
+            human::list(regions)
+        ),
+        ListFault::Unsigned(regions) => format!(
+            "entries of {} are signed only with withdrawn keys: run antiphon region sign",
+            human::list(regions)
+        ),
+        ListFault::NotStored(reason) => {
+            format!("the list of regions is not stored, so a restart undoes its changes: {reason}")
+        }
+        ListFault::Refused(reason) => format!("refused a change of the list of regions: {reason}"),
+        ListFault::Unvouched(region, reason) => {
+            format!("does not vouch for region {region}: {reason}")
+        }
     }
 }
 

@@ -283,6 +283,26 @@ impl Database {
         keys.iter().for_each(|key| drop(self.remove(key)));
     }
 
+    /// Returns the gateway and the region of each advert.
+    pub(crate) fn gateways(&self) -> impl Iterator<Item = (&GatewayId, &RegionId)> {
+        self.entries.iter().map(|(key, entry)| (&key.gateway, &entry.advert.draft.region))
+    }
+
+    /// Stops expecting a lost region back. Returns true if it was lost.
+    pub(crate) fn give_up(&mut self, region: &RegionId) -> bool {
+        let was_lost = self.lost.contains(region);
+        self.lost.remove(region);
+        was_lost
+    }
+
+    /// Forgets the keys that the gateways of a region have replaced.
+    pub(crate) fn forget_old_keys(&mut self, region: &RegionId) {
+        let keys = self.old_keys.iter().filter(|((_, of), _)| of == region);
+        for key in keys.map(|(key, ())| key.clone()).collect::<Vec<_>>() {
+            self.old_keys.remove(&key);
+        }
+    }
+
     /// Holds the adverts of exactly these gateways. Returns the gateways that are no longer held:
     /// their adverts expire from now on.
     pub(crate) fn hold(

@@ -41,6 +41,8 @@ struct Seed {
     closed: bool,
     /// True if this gateway has reached itself there.
     is_ours: bool,
+    /// True if the list of regions has this address for a gateway that is removed or revoked.
+    is_barred: bool,
 }
 
 /// The state of the attempts for one target.
@@ -99,13 +101,20 @@ impl Dialer {
 
     /// Returns true if no gateway has ever answered at one of the seeds.
     pub(crate) fn has_silent_seed(&self) -> bool {
-        self.seeds.values().any(|seed| seed.answered.is_none() && !seed.is_ours)
+        self.seeds.values().any(|seed| seed.answered.is_none() && !seed.is_ours && !seed.is_barred)
     }
 
     /// Sets which seeds are not dialled, because their gateways accept no dials from here.
     pub(crate) fn close_seeds(&mut self, is_closed: impl Fn(&Endpoint) -> bool) {
         for (endpoint, seed) in &mut self.seeds {
             seed.closed = is_closed(endpoint);
+        }
+    }
+
+    /// Sets which seeds are not dialled, because their gateways are removed or revoked.
+    pub(crate) fn bar_seeds(&mut self, is_barred: impl Fn(&Endpoint) -> bool) {
+        for (endpoint, seed) in &mut self.seeds {
+            seed.is_barred = is_barred(endpoint);
         }
     }
 
@@ -255,7 +264,8 @@ impl Seed {
     /// Returns true if the gateway there has a link to us, or has to open it. Any region can report
     /// another one's address as its own, so this counts only if no gateway has answered there.
     fn rests(&self, linked: &BTreeSet<GatewayId>) -> bool {
-        self.answered.as_ref().map_or(self.closed, |gateway| linked.contains(gateway))
+        self.is_barred
+            || self.answered.as_ref().map_or(self.closed, |gateway| linked.contains(gateway))
     }
 }
 

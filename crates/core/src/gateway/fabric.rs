@@ -9,6 +9,7 @@ pub(crate) mod health;
 pub(crate) mod hints;
 pub(crate) mod line;
 pub(crate) mod links;
+pub(crate) mod list_exchange;
 pub(crate) mod members;
 pub(crate) mod names;
 pub(crate) mod peer;
@@ -18,8 +19,8 @@ pub(crate) mod relay;
 pub(crate) mod topology;
 
 use self::{
-    adverts::Adverts, exchange::Renewals, names::ReservedNames, presence::Presences,
-    topology::StaleTopology,
+    adverts::Adverts, exchange::Renewals, list_exchange::ListExchanges, names::ReservedNames,
+    presence::Presences, topology::StaleTopology,
 };
 use crate::{
     Config,
@@ -36,6 +37,7 @@ pub(crate) struct Fabric {
     /// The gateways that links lead to.
     pub(crate) presences: Presences,
     pub(crate) renewals: Renewals,
+    pub(crate) lists: ListExchanges,
     pub(crate) reserved_names: ReservedNames,
     pub(crate) routes: Routes,
     pub(crate) damping: Damping,
@@ -51,6 +53,7 @@ impl Fabric {
             adverts: Adverts::new(config.incarnation),
             presences: Presences::default(),
             renewals: Renewals::default(),
+            lists: ListExchanges::default(),
             reserved_names: ReservedNames::default(),
             routes: Routes::default(),
             damping: Damping::new(limits, periods),

@@ -28,6 +28,7 @@ impl Gateway {
         self.reconfigure_subscriptions();
         self.reconfigure_hints(&before);
         self.reconfigure_dialing();
+        self.reconfigure_membership(&before);
         self.apply_limits();
         self.recheck_agreement();
         if self.config.periods != before.periods {
@@ -58,9 +59,11 @@ impl Gateway {
     /// that other gateways carry here, and they would be dialled and reported as missing.
     pub(crate) fn on_distrusted(&mut self, gateways: &[GatewayId]) {
         for gateway in gateways.iter().filter(|gateway| **gateway != self.me.gateway) {
-            if let Some(region) = self.fabric.database.region_of(gateway) {
-                self.members.forget_of_region(gateway, region);
+            if let Some(region) = self.fabric.database.region_of(gateway).cloned() {
+                self.members.forget_of_region(gateway, &region);
+                self.fabric.database.forget_old_keys(&region);
             }
+            self.hints.store.forget(gateway);
             self.fabric.database.forget(gateway);
             self.fabric.stale.all = true;
         }

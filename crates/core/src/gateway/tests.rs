@@ -34,6 +34,7 @@ mod lasting_orders;
 mod leaving;
 mod lifetimes;
 mod links;
+mod listed;
 mod lost;
 mod names;
 mod native;

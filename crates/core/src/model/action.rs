@@ -20,6 +20,7 @@ use crate::{
         order::OrderView,
         probe::Trace,
         question::{AskFailure, QuestionKey},
+        regions::EntryRefusal,
     },
 };
 
@@ -142,6 +143,18 @@ pub enum Action {
     Audit(Box<AuditedRequest>),
     /// Write to the audit log that this gateway follows an order of another region.
     AuditOrder(Box<OrderView>),
+    /// Store the list of regions, derive trust from it, and report [`crate::Event::TrustChanged`].
+    ListChanged {
+        /// The regions with new entries or signatures; none if only the settings have changed.
+        regions: BTreeSet<RegionId>,
+    },
+    /// Report that an entry for the list of regions was refused.
+    EntryRefused {
+        /// The peer that sent it.
+        from: GatewayId,
+        /// The reason.
+        refusal: EntryRefusal,
+    },
     /// An alarm was raised or cleared.
     Alarm {
         /// The alarm.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -15,6 +16,7 @@ use crate::model::{
     id::{Endpoint, GatewayId, Incarnation, RegionId},
     node_event::NodeEventsConfig,
     policy::Rate,
+    regions::{ListSettings, SignedEntry},
     spokes::Spokes,
 };
 
@@ -125,6 +127,12 @@ pub struct Config {
     /// The key-value buckets that our region sends and receives.
     #[serde(default, skip_serializing_if = "CopiedBuckets::is_empty")]
     pub buckets: CopiedBuckets,
+    /// The keys that may sign the list of regions; `None`: the gateway uses no list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub regions: Option<ListSettings>,
+    /// The list that the configuration supplies. It is added to the one that the gateway has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region_entries: Option<Vec<Arc<SignedEntry>>>,
     /// Limits on what is kept.
     pub limits: Limits,
     /// Intervals and timeouts.
@@ -180,6 +188,8 @@ impl Config {
             audit: None,
             events: NodeEventsConfig::default(),
             buckets: CopiedBuckets::default(),
+            regions: None,
+            region_entries: None,
             limits: Limits::default(),
             periods: Periods::default(),
         }

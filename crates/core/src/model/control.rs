@@ -16,6 +16,7 @@ use crate::{
         node_query::NodeQuery,
         probe::Probe,
         question::{Answer, Question},
+        regions::ListMessage,
     },
 };
 
@@ -83,6 +84,8 @@ pub enum Control {
     Arrived(Vec<ArrivedRequest>),
     /// The answer to [`Control::Arrived`]. The next report on the link follows only after it.
     ArrivedAck,
+    /// A part of the exchange of the list of regions.
+    List(ListMessage),
     /// Receipts, a question, a roll call or one of their answers, signed because a third region
     /// carries it.
     Relayed(Relayed),

@@ -166,7 +166,7 @@ drop_reasons! {
     RateLimited = "rate-limited",
     /// A halt is in force for the collective, the caller, or requests between the two regions.
     Halted = "halted",
-    /// The policy shuts out the region that the message comes from or is for.
+    /// The policy or the list of regions shuts out the region that the message comes from or is for.
     ShutOut = "shut-out",
     /// The answer or event names a node that the policy assigns to another region, or its node cannot
     /// be read.

@@ -1,6 +1,6 @@
 //! Events: the input of the gateway state machine.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ use crate::{
         order::{OrderGiven, StoredOrder},
         policy::{CallerProof, Policy},
         question::QuestionKey,
+        regions::{SignedEntry, Source},
     },
 };
 
@@ -172,6 +173,21 @@ pub enum Event {
     Unverified {
         /// The gateways.
         gateways: Vec<GatewayId>,
+    },
+    /// Entries for the list of regions, from the state directory or from an operator.
+    Listed {
+        /// The entries.
+        entries: Vec<Arc<SignedEntry>>,
+        /// Their origin.
+        source: Source,
+    },
+    /// The driver trusts other certificates than before, after [`crate::Action::ListChanged`] or a
+    /// reload.
+    TrustChanged {
+        /// True if the list revokes our own certificate.
+        is_revoked: bool,
+        /// The listed regions whose callers our region vouches for, besides [`Config::vouch_for`].
+        vouch_for: BTreeSet<RegionId>,
     },
 
     /// A command to send a message about a bucket. It may be lost without notice.

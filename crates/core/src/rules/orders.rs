@@ -2,7 +2,10 @@
 
 mod lasting;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_wire::{CallerParts, Collective};
 
@@ -99,6 +102,14 @@ impl OrderStore {
             self.orders.insert(key, order, until);
         }
         has_room
+    }
+
+    /// Removes all orders of these regions. Returns true if there were any.
+    pub(crate) fn forget(&mut self, regions: &BTreeSet<RegionId>) -> bool {
+        let theirs = self.orders.iter().filter(|((_, region), _)| regions.contains(region));
+        let keys: Vec<Key> = theirs.map(|(key, _)| key.clone()).collect();
+        keys.iter().for_each(|key| drop(self.orders.remove(key)));
+        !keys.is_empty()
     }
 
     /// Returns a time for a new order that makes it newer than all known orders about its matter.

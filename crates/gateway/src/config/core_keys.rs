@@ -59,6 +59,11 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
 
     link(&root.section("link"), core);
     core.spokes = spokes(&root.section("spokes")).around(&core.region);
+    if core.seeds.is_empty() && !core.reach.is_all() && !root.has("regions") {
+        let reason =
+            "is missing, but gateways of other regions cannot dial this one: name one of them";
+        root.section("link").warn("seeds", reason);
+    }
     hints(&root.section("hints"), core);
     events(&root.section("events"), core);
     limits(&root.section("limits"), &mut core.limits);
@@ -74,11 +79,6 @@ fn link(table: &Table<'_>, core: &mut Core) {
     table.duration("resume").assign(&mut core.periods.resume);
     if core.periods.link_timeout < core.periods.ping.saturating_mul(2) {
         table.problem("timeout", "must be at least twice link.ping, to tolerate a lost ping");
-    }
-    if core.seeds.is_empty() && !core.reach.is_all() {
-        let reason =
-            "is missing, but gateways of other regions cannot dial this one: name one of them";
-        table.warn("seeds", reason);
     }
 }
 

@@ -28,10 +28,14 @@ pub(super) fn identity(root: &Table<'_>, link: Option<&Link>, files: &Files) -> 
     let region = root.parsed("region").required();
     let configured = root.parsed("gateway").optional();
     let table = root.section("identity");
-    let naming = NamingRules {
+    let mut naming = NamingRules {
         names: table.get::<BTreeMap<String, Vec<String>>>("names").parse_keys().or_default(),
         common_name: table.flag("common_name").or(false),
     };
+    if let (Some(fabric), Some(region), Some(link)) = (&fabric, &region, link) {
+        naming.check_patterns(link, &table);
+        naming.complete(fabric, region, link, root);
+    }
     let gateway = match (&fabric, &region, link) {
         (Some(fabric), Some(region), Some(link)) => {
             match (table.keep("names", naming.to_names(fabric)), link.tls.credentials()) {
@@ -84,7 +88,7 @@ impl LinkCertificate<'_> {
         root: &Table<'_>,
     ) -> Option<GatewayId> {
         let Self { credentials, link, names } = self;
-        let identity = match names.identify_leaf(credentials.leaf()) {
+        let identity = match credentials.trust().identify(names, credentials.certificate()) {
             Ok(identity) => identity,
             Err(error) => {
                 let file = link.tls.files.certificate.display();
@@ -126,6 +130,42 @@ fn host_name(root: &Table<'_>) -> Option<GatewayId> {
 }
 
 impl NamingRules {
+    /// Reports patterns for regions without a CA of their own. Any other CA could issue such names.
+    fn check_patterns(&self, link: &Link, table: &Table<'_>) {
+        for (region, names) in &self.names {
+            let is_bound = link.tls.files.region_cas.contains_key(region.as_str());
+            if let Some(name) = names.iter().find(|name| !is_bound && name.contains('*')) {
+                let reason =
+                    format_args!("{name} never matches: a pattern needs identity.cas.{region}");
+                table.warn("names", reason);
+            }
+        }
+    }
+
+    /// Adds the names that may be left out, if the gateway's own certificate has no name that
+    /// identifies a region. Other configurations keep accepting only what they name.
+    fn complete(&mut self, fabric: &RegionId, region: &RegionId, link: &Link, root: &Table<'_>) {
+        let (Ok(names), Ok(loaded)) = (self.to_names(fabric), link.tls.credentials()) else {
+            return;
+        };
+        let (own, cas) = (loaded.credentials, &link.tls.files.region_cas);
+        let identity = own.trust().identify(&names, own.certificate());
+        if !matches!(identity, Err(IdentityError::UnknownRegion { .. })) {
+            return;
+        }
+        if root.has("regions") {
+            // Once the list has our region, its names replace these.
+            let hosts = names.hosts_of(own.leaf()).flatten().filter(|host| !host.contains('*'));
+            self.names.entry(region.clone()).or_default().extend(hosts.cloned());
+        } else if self.names.is_empty() && cas.contains_key(region.as_str()) {
+            let bound = cas.keys().filter_map(|region| region.parse().ok());
+            self.names = bound.map(|region| (region, vec!["*".to_owned()])).collect();
+            let reason = "every certificate of these CAs can act as a gateway, also those of nodes: \
+                          set identity.names, unless the CAs issue only certificates of gateways";
+            root.warn("identity.cas", reason);
+        }
+    }
+
     /// Returns the rules by which certificates identify members of `fabric`.
     ///
     /// # Errors

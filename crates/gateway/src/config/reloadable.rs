@@ -48,6 +48,7 @@ const RELOADABLE: &[&str] = &[
     "policy",
     "spokes.except",
     "spokes.regions",
+    "regions",
     "transit.allow",
     "transit.trust",
     "vouch",

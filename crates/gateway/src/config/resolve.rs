@@ -16,7 +16,7 @@ use super::{
     files::Files,
     identity::identity,
     link::{address, link},
-    policy,
+    policy, regions,
     vouch::vouch,
 };
 use crate::record::{self, Record};
@@ -79,6 +79,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     );
     core.hints.monitors = !broker.monitors.is_empty();
     core_keys::read(&root, teams, &mut core);
+    regions::read(&root, &mut core);
     let config = Config {
         file: path.into(),
         text: String::new(),

@@ -1,4 +1,5 @@
 mod manual;
+mod regions;
 mod teams;
 mod warnings;
 

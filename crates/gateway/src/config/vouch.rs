@@ -7,7 +7,8 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use antiphon_config::Table;
 use antiphon_core::{RegionId, policy::Pattern};
-use antiphon_identity::CredentialFiles;
+use antiphon_identity::{CredentialFiles, OtherCas};
+use serde::{Deserialize, de::IgnoredAny};
 
 use super::{
     VOUCH_TTL_MAX_DEFAULT,
@@ -15,10 +16,26 @@ use super::{
     policy::{self, caller_trust},
     selectors::{CallerIds, complete_caller, unmatched_caller},
 };
-use crate::credentials::vouch::{DelegatorFiles, Vouch, VouchProblems, VouchedCallers, Vouching};
+use crate::credentials::{
+    callers::CallerTrust,
+    vouch::{DelegatorFiles, RegionTemplate, Vouch, VouchProblems, VouchedCallers, Vouching},
+};
 
 /// The shortest ttl that Choria's nodes accept in protocol v1.
 const TTL_MAX_MIN: Duration = Duration::from_secs(30);
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected \"listed\" or a list of regions")]
+enum Origin {
+    Listed(Listed),
+    Regions(Vec<String>),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Listed {
+    Listed,
+}
 
 /// Reads the section and the files that it names. `nodes_ca` is the default for the CA of our
 /// nodes: the CA of the broker's certificates, which is the same one in Choria.
@@ -49,6 +66,12 @@ pub(super) fn vouch(
         ttl_max: ttl_max.or(VOUCH_TTL_MAX_DEFAULT),
         callers: entries.iter().filter_map(|entry| callers(entry, &table, region, files)).collect(),
     };
+    match vouch.callers.iter().filter(|callers| callers.listed.is_some()).count() {
+        0 => {}
+        1 if root.has("regions") => {}
+        1 => table.problem("callers", "from = \"listed\" needs a list: add [[regions.signers]]"),
+        _ => table.problem("callers", "only one entry may have from = \"listed\""),
+    }
     if table.problem_count() > before {
         return None;
     }
@@ -97,11 +120,18 @@ fn callers(
     region: Option<&RegionId>,
     files: &Files,
 ) -> Option<VouchedCallers> {
-    let from: BTreeSet<RegionId> = entry.each("from").required().unwrap_or_default();
+    let (from, is_listed): (BTreeSet<RegionId>, _) = match entry.get("from").required() {
+        Some(Origin::Listed(Listed::Listed)) => (BTreeSet::new(), true),
+        Some(Origin::Regions(names)) => (entry.parse_all("from", &names), false),
+        None => (BTreeSet::new(), false),
+    };
     if region.is_some_and(|region| from.contains(region)) {
         entry.problem("from", "contains our own region, whose callers our nodes accept anyway");
     }
     let patterns: Vec<Pattern> = entry.each("callers").required().unwrap_or_default();
+    if is_listed {
+        return listed_callers(entry, section, patterns);
+    }
     let names = entry.parsed("as").required();
     let token = entry.file("token").optional();
     let trust = caller_trust(entry, files);
@@ -117,7 +147,8 @@ fn callers(
     for reason in patterns.iter().filter_map(|pattern| unmatched_caller(pattern, &ids)) {
         entry.warn("callers", reason);
     }
-    let callers = VouchedCallers { from, trust, callers: patterns, names: names?, token };
+    let callers =
+        VouchedCallers { from, trust, callers: patterns, names: names?, listed: None, token };
     if callers.speaks_v2() && !section.has("signer") {
         entry.problem("issuers", "needs [vouch] signer, to sign for these callers");
     }
@@ -126,4 +157,36 @@ fn callers(
         entry.problem("token", reason);
     }
     Some(callers)
+}
+
+/// Reads the rest of the entry with `from = "listed"`.
+fn listed_callers(
+    entry: &Table<'_>,
+    section: &Table<'_>,
+    patterns: Vec<Pattern>,
+) -> Option<VouchedCallers> {
+    for key in ["ca", "crl", "issuers", "trusted_signers", "token"] {
+        if entry.get::<IgnoredAny>(key).optional().is_some() {
+            entry.problem(key, "cannot be used with from = \"listed\": the list has the CAs");
+        }
+    }
+    if !signs_v1(section) {
+        entry.problem("from", "needs [vouch] certificate and key, to sign for these callers");
+    }
+    let trust = CallerTrust {
+        other_cas: OtherCas::Rejected,
+        allow: entry.texts("allow").optional(),
+        privileged: entry.texts("privileged").optional(),
+        ..CallerTrust::default()
+    };
+    let complete = |pattern: Pattern| complete_caller(pattern.as_str()).parse().unwrap_or(pattern);
+    let template: RegionTemplate = entry.parsed("as").required()?;
+    Some(VouchedCallers {
+        from: BTreeSet::new(),
+        trust,
+        callers: patterns.into_iter().map(complete).collect(),
+        names: entry.keep("as", template.of("REGION"))?,
+        listed: Some(template),
+        token: None,
+    })
 }

@@ -32,7 +32,7 @@ pub(crate) fn names_us(
     region: &str,
     gateway: &str,
 ) -> Result<(), IdentityError> {
-    let identity = names.identify_leaf(own.leaf())?;
+    let identity = own.trust().identify(names, own.certificate())?;
     identity.require_region(region)?;
     identity.require_gateway(gateway)
 }

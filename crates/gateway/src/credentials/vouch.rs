@@ -5,10 +5,16 @@
 //! nodes see, and signs. Before that, the core applies policies, halts and limits to both names.
 
 mod files;
+mod listed;
+mod overlap;
 mod settings;
 mod voucher;
 
-use std::{collections::BTreeSet, error::Error, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    error::Error,
+    time::Duration,
+};
 
 use antiphon_core::{RegionId, policy::Pattern};
 use antiphon_errors::with_sources;
@@ -17,26 +23,31 @@ pub use antiphon_identity::vouch::{Proved, RequestError, Vouched};
 use antiphon_wire::{Request, Transport};
 use bytes::Bytes;
 
+pub(crate) use self::overlap::overlap;
 pub use self::{
     files::VouchProblems,
+    listed::RegionTemplate,
     settings::{DelegatorFiles, Vouch, VouchedCallers},
     voucher::Voucher,
 };
+pub use super::listed::ListedCallers;
 use super::renewal::FileDigests;
 
 /// The keys, and the callers for whom they sign. Never changes: renewed files are loaded into a new
 /// value.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Vouching {
     settings: Vouch,
     /// The content of the files when they were loaded.
     digests: FileDigests,
     keys: Keys,
     groups: Vec<Group>,
+    /// See [`Self::listed`].
+    listed: BTreeMap<RegionId, Option<String>>,
 }
 
 /// One `[[vouch.callers]]` entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Group {
     from: BTreeSet<RegionId>,
     callers: Vec<Pattern>,
@@ -82,7 +93,27 @@ impl Vouching {
     /// without an entry keep their original signature.
     #[must_use]
     pub fn concerns(&self, from: &RegionId) -> bool {
-        self.groups.iter().any(|group| group.from.contains(from))
+        self.listed.contains_key(from) || self.groups.iter().any(|group| group.from.contains(from))
+    }
+
+    /// Describes for operators how our nodes see a caller of another region. `None` stands for any
+    /// caller.
+    #[must_use]
+    pub fn describe(&self, from: &RegionId, caller: Option<&str>) -> String {
+        let Some(caller) = caller else {
+            return "its gateways sign requests from there again: --caller NAME shows the name that \
+                    its nodes see"
+                .to_owned();
+        };
+        match self.group_for(from, caller) {
+            Some(group) => format!(
+                "its gateways vouch for {caller}, whom its nodes see as {}",
+                group.known.names.fill(caller)
+            ),
+            None => {
+                format!("no [[vouch.callers]] there is for {caller}: dropped as caller-unproved")
+            }
+        }
     }
 
     /// Returns the caller of a request and the name that our nodes will see. Signs nothing. `from`
@@ -122,11 +153,14 @@ impl Vouching {
     /// Returns the first entry that matches the caller and the region.
     fn group_of(&self, from: &RegionId, request: &Request) -> Result<&Group, VouchError> {
         let caller = request.head.caller.as_str();
-        let is_for = |group: &&Group| {
-            group.from.contains(from) && group.callers.iter().any(|pattern| pattern.matches(caller))
-        };
         let unknown = || VouchError::Unknown { caller: caller.to_owned(), from: from.clone() };
-        self.groups.iter().find(is_for).ok_or_else(unknown)
+        self.group_for(from, caller).ok_or_else(unknown)
+    }
+
+    fn group_for(&self, from: &RegionId, caller: &str) -> Option<&Group> {
+        self.groups.iter().find(|group| {
+            group.from.contains(from) && group.callers.iter().any(|pattern| pattern.matches(caller))
+        })
     }
 }
 

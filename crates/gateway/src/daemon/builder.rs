@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use antiphon_core::{Gateway, GatewayState, Hello, Member, Now};
 use antiphon_errors::with_sources;
-use antiphon_identity::{Names, vault::Keeper};
+use antiphon_identity::vault::Keeper;
 use antiphon_proto::Greeting;
 use tokio::{
     net::TcpListener,
@@ -32,8 +32,9 @@ use crate::{
     },
     record::{Begin, Recorder},
     shell::{
-        BrokerOut, ExpectedFile, Inputs, OrderStorage, Reloadable, Reloads, Shell, ShellError,
-        ShellHandle, State, TaskSlot, TrustUsers, answers, copy_nodes, interest, verifier_pool,
+        BrokerOut, ExpectedFile, Inputs, OrderStorage, Regions, Reloadable, Reloads, Shell,
+        ShellError, ShellHandle, State, TaskSlot, TrustUsers, answers, copy_nodes, interest,
+        verifier_pool,
     },
 };
 
@@ -50,12 +51,18 @@ pub(super) struct Builder {
     cancelled: CancellationToken,
 }
 
+/// The state that was read from the state directory.
+pub(super) struct Restored {
+    pub(super) orders: OrderStorage,
+    pub(super) regions: Regions,
+}
+
 impl Builder {
     pub(super) fn new(
         config: Config,
         clock: Clock,
         loaded: LoadedCredentials,
-        names: Arc<Names>,
+        notary: Notary,
     ) -> Self {
         let member = Member {
             gateway: config.gateway.clone(),
@@ -66,8 +73,6 @@ impl Builder {
             state: GatewayState::Starting,
             version: env!("CARGO_PKG_VERSION").to_owned(),
         };
-        let credentials = loaded.credentials.clone();
-        let notary = Notary::new(config.fabric.clone(), names, credentials);
         let author =
             Author { region: member.region.clone(), gateway: member.gateway.clone(), clock };
         let (audit, writer) = AuditLog::new(author, config.audit.clone());
@@ -92,14 +97,14 @@ impl Builder {
     pub(super) fn build(
         mut self,
         environment: Environment,
-        orders: OrderStorage,
+        restored: Restored,
         admin: AdminListener,
         http: Option<TcpListener>,
     ) -> Daemon {
         let metrics = Arc::new(Metrics::new());
         let (reloads, reload_orders) = Reloads::new();
         let reloadable = Reloadable { orders: reloads.clone(), vouch: self.slot("vouch") };
-        let (mut shell, handle) = self.shell(environment, orders, reloadable, &metrics);
+        let (mut shell, handle) = self.shell(environment, restored, reloadable, &metrics);
         shell.watch_link_files(&self.loaded);
         shell.start_verifying();
         let links = shell.links.clone();
@@ -142,7 +147,7 @@ impl Builder {
     fn shell(
         &mut self,
         environment: Environment,
-        orders: OrderStorage,
+        restored: Restored,
         reloadable: Reloadable,
         metrics: &Metrics,
     ) -> (Shell, ShellHandle) {
@@ -151,6 +156,7 @@ impl Builder {
         let (handle, queries) = ShellHandle::new();
         let (transport, handshakes) = self.transport(links);
         let trust_users = TrustUsers {
+            configured: self.loaded.credentials.clone(),
             handshakes,
             renewal: self.slot("renewal"),
             enrolment: enrolment.as_ref().map(Keeper::target),
@@ -212,7 +218,8 @@ impl Builder {
             verifiers,
             answers,
             audit: self.audit.clone(),
-            orders,
+            orders: restored.orders,
+            list: restored.regions,
             regions,
             trust_users,
             reloadable,

@@ -3,6 +3,7 @@
 
 mod asked;
 mod audited;
+mod listed;
 mod reloaded;
 mod renewed;
 mod secured;
@@ -86,7 +87,7 @@ impl Fabric {
             certificates: OwnCertificates::default(),
             state: None,
         };
-        let daemon = Daemon::start(config, environment).await.unwrap();
+        let daemon = Box::pin(Daemon::start(config, environment)).await.unwrap();
         self.gateways.insert(gateway.to_owned(), daemon);
     }
 

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_admin::regions::{self, ListMessage, SealedEntry, SignedEntry};
 use antiphon_core::{Advert, Connection, Control, LinkFact, LinkId};
 use antiphon_proto::{
     ControlIn, decode_sequenced,
@@ -120,6 +121,12 @@ impl Reader<'_> {
             ControlIn::Adverts { sealed, answered } => {
                 return self.on_adverts(sealed, answered).await;
             }
+            ControlIn::Entries { region, sealed } => {
+                let verify = move || sealed.into_iter().filter_map(verify_entry).collect();
+                let Some(entries) = self.on_thread(verify).await else { return };
+                let message = Control::List(ListMessage::Entries { region, entries });
+                LinkEvent::Fact(LinkFact::FromPeer { link, message })
+            }
             ControlIn::Greeting | ControlIn::Unknown => return,
         };
         self.context.events.control(event).await;
@@ -148,17 +155,25 @@ impl Reader<'_> {
         }
     }
 
-    /// Verifies unknown adverts on the blocking thread pool, for a few messages at a time. Returns
-    /// `None` during a shutdown.
+    /// Verifies unknown adverts. Returns `None` during a shutdown.
     async fn verify(&self, sealed: Vec<Bytes>) -> Option<Vec<Result<Option<Advert>, String>>> {
         let notary = Arc::clone(&self.context.notary);
         let known = |advert: &Bytes| notary.known_advert(advert).map(|known| Ok(Some(known)));
         if let Some(known) = sealed.iter().map(known).collect() {
             return Some(known);
         }
-        let _turn = self.context.verifying.acquire().await.ok();
         let verify =
             move || sealed.into_iter().map(|advert| notary.verify_advert(advert)).collect();
+        self.on_thread(verify).await
+    }
+
+    /// Runs a verification on the blocking thread pool, for a few messages at a time. Returns `None`
+    /// during a shutdown.
+    async fn on_thread<T: Send + 'static>(
+        &self,
+        verify: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let _turn = self.context.verifying.acquire().await.ok();
         match tokio::task::spawn_blocking(verify).await {
             Ok(verified) => Some(verified),
             Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
@@ -252,6 +267,14 @@ impl Reader<'_> {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Activity { connection, wire, seen: wire.bytes_in(), ticks }
     }
+}
+
+/// Returns an entry for the list of regions, unless it or one of its signatures is invalid.
+fn verify_entry(sealed: SealedEntry) -> Option<Arc<SignedEntry>> {
+    let opened = regions::open(sealed).map(Arc::new);
+    opened
+        .inspect_err(|error| tracing::debug!(%error, "invalid entry for the list of regions"))
+        .ok()
 }
 
 /// The end of a control connection.

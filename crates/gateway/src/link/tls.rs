@@ -71,7 +71,7 @@ impl LinkTls {
         chain: Option<&[CertificateDer<'_>]>,
     ) -> Result<(PeerIdentity, PeerCertificates), SetupError> {
         let refused = |error: IdentityError| SetupError::refused(error.kind(), error.to_string());
-        let identity = self.names.peer_identity(chain).map_err(refused)?;
+        let identity = self.own.trust().identify_peer(&self.names, chain).map_err(refused)?;
         let chain = chain.unwrap_or_default();
         let peer = Lifetime::from(earliest_expiry(chain).map_err(refused)?);
         let not_after = peer.end.min(Duration::from_secs(self.own.not_after().as_secs()));

@@ -8,12 +8,15 @@ mod socket;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use antiphon_admin::{Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier};
+use antiphon_admin::{
+    Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier, regions::ListFile,
+};
 use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, RequestsQuery, Stop};
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
     ExplainReply, ExplainRequest, LogReply, LogRequest, OrderReply, OrderRequest, RequestsReply,
-    RequestsRequest, SnapshotReply, SnapshotRequest, UndrainReply, UndrainRequest,
+    RequestsRequest, SnapshotReply, SnapshotRequest, SubmitRegionsReply, SubmitRegionsRequest,
+    UndrainReply, UndrainRequest,
     admin_server::{Admin, AdminServer},
 };
 use bytes::Bytes;
@@ -23,7 +26,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::watch,
-    task::JoinSet,
+    task::{JoinSet, spawn_blocking},
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
@@ -44,8 +47,8 @@ pub(crate) use operators::Operators;
 
 /// Most open calls on one connection.
 const CALLS_MAX: u32 = 32;
-/// Largest request, in bytes. A policy with a thousand rules fits.
-const REQUEST_BYTES_MAX: usize = 1 << 20;
+/// Largest request, in bytes. A list of a thousand regions fits.
+const REQUEST_BYTES_MAX: usize = 8 << 20;
 /// Longest name of an operator that is logged, in characters.
 const WHO_MAX: usize = 256;
 /// Interval between pings, which detect connections that were lost.
@@ -238,6 +241,27 @@ impl Admin for Service {
         let known = self.shell.order(order).await.map_err(gone)?.map_err(not_taken)?;
         self.audit.note(&by, verb, &detail);
         Ok(Response::new(OrderReply { json: to_json(&known)? }))
+    }
+
+    async fn submit_regions(
+        &self,
+        request: Request<SubmitRegionsRequest>,
+    ) -> Result<Response<SubmitRegionsReply>, Status> {
+        let who = authorize(&request, Right::Change)?.claiming(&request.get_ref().who);
+        let SubmitRegionsRequest { text, dry_run, .. } = request.into_inner();
+        let file = spawn_blocking(move || ListFile::parse(&text)).await;
+        let file = file.map_err(|panic| Status::internal(panic.to_string()))?;
+        let file = file.map_err(|error| Status::invalid_argument(error.to_string()))?;
+        let entries = file.entries.into_iter().map(Arc::new).collect();
+        let purpose = if dry_run { Purpose::Try } else { Purpose::Apply };
+        let submit = move |shell: &mut Shell| shell.submit_regions(entries, purpose);
+        let (submitted, written) = self.shell.call(submit).await.map_err(gone)?;
+        written.await;
+        if !dry_run && submitted.refused.is_empty() {
+            let regions: Vec<&str> = submitted.changed.iter().map(|it| it.as_str()).collect();
+            self.audit.note(&who, "region", &format!("entries of {}", regions.join(", ")));
+        }
+        Ok(Response::new(SubmitRegionsReply { json: to_json(&submitted)? }))
     }
 
     async fn undrain(

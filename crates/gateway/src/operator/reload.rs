@@ -70,6 +70,11 @@ impl Reloader {
         let before = self.shell.call(Shell::policy_in_force).await?;
         let Candidate { mut outcome, text, new } =
             Candidate::read(&self.config, before.clone(), &query.by).await;
+        if let Some(config) = new.as_ref().map(|new| Arc::clone(&new.config)) {
+            outcome
+                .warnings
+                .extend(self.shell.call(move |shell| shell.lapses_with(&config)).await?);
+        }
         if query.dry_run {
             return Ok(outcome);
         }

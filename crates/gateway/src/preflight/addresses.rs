@@ -170,12 +170,12 @@ async fn handshake(
 ) -> Result<String, GreetError> {
     let local = |error: &dyn std::error::Error| GreetError::Local(with_sources(error));
     let refused = |error| GreetError::Refused(SetupError::in_handshake(&error));
-    let own = config.link.tls.credentials().map_err(|error| local(&error))?;
+    let own = config.link_credentials().map_err(|error| local(&error))?;
     let names = config.naming.to_names(&config.fabric).map_err(|error| local(&error))?;
     let name = ServerName::try_from(seed.host().to_owned()).map_err(|error| local(&error))?;
-    let connector = TlsConnector::from(link_client_config(&own.credentials, &names));
+    let connector = TlsConnector::from(link_client_config(&own, &names));
     let mut stream = connector.connect(name, stream).await.map_err(refused)?;
-    let peer = names.peer_identity(stream.get_ref().1.peer_certificates());
+    let peer = own.trust().identify_peer(&names, stream.get_ref().1.peer_certificates());
     let peer = peer.map_err(|error| local(&error))?.to_string();
     match stream.read(&mut [0]).await.map_err(refused)? {
         0 => Err(GreetError::Local(format!("{peer} closed the connection after the handshake"))),

@@ -17,6 +17,7 @@ use antiphon_admin::{
     audit::AuditQuery,
     earlier,
     nodes::NodesQuery,
+    regions::REGIONS_SCHEMA,
     servers::{SERVERS_SCHEMA, ServersQuery},
 };
 use antiphon_core::{
@@ -200,6 +201,12 @@ impl Shell {
                 ready(&query, self.answer_with(NODE_CHANGES_SCHEMA, changes))
             }
             AnyQuestion::Servers(_) => self.servers()?,
+            AnyQuestion::Regions(query) if query.entries && asker != Asker::OwnRegion => {
+                return Err("only the gateways of its region get the entries".to_owned());
+            }
+            AnyQuestion::Regions(query) => {
+                ready(&query, self.answer_with(REGIONS_SCHEMA, self.regions_view(&query)))
+            }
             AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };
         let work = if is_earlier { for_earlier(work) } else { work };
@@ -276,8 +283,7 @@ impl Shell {
         let mut explanation =
             self.core.explain(asked, self.clock.now()).map_err(|error| error.to_string())?;
         let (from, ours) = (&explanation.from, &self.config.region);
-        let vouch = self.config.vouch.as_ref().map(|vouching| vouching.settings());
-        let vouch = vouch.filter(|vouch| vouch.regions().any(|region| region == from));
+        let vouch = self.verifiers.vouching().filter(|vouching| vouching.concerns(from));
         // Events of nodes have no caller.
         let is_event = EventSubject::is_legal(&explanation.subject);
         if let Some(vouch) = vouch.filter(|_| from != ours && !is_event) {

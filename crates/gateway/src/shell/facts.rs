@@ -17,7 +17,10 @@ use antiphon_identity::{
 
 use crate::{
     config::{Config, Teams},
-    credentials::{callers::Callers, vouch::VouchedCallers},
+    credentials::{
+        callers::Callers,
+        vouch::{VouchedCallers, Vouching},
+    },
 };
 
 pub(crate) use process::process;
@@ -46,6 +49,7 @@ pub(super) fn trust(
     config: &Config,
     credentials: &Credentials,
     callers: Option<&Callers>,
+    vouching: Option<&Vouching>,
     now: UnixTime,
 ) -> TrustFacts {
     let files = config.broker.tls.as_ref().map(|tls| &tls.files);
@@ -53,24 +57,44 @@ pub(super) fn trust(
     let own = files.and_then(|files| files.load().ok());
     let issuer = own.as_ref().and_then(|own| own.issuer(now));
     TrustFacts {
-        link: AuthorityFacts::of_bundle(credentials.trust()),
+        link: link_cas(credentials.trust()),
         broker: broker.as_ref().map(AuthorityFacts::of_bundle).unwrap_or_default(),
         broker_issuer: issuer.map(AuthorityFacts::from),
         callers: callers.map(caller_facts),
         revoked: credentials.trust().revocations().map(revoked).collect(),
-        vouched: config
-            .vouch
-            .iter()
-            .flat_map(|vouching| &vouching.settings().callers)
-            .map(vouched)
-            .collect(),
+        vouched: vouching.into_iter().flat_map(all_vouched).collect(),
         shared_cas: credentials.trust().shared_cas(),
         has_region_cas: has_region_cas(credentials.trust()),
     }
 }
 
+/// Returns the configured CAs of gateways, and those of the list of regions.
+fn link_cas(trust: &TrustBundle) -> Vec<AuthorityFacts> {
+    let mut cas = AuthorityFacts::of_bundle(trust);
+    let listed: BTreeSet<_> = trust.listed_authorities().map(AuthorityFacts::from).collect();
+    let listed: Vec<_> = listed.into_iter().filter(|ca| !cas.contains(ca)).collect();
+    cas.extend(listed);
+    cas.sort();
+    cas
+}
+
+fn all_vouched(vouching: &Vouching) -> impl Iterator<Item = VouchedFacts> {
+    vouching.settings().callers.iter().map(|callers| {
+        let mut facts = vouched(callers);
+        if let Some(template) = &callers.listed {
+            let (from, cas): (BTreeSet<_>, Vec<_>) =
+                vouching.listed_cas().map(|(region, cas)| (region.clone(), cas)).unzip();
+            let cas: BTreeSet<_> = cas.into_iter().flat_map(AuthorityFacts::of_bundle).collect();
+            facts.proved_by.authorities = cas.into_iter().collect();
+            (facts.from, facts.names) = (from, template.to_string());
+        }
+        facts
+    })
+}
+
 fn has_region_cas(trust: &TrustBundle) -> bool {
-    trust.authorities().any(|authority| trust.regions_of(&authority).next().is_some())
+    trust.listed_authorities().next().is_some()
+        || trust.authorities().any(|authority| trust.regions_of(&authority).next().is_some())
 }
 
 fn vouched(callers: &VouchedCallers) -> VouchedFacts {

@@ -50,7 +50,7 @@ impl Shell {
         }
         let answer = possible.map(|()| self.answer_with(ORDERS_SCHEMA, self.core.orders()));
         // The order is in force already, but the operator also expects it to survive a crash.
-        let written = self.orders.written();
+        let written = self.orders.stored.written();
         tokio::spawn(async move {
             written.await;
             if sender.send(answer).is_err() {

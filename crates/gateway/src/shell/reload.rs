@@ -71,10 +71,18 @@ impl Shell {
             self.audit.set_limits(audit.bytes_max, audit.keep);
         }
         self.member.reach = config.reach;
-        self.replace_trust(loaded.credentials.clone(), names, TrustChange::Reload);
-        self.watch_link_files(&loaded);
         self.state.troubles.retain_seeds(&config.seeds);
-        self.drive(Event::Reconfigured { config: Box::new(config.core(self.member.incarnation)) });
+        // The core comes first, because the configuration may change its list of regions.
+        let core = Box::new(config.core(self.member.incarnation));
+        let actions = self.turn(Event::Reconfigured { config: core });
+        self.derive_trust();
+        self.replace_trust_before(
+            actions,
+            loaded.credentials.clone(),
+            names,
+            TrustChange::Operator,
+        );
+        self.watch_link_files(&loaded);
     }
 
     /// Verifies callers, and signs for them, as the configuration in force states.
@@ -86,6 +94,7 @@ impl Shell {
             return self.verifiers.vouch_with(None);
         };
         let (voucher, following) = Voucher::start(vouching, self.certificates.clone());
+        voucher.set_list(self.list.trust.callers(&self.config.region));
         self.reloadable.vouch.replace(following);
         self.verifiers.vouch_with(Some(voucher));
     }

@@ -10,8 +10,8 @@ use antiphon_admin::{
     CertificateFacts, Daemon, DialFacts, EnrolmentFacts, FileFacts, GossipFacts, LinkTraffic,
     REPORT_SCHEMA, Report, TroubleFacts,
 };
-use antiphon_core::{Alarm, Dropped, Gateway, LinkId, RegionId, RegionPaths};
-use antiphon_identity::{Date, Lifetime};
+use antiphon_core::{Alarm, Dropped, Gateway, LinkId, RegionId, RegionPaths, regions::Exclusion};
+use antiphon_identity::{Date, IdentityError, Lifetime};
 
 use super::{Shell, facts};
 use crate::record::Recorder;
@@ -91,7 +91,11 @@ impl Shell {
     /// Counts a certificate or statement that was rejected, and remembers the latest of each kind.
     pub(super) fn refused(&mut self, place: &'static str, kind: &str, detail: &str) {
         self.state.counters.refused(place, kind, detail);
-        self.state.troubles.refused(place, kind, detail, self.clock.now().unix);
+        // A removed region may keep dialling, and without a list most regions are unknown. The
+        // operator has nothing to repair in either case.
+        if kind != IdentityError::REMOVED && self.core.exclusion() != Some(Exclusion::NoList) {
+            self.state.troubles.refused(place, kind, detail, self.clock.now().unix);
+        }
     }
 
     pub(super) fn report(&mut self) -> Box<Report> {
@@ -128,7 +132,10 @@ impl Shell {
             gossip: self.gossip_facts(links.gossip_dropped),
             settings: facts::settings(&self.config),
             policy: self.state.policy.clone(),
-            files: FileFacts { orders_problem: self.orders.problem(), ..self.state.files.clone() },
+            files: FileFacts {
+                orders_problem: self.orders.stored.problem(),
+                ..self.state.files.clone()
+            },
             trust: self.state.trust.clone(),
             process: facts::process(),
             troubles: self.trouble_facts(),
@@ -136,6 +143,7 @@ impl Shell {
             audit: self.audit.facts(),
             record: self.recorder.as_ref().map(Recorder::facts),
             nodes: self.nodes.counts(),
+            regions: self.regions_facts(),
         }
     }
 
@@ -151,7 +159,13 @@ impl Shell {
                     .parse()
                     .is_ok_and(|endpoint| self.core.is_closed_address(&endpoint))
         };
-        facts.dials.retain(|dial| !is_closed(dial));
+        // These gateways are no longer dialled.
+        let is_excluded = |dial: &DialFacts| match &dial.gateway {
+            Some(gateway) => self.core.region_of_member(gateway).is_none(),
+            None => dial.endpoint.parse().is_ok_and(|seed| self.core.is_excluded_address(&seed)),
+        };
+        let has_list = self.core.has_region_list();
+        facts.dials.retain(|dial| !(is_closed(dial) || has_list && is_excluded(dial)));
         facts
     }
 

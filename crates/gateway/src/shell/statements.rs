@@ -78,6 +78,8 @@ impl Shell {
         self.state.trust_loads = self.certificates.loads();
         let callers = self.verifiers.callers();
         let now = UnixTime::since_unix_epoch(self.clock.now().unix);
-        self.state.trust = facts::trust(&self.config, credentials, callers.as_deref(), now);
+        let vouching = self.verifiers.vouching();
+        self.state.trust =
+            facts::trust(&self.config, credentials, callers.as_deref(), vouching.as_deref(), now);
     }
 }

@@ -1,10 +1,11 @@
 //! The trust in other gateways: the CAs, their revocation lists, and the rules by which certificates
-//! name regions. [`Shell::replace_trust`] is the only place where it changes.
+//! name regions, from the configuration and from the list of regions. [`Shell::replace_trust`] is the
+//! only place where it changes.
 
 use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
-use antiphon_core::{Event, GatewayId, Hello, LinkOrder};
+use antiphon_core::{Action, Event, GatewayId, Hello, LinkOrder};
 use antiphon_identity::{
     CertificateDer, Credentials, Date, IdentityError, Names, Purpose, UnixTime, vault::KeeperTarget,
 };
@@ -40,6 +41,8 @@ pub(super) struct Reverification {
 
 /// The parts besides the notary that depend on trust.
 pub(crate) struct TrustUsers {
+    /// The credentials in the files of `[link] tls`, without the trust of the list of regions.
+    pub(crate) configured: Credentials,
     /// The settings for handshakes; `None` in a simulated network, where no files are watched.
     pub(crate) handshakes: Option<watch::Sender<LinkTls>>,
     /// The task that watches the files of `[link] tls`.
@@ -53,8 +56,8 @@ pub(crate) struct TrustUsers {
 pub(super) enum TrustChange {
     /// The watched files have changed, which may be one step of a renewal at all gateways.
     Files,
-    /// An operator has applied a configuration.
-    Reload,
+    /// An operator has applied a configuration, or has changed the list of regions.
+    Operator,
 }
 
 impl Shell {
@@ -83,19 +86,34 @@ impl Shell {
         self.replace_trust(credentials, self.notary.names(), TrustChange::Files);
     }
 
-    /// Puts credentials and names in force for handshakes, statements, open links and known adverts.
+    /// Puts credentials, names and the list of regions in force for handshakes, statements, open
+    /// links and known adverts.
     pub(super) fn replace_trust(
         &mut self,
-        credentials: Credentials,
+        configured: Credentials,
         names: Arc<Names>,
         cause: TrustChange,
     ) {
+        self.replace_trust_before(Vec::new(), configured, names, cause);
+    }
+
+    /// Does the same, and carries out `actions` as soon as their dials use the new trust.
+    pub(super) fn replace_trust_before(
+        &mut self,
+        actions: Vec<Action>,
+        configured: Credentials,
+        names: Arc<Names>,
+        cause: TrustChange,
+    ) {
+        let credentials = self.list.trust.apply(&configured);
+        self.trust_users.configured = configured;
         if let Some(handshakes) = &self.trust_users.handshakes {
             handshakes.send_replace(LinkTls::new(&credentials, &names));
         }
         self.update_trust(&credentials);
         let same = credentials.fingerprint() == self.notary.credentials().fingerprint();
         self.notary.replace(credentials, names);
+        self.perform_all(actions);
         self.close_untrusted_links();
         self.drive(Event::CredentialsChanged { is_renewed: !same });
         self.forget_untrusted_gateways(cause);
@@ -103,6 +121,11 @@ impl Shell {
             self.state.open_links.renew_all(self.clock.now().unix);
         }
         self.publish_member();
+        // A revoked gateway may have got a new key.
+        if cause == TrustChange::Operator || self.core.exclusion().is_some() {
+            self.state.troubles.trust_changed();
+            self.drive(self.trust_changed());
+        }
     }
 
     /// Returns true if trust has changed, and a link that has just come up does not satisfy it. Its
@@ -124,7 +147,9 @@ impl Shell {
         let (notary, now) = (&self.notary, UnixTime::since_unix_epoch(unix));
         let check =
             |peer: &Hello, chain: &[CertificateDer<'static>]| verify(notary, peer, chain, now);
-        let at_once = |error: &IdentityError| *error == IdentityError::Revoked;
+        let at_once = |error: &IdentityError| {
+            matches!(error, IdentityError::Revoked | IdentityError::Removed { .. })
+        };
         for (link, gateway, error) in self.state.open_links.untrusted(unix, check, at_once) {
             self.refused("link", error.kind(), &format!("{gateway}: {error}"));
             let reason = format!("the peer's certificate is no longer trusted: {error}");
@@ -136,7 +161,7 @@ impl Shell {
     /// only a revocation counts: a gateway may have a new certificate, and sign with it soon.
     fn forget_untrusted_gateways(&mut self, cause: TrustChange) {
         let revoked = IdentityError::Revoked.kind();
-        let counts = |kind| cause == TrustChange::Reload || kind == revoked;
+        let counts = |kind| cause == TrustChange::Operator || kind == revoked;
         let (mut gateways, mut unverified) = (Vec::new(), Vec::new());
         for (gateway, sealed) in self.core.signed_topologies() {
             match self.notary.open_advert(sealed.clone()) {

@@ -2,7 +2,9 @@
 //! a tenth of a millisecond, and signing takes a whole one. The shell's loop handles all traffic,
 //! so it must not spend this time on each request.
 
-use std::{num::NonZero, sync::Arc, thread::available_parallelism, time::Duration};
+use std::{
+    collections::BTreeMap, num::NonZero, sync::Arc, thread::available_parallelism, time::Duration,
+};
 
 use antiphon_core::{Event, RegionId, TicketId, VERIFYING_MAX, policy::CallerProof};
 use antiphon_errors::with_sources;
@@ -12,7 +14,11 @@ use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::{
     audit::AuditLog,
-    credentials::{callers::Callers, vouch::Voucher},
+    credentials::{
+        callers::Callers,
+        listed::ListedCallers,
+        vouch::{Voucher, Vouching},
+    },
 };
 
 /// The shell's handle for verifying requests. They are verified in the order of their tickets, as
@@ -94,6 +100,18 @@ impl VerifierPool {
     pub(super) fn renew(&self, callers: Option<Arc<Callers>>) {
         self.audit.set_callers(callers.clone());
         self.callers.send_replace(callers);
+    }
+
+    /// Returns the keys that sign for callers of other regions now, and these callers.
+    pub(super) fn vouching(&self) -> Option<Arc<Vouching>> {
+        self.voucher.borrow().as_ref().map(Voucher::current)
+    }
+
+    /// Replaces what the list of regions contains about callers.
+    pub(super) fn vouch_for_listed(&self, listed: BTreeMap<RegionId, ListedCallers>) {
+        if let Some(voucher) = &*self.voucher.borrow() {
+            voucher.set_list(listed);
+        }
     }
 
     /// Replaces the keys that sign for callers of other regions.

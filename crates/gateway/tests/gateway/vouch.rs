@@ -1,6 +1,7 @@
 //! Tests of `[vouch]`, for two regions with their own CAs: from the configuration file to the
 //! decision of a node.
 
+mod listed;
 mod region;
 mod settings;
 

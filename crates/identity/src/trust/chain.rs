@@ -5,7 +5,8 @@ use std::cell::Cell;
 use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 use webpki::{EndEntityCert, VerifiedPath, anchor_from_trusted_cert};
 
-use super::{Authority, Purpose, TrustBundle, fingerprint, revocation};
+use super::regions::RegionCas;
+use super::{Authority, Denied, Purpose, Standing, TrustBundle, fingerprint, revocation};
 use crate::certificate::{Fingerprint, parse_x509, validity_of};
 use crate::date::Date;
 use crate::error::IdentityError;
@@ -21,8 +22,9 @@ struct Chain<'a> {
     leaf: &'a CertificateDer<'a>,
     intermediates: &'a [CertificateDer<'a>],
     purpose: Purpose,
-    /// The region that its CA has to be allowed to issue certificates for.
-    region: Option<&'a str>,
+    /// The region that its CA has to be allowed to issue certificates for, and the rules for that.
+    region: Option<(&'a str, &'a RegionCas)>,
+    denied: Option<&'a Denied>,
 }
 
 impl TrustBundle {
@@ -39,10 +41,43 @@ impl TrustBundle {
         now: UnixTime,
         purpose: Purpose,
     ) -> Result<(PeerIdentity, Validity), IdentityError> {
-        let identity = names.identify(leaf);
-        let region = identity.as_ref().ok().map(|identity| identity.region.as_str());
-        let validity = self.verify_for(leaf, intermediates, now, (purpose, region))?;
-        Ok((identity?, validity))
+        let identity = match self.identify(names, leaf) {
+            Ok(identity) => identity,
+            // An unknown CA is the more useful reason, unless the list may have that CA.
+            Err(error) if self.listed.regions.is_empty() => {
+                return self.verify(leaf, intermediates, now, purpose).and(Err(error));
+            }
+            Err(error) => return Err(error),
+        };
+        let validity = self.verify_in(&identity.region, (leaf, intermediates), now, purpose)?;
+        let listed = self.listed.regions.get(&identity.region).zip(identity.gateway.as_ref());
+        if listed.is_some_and(|(listed, gateway)| listed.denied.gateways.contains(gateway)) {
+            return Err(IdentityError::Revoked);
+        }
+        Ok((identity, validity))
+    }
+
+    /// Verifies a chain with the CAs that may issue certificates for `region`.
+    pub(super) fn verify_in(
+        &self,
+        region: &str,
+        (leaf, intermediates): (&CertificateDer<'_>, &[CertificateDer<'_>]),
+        now: UnixTime,
+        purpose: Purpose,
+    ) -> Result<Validity, IdentityError> {
+        let listed = self.listed.regions.get(region);
+        let (bundle, rules) = match self.standing(region) {
+            Standing::Configured => (self, &self.regions),
+            Standing::Removed => return Err(IdentityError::Removed { region: region.to_owned() }),
+            Standing::Member => {
+                let detail = || format!("the listed CAs of region {region} cannot be read");
+                let cas = listed.and_then(|listed| listed.cas.as_ref());
+                let cas = cas.ok_or_else(|| IdentityError::Untrusted { detail: detail() })?;
+                (cas.bundle(), &self.listed.cas)
+            }
+        };
+        let (region, denied) = (Some((region, rules)), listed.map(|listed| &listed.denied));
+        bundle.verify_chain(&Chain { leaf, intermediates, purpose, region, denied }, now)
     }
 
     /// Checks that a chain leads from `leaf` to a CA of this bundle at the time `now`, and that
@@ -60,7 +95,8 @@ impl TrustBundle {
         now: UnixTime,
         purpose: Purpose,
     ) -> Result<Validity, IdentityError> {
-        self.verify_for(leaf, intermediates, now, (purpose, None))
+        let denied = self.denied.as_ref();
+        self.verify_chain(&Chain { leaf, intermediates, purpose, region: None, denied }, now)
     }
 
     /// Returns the CA of the bundle that issued `leaf`, directly or through `intermediates`.
@@ -83,26 +119,17 @@ impl TrustBundle {
         self.authorities().nth(index)
     }
 
-    /// Verifies a chain as [`verify`](Self::verify) does, but only with CAs that may issue
-    /// certificates for `region`.
-    fn verify_for(
-        &self,
-        leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-        (purpose, region): (Purpose, Option<&str>),
-    ) -> Result<Validity, IdentityError> {
-        if intermediates.len() >= CHAIN_MAX {
+    fn verify_chain(&self, chain: &Chain<'_>, now: UnixTime) -> Result<Validity, IdentityError> {
+        if chain.intermediates.len() >= CHAIN_MAX {
             let detail = format!("the chain has more than {CHAIN_MAX} certificates");
             return Err(IdentityError::Untrusted { detail });
         }
-        let chain = Chain { leaf, intermediates, purpose, region };
         // The path builder finds the list of a CA by its name. So CAs with the same name, but
         // different keys, are tried one after another, each with its own list.
         let at_once = if self.has_namesakes() { 1 } else { self.anchors.len() };
         let mut refused = None;
         for cas in self.anchors.chunks(at_once.max(1)) {
-            match self.verify_with(cas, &chain, now) {
+            match self.verify_with(cas, chain, now) {
                 Ok(validity) => return Ok(validity),
                 // This CA did not issue the certificate, so the reason of an earlier one counts.
                 Err(IdentityError::Untrusted { .. }) if refused.is_some() => {}
@@ -119,7 +146,7 @@ impl TrustBundle {
         chain: &Chain<'_>,
         now: UnixTime,
     ) -> Result<Validity, IdentityError> {
-        let Chain { leaf, intermediates, purpose, region } = *chain;
+        let Chain { leaf, intermediates, purpose, region, denied } = *chain;
         let refused = |error: webpki::Error| {
             if error == webpki::Error::UnknownIssuer {
                 return unknown_issuer(intermediates.last().unwrap_or(leaf));
@@ -138,7 +165,9 @@ impl TrustBundle {
         let foreign = Cell::new(None);
         let check = |path: &VerifiedPath<'_>| {
             self.validity_of_anchor(path).check(now)?;
-            if self.revoked_cas.contains(&self.index_of_anchor(path)) {
+            if self.revoked_cas.contains(&self.index_of_anchor(path))
+                || denied.is_some_and(|denied| denied.covers(path))
+            {
                 return Err(webpki::Error::CertRevoked);
             }
             let Err(error) = self.check_issuers(path, region) else { return Ok(()) };
@@ -183,15 +212,16 @@ impl TrustBundle {
     fn check_issuers(
         &self,
         path: &VerifiedPath<'_>,
-        region: Option<&str>,
+        region: Option<(&str, &RegionCas)>,
     ) -> Result<(), IdentityError> {
-        let region = region.filter(|_| !self.regions.is_empty());
+        let region = region.filter(|(_, rules)| !rules.is_empty());
         if region.is_none() && self.only.is_none() {
             return Ok(());
         }
         let issuers: Vec<Fingerprint> = issuers(path).collect();
         let issuer = || parse_x509(&path.end_entity().der()).map(|leaf| leaf.issuer().to_string());
-        if let Some(region) = region.filter(|region| !self.regions.may_issue_for(&issuers, region))
+        if let Some((region, _)) =
+            region.filter(|(region, rules)| !rules.may_issue_for(&issuers, region))
         {
             return Err(IdentityError::ForeignCa { region: region.to_owned(), ca: issuer()? });
         }
@@ -227,7 +257,7 @@ impl TrustBundle {
 }
 
 /// Returns the CAs of a path, beginning with the one that issued the certificate.
-fn issuers<'a>(path: &'a VerifiedPath<'a>) -> impl Iterator<Item = Fingerprint> {
+pub(super) fn issuers<'a>(path: &'a VerifiedPath<'a>) -> impl Iterator<Item = Fingerprint> {
     let presented = path.intermediate_certificates().filter_map(|ca| {
         let certificate = ca.der();
         anchor_from_trusted_cert(&certificate).ok().map(|ca| fingerprint(&ca))

@@ -36,6 +36,16 @@ impl FileCas {
         known.is_some_and(|(between, ca)| self.covers(ca, between))
     }
 
+    /// Returns the CAs that are above no other one of the file.
+    pub(super) fn lowest(&self) -> impl Iterator<Item = Fingerprint> {
+        self.lowest.iter().copied()
+    }
+
+    /// Returns all CAs of the file.
+    pub(super) fn all(&self) -> impl Iterator<Item = Fingerprint> {
+        self.lowest.union(&self.upper).copied()
+    }
+
     /// Returns true if a CA may issue certificates with so many other CAs in between.
     fn covers(&self, ca: &Fingerprint, between: usize) -> bool {
         self.lowest.contains(ca) || (between == 0 && self.upper.contains(ca))
@@ -70,6 +80,25 @@ impl RegionCas {
         Self { listed: files.into_keys().collect(), regions }
     }
 
+    /// Returns these rules with other files for some regions.
+    pub(super) fn with<'a>(&self, files: impl Iterator<Item = (&'a String, &'a FileCas)>) -> Self {
+        let mut regions = self.regions.clone();
+        regions.extend(files.map(|(region, file)| (region.clone(), file.clone())));
+        let mut all = Self::new(regions);
+        all.listed.extend(&self.listed);
+        all
+    }
+
+    /// Lets these CAs issue certificates only for the regions in whose files they are.
+    pub(super) fn retire(&mut self, cas: Vec<Fingerprint>) {
+        self.listed.extend(cas);
+    }
+
+    /// Returns true if the region has a file, and this CA of it may issue certificates.
+    pub(super) fn binds(&self, ca: Fingerprint, region: &str) -> bool {
+        self.regions.get(region).is_some_and(|file| file.contains(&ca))
+    }
+
     /// Returns true if certificates for the region may come from these CAs: the issuer of the
     /// certificate, followed by the CAs above it.
     pub(super) fn may_issue_for(&self, issuers: &[Fingerprint], region: &str) -> bool {
@@ -82,9 +111,9 @@ impl RegionCas {
         }
     }
 
-    /// Returns true if no region has a CA of its own.
+    /// Returns true if no CA is bound.
     pub(super) fn is_empty(&self) -> bool {
-        self.regions.is_empty()
+        self.listed.is_empty()
     }
 
     /// Returns true if the CA is in the file of a region.

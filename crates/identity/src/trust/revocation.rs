@@ -1,6 +1,7 @@
 //! Lists of revoked certificates (CRLs, RFC 5280 section 5).
 
 use std::cmp::{Ordering, Reverse};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,6 +64,19 @@ impl RevocationLists {
         Ok(())
     }
 
+    /// Returns these lists for a bundle with other CAs, without those of their namesakes.
+    pub(super) fn for_cas(&self, cas: &[TrustAnchor<'_>]) -> Self {
+        let keep = |list: &RevocationList| {
+            if !cas.iter().any(|ca| ca.subject.as_ref() == list.list.issuer()) {
+                return Some(list.clone());
+            }
+            RevocationList::parse(list.der.clone(), cas).ok().filter(|it| it.signer.is_some())
+        };
+        let mut lists: Vec<_> = self.0.iter().filter_map(keep).collect();
+        lists.sort_by(RevocationList::compare);
+        Self(lists)
+    }
+
     /// Returns the lists in the order in which they count at `now`. One that is not valid yet only
     /// counts if its CA has no other.
     fn at(&self, now: UnixTime) -> impl Iterator<Item = &RevocationList> {
@@ -122,6 +136,22 @@ fn newest<'a>(
         .enumerate()
         .filter(move |(index, list)| !all.clone().take(*index).any(|newer| newer.replaces(list)));
     newest.map(|(_, list)| list)
+}
+
+/// Returns the serial numbers in the lists of a file that these CAs have signed, by CA.
+pub(super) fn signed_serials(
+    text: &[u8],
+    cas: &[TrustAnchor<'_>],
+) -> Result<BTreeMap<Fingerprint, BTreeSet<String>>, String> {
+    let mut all = BTreeMap::<_, BTreeSet<_>>::new();
+    for list in read(text, cas)? {
+        let Some(signer) = list.signer else { continue };
+        let (_, parsed) =
+            CertificateRevocationList::from_der(&list.der).map_err(|error| error.to_string())?;
+        let serials = parsed.iter_revoked_certificates().map(|it| it.serial().to_str_radix(16));
+        all.entry(signer).or_default().extend(serials);
+    }
+    if all.is_empty() { Err("no CA of the region has signed the CRL".to_owned()) } else { Ok(all) }
 }
 
 /// Reads all lists of a file, which contains PEM sections or DER.

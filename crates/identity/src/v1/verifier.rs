@@ -12,7 +12,7 @@ use super::CallerLists;
 use crate::certificate::{Fingerprint, Leaf, parse_x509};
 use crate::error::IdentityError;
 use crate::pem;
-use crate::trust::{Purpose, TrustBundle};
+use crate::trust::{Denied, Purpose, TrustBundle};
 
 /// The smallest RSA modulus that is accepted, in bits.
 const RSA_BITS_MIN: usize = 2048;
@@ -148,6 +148,18 @@ impl Verifier {
     #[must_use]
     pub fn new(trust: Arc<TrustBundle>, lists: CallerLists) -> Self {
         Self { trust, lists, service_ids: ServiceIds::Undisguised }
+    }
+
+    /// Returns this verifier, which also rejects these certificates.
+    #[must_use]
+    pub fn with_denied(self, denied: Denied) -> Self {
+        Self { trust: Arc::new(Arc::unwrap_or_clone(self.trust).with_denied(denied)), ..self }
+    }
+
+    /// Returns the CAs that prove callers.
+    #[must_use]
+    pub fn trust(&self) -> &TrustBundle {
+        &self.trust
     }
 
     /// Creates the verifier of a node, which accepts any id that a signing service has signed.

@@ -85,6 +85,14 @@ impl CallerGroup {
         Ok(vouched_as)
     }
 
+    /// Returns true if our nodes would take a certificate with the name in this id for a caller of
+    /// our own region, or for a privileged one.
+    #[must_use]
+    pub fn is_local(&self, caller_id: &str) -> bool {
+        let name = CallerParts::of(caller_id).map_or(caller_id, |parts| parts.name);
+        self.own.allows(name) || self.own.is_privileged(name)
+    }
+
     fn verify(&self, request: &Request, now: UnixTime) -> Result<String, RequestError> {
         let signature = request.proof.signature.as_deref().unwrap_or_default();
         let (signed, caller_id) = (&*request.proof.signed, request.head.caller.as_str());

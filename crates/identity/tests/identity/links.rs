@@ -46,8 +46,14 @@ fn two_gateways_learn_who_the_other_is() {
     let done = link(&eu, &us);
     assert!(done.succeeded());
     let names = names(CommonName::Ignored);
-    assert_eq!(names.peer_identity(done.client.peer_certificates()), Ok(peer("us", Some("us-1"))));
-    assert_eq!(names.peer_identity(done.server.peer_certificates()), Ok(peer("eu", Some("eu-1"))));
+    assert_eq!(
+        names.identify(&done.client.peer_certificates().unwrap()[0]),
+        Ok(peer("us", Some("us-1")))
+    );
+    assert_eq!(
+        names.identify(&done.server.peer_certificates().unwrap()[0]),
+        Ok(peer("eu", Some("eu-1")))
+    );
     assert_eq!(done.client.protocol_version(), Some(ProtocolVersion::TLSv1_3));
     assert_eq!(done.server.alpn_protocol(), Some(b"h2".as_slice()));
     let chain = done.client.peer_certificates().unwrap();
@@ -73,7 +79,7 @@ fn a_dns_name_stands_for_its_region() {
     let done = link(&ca.issue(&Subject::dns("GW.us.example.net")).credentials(), &server);
     assert!(done.succeeded());
     let names = names(CommonName::Ignored);
-    assert_eq!(names.peer_identity(done.server.peer_certificates()), Ok(peer("us", None)));
+    assert_eq!(names.identify(&done.server.peer_certificates().unwrap()[0]), Ok(peer("us", None)));
 }
 
 #[test]

@@ -126,8 +126,9 @@ fn a_peer_must_be_who_was_expected() {
 #[test]
 fn an_empty_chain_is_nobody() {
     let names = names(CommonName::Ignored);
-    assert_eq!(names.peer_identity(None), Err(IdentityError::NoCertificate));
-    assert_eq!(names.peer_identity(Some(&[])), Err(IdentityError::NoCertificate));
+    let trust = antiphon_testkit::pki::Authority::new("CA").bundle();
+    assert_eq!(trust.identify_peer(&names, None), Err(IdentityError::NoCertificate));
+    assert_eq!(trust.identify_peer(&names, Some(&[])), Err(IdentityError::NoCertificate));
 }
 
 #[test]

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_core::regions::{ListMessage, OperatorKey, SealedEntry, Signature};
 use antiphon_core::{
     Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart,
     ArrivedRequest, Beacon, Body, Contact, Control, Creator, DropReason, EndToEnd, Epoch, Frame,
@@ -57,6 +58,18 @@ fn recorded_control_messages_are_read_as_they_were_meant() {
         let read = ControlIn::try_from(v1::ControlMessage::decode(bytes).unwrap()).unwrap();
         assert_eq!(read, ControlIn::Message(message), "{name}");
     }
+}
+
+#[test]
+fn recorded_entries_of_the_list_are_read_as_they_were_meant() {
+    let signatures = [(OperatorKey([1; 32]), Signature([2; 64]))].into();
+    let entry = SealedEntry { text: "{}".to_owned(), signatures };
+    let entries = v1::ListEntries { region: "ap".to_owned(), entries: vec![(&entry).into()] };
+    let list = v1::RegionList { body: Some(v1::region_list::Body::Entries(entries)) };
+    let today = v1::ControlMessage { body: Some(v1::control_message::Body::RegionList(list)) };
+    let bytes = recording("control-list-entries", &today.encode_to_vec().into());
+    let read = ControlIn::try_from(v1::ControlMessage::decode(bytes).unwrap()).unwrap();
+    assert_eq!(read, ControlIn::Entries { region: "ap".parse().unwrap(), sealed: vec![entry] });
 }
 
 #[test]
@@ -210,6 +223,7 @@ fn controls() -> Vec<(&'static str, Control)> {
     ];
     let to = "eu-1".parse().unwrap();
     let region = "us".parse().unwrap();
+    let ap = || "ap".parse().unwrap();
     let registered = Registered { region, node: IdentityHash(7), digest: 8 };
     vec![
         ("control-accept", Control::Accept(Accept { epoch, next: Some(0), granted: 1 << 24 })),
@@ -232,6 +246,12 @@ fn controls() -> Vec<(&'static str, Control)> {
             Control::Arrived(vec![ArrivedRequest { fingerprint: Fingerprint(7), seconds: 120 }]),
         ),
         ("control-arrived-ack", Control::ArrivedAck),
+        ("control-list-summary", Control::List(ListMessage::Summary(Some(7)))),
+        (
+            "control-list-offer",
+            Control::List(ListMessage::Offer { regions: vec![(ap(), 7)], is_whole: true }),
+        ),
+        ("control-list-want", Control::List(ListMessage::Want(vec![ap()]))),
         ("control-checksum", Control::Checksum(0x0102_0304_0506_0708)),
         ("control-renew", Control::Renew(vec![offer])),
         ("control-pace", Control::Pace(pace)),

@@ -8,9 +8,9 @@ use antiphon_core::{
 use antiphon_wire::Identity;
 
 use super::{
-    LinkSpec, MoveSpec, StepSpec,
+    LinkSpec, ListChange, MoveSpec, StepSpec,
     error::Fault,
-    orders,
+    list, orders,
     topology::{Topology, fault},
 };
 use crate::{
@@ -66,6 +66,8 @@ pub enum Act {
     Garbage(RegionId),
     /// An order of an operator, for the first of these gateways that is running.
     Order(Vec<Slot>, OrderGiven),
+    /// A change of a region in the signed list, for the first of these gateways that is running.
+    List(Vec<Slot>, RegionId, ListChange),
     /// Nodes that move to another region.
     Move(Vec<Identity>, RegionId, Startup),
     /// Nodes that also run in another region, under the same name.
@@ -131,6 +133,7 @@ pub(crate) fn acts(step: &StepSpec, span: &Range<usize>, names: &Topology) -> Re
     reader.processes(&mut found)?;
     reader.brokers(&mut found)?;
     found.extend(orders::acts(step, span, names)?);
+    found.extend(list::acts(step, span, names)?);
     reader.nodes(&mut found)?;
     reader.policy(&mut found)?;
     reader.identity(&mut found)?;

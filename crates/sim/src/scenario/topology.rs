@@ -10,7 +10,7 @@ use antiphon_core::{
     RegionId, WantedEvents,
 };
 
-use super::{GatewaySpec, Scenario, error::Fault};
+use super::{GatewaySpec, RegionSpec, Scenario, error::Fault};
 use crate::world::Slot;
 
 /// A host for a gateway.
@@ -26,6 +26,10 @@ pub(crate) struct Place {
 pub(crate) struct Topology {
     pub(crate) places: Vec<Place>,
     pub(crate) regions: BTreeMap<String, RegionId>,
+    /// The members of the signed list at the start; `None`: the gateways use no list.
+    pub(crate) listed: Option<BTreeSet<RegionId>>,
+    /// The regions that forge entries of the list.
+    pub(crate) forgers: BTreeSet<RegionId>,
 }
 
 impl Topology {
@@ -36,7 +40,14 @@ impl Topology {
                 .map_err(|error| fault(&spec.span(), format!("regions: {error}")))?;
             regions.insert(name.clone(), region);
         }
-        let mut topology = Self { places: Vec::new(), regions };
+        let with = |wanted: fn(&RegionSpec) -> bool| -> BTreeSet<RegionId> {
+            let specs = scenario.regions.iter().filter(|(_, spec)| wanted(spec.get_ref()));
+            specs.filter_map(|(name, _)| regions.get(name).cloned()).collect()
+        };
+        let uses_list = !with(|spec| spec.listed.is_some()).is_empty();
+        let listed = uses_list.then(|| with(|spec| spec.listed != Some(false)));
+        let forgers = with(|spec| spec.forges);
+        let mut topology = Self { places: Vec::new(), regions, listed, forgers };
         topology.add_regular(scenario)?;
         topology.add_places(scenario)?;
         Ok(topology)

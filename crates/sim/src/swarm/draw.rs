@@ -3,6 +3,7 @@
 mod faults;
 mod hints;
 mod lines;
+mod list;
 mod rules;
 mod traffic;
 
@@ -48,7 +49,14 @@ const SERVER_RESTART: Duration = Duration::from_secs(2);
 /// The service that the nodes of some regions offer.
 const SERVICE: &str = "registry";
 
-pub(super) fn scenario(seed: u64, shape: &Shape) -> Scenario {
+/// The use of a signed list of regions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum List {
+    Absent,
+    Changing,
+}
+
+pub(super) fn scenario(seed: u64, shape: &Shape, list: List) -> Scenario {
     let mut chance = Chance::new(seed, Concern::Plan);
     let gateways = chance.within(shape.gateways.clone());
     let count = (gateways / 2).clamp(2, 10);
@@ -89,6 +97,9 @@ pub(super) fn scenario(seed: u64, shape: &Shape) -> Scenario {
     }
     if seed.is_multiple_of(MISLEADING_EVERY) {
         draw.mislead(&mut scenario);
+    }
+    if list == List::Changing {
+        draw.list(&mut scenario);
     }
     scenario
 }

@@ -82,6 +82,8 @@ impl Watch {
                 && in_time(self.deliveries.clusters.get(*region))
                 && !self.locations.has_duplicate(node)
                 && !self.is_malicious(region)
+                && !self.membership.changed.contains(*region)
+                && !self.membership.changed.contains(&asked.region)
         };
         let unheard = addressed.into_iter().filter(|node| !asked.heard.contains_key(*node));
         unheard.filter_map(|node| Some((node, self.region_of(node)?))).filter(must_get).collect()

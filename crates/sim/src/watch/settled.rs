@@ -33,6 +33,7 @@ impl World {
         }
         self.inspect_routes(&living);
         self.inspect_deliveries(&living);
+        self.inspect_membership(&living);
     }
 
     /// Checks the invariants that hold some time after the last change.
@@ -50,6 +51,7 @@ impl World {
         for (invariant, what) in found {
             self.watch_mut().violated(now, invariant, what);
         }
+        self.inspect_agreement_of_lists();
         self.inspect();
     }
 }

@@ -137,6 +137,10 @@ impl World {
             refused(format!("{gateway} answered"))
         } else if self.process(slot).expired || self.process(listener).expired {
             refused("the certificate has expired".to_owned())
+        } else if self.lacks_ca_of(slot, &self.region_of(listener))
+            || self.lacks_ca_of(listener, &self.region_of(slot))
+        {
+            refused("the CA is unknown".to_owned())
         } else {
             None
         }

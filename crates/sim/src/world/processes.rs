@@ -52,6 +52,7 @@ impl World {
             None => self.watch.policy_applied(now, slot, Policy::default()),
             Some(policy) => self.handle(slot, Event::PolicyApplied { policy: Box::new(policy) }),
         }
+        self.restore_list(slot);
         let orders = std::mem::take(&mut self.process_mut(slot).orders);
         if !orders.is_empty() {
             self.handle(slot, Event::OrdersRestored { orders });

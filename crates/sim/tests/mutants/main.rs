@@ -7,6 +7,7 @@
 
 mod defects;
 mod liar;
+mod list;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

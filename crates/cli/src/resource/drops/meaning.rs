@@ -76,7 +76,7 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::VerifierBusy => "too many signatures wait to be verified",
         DropReason::Halted => "an operator has halted it",
         DropReason::RateLimited => "the caller, its region or its events exceed the rate limit",
-        DropReason::ShutOut => "the policy shuts the other region out",
+        DropReason::ShutOut => "the other region is shut out or removed",
         DropReason::ForeignNode => "the policy assigns its node to another region",
         DropReason::AccountFull => "too many messages under way",
         DropReason::Unknown => "a reason that only a newer gateway knows",

@@ -738,6 +738,14 @@ fn runtime() -> Vec<(&'static str, Break)> {
             let changes = first(evidence).daemon.files.config.insert(Default::default());
             changes.restart.push("link.listen".to_owned());
         }),
+        ("IDENT-020", |evidence| {
+            for (gateway, digest) in [("eu-1", "a"), ("eu-2", "a"), ("us-2", "b")] {
+                let list = of(evidence, gateway).daemon.regions.insert(Default::default());
+                list.digest = digest.to_owned();
+            }
+            let list = of(evidence, "eu-1").daemon.regions.get_or_insert_default();
+            list.conflicts.insert("us".parse().unwrap());
+        }),
         ("RUNT-021", |evidence| {
             first(evidence).daemon.files.orders_problem = Some("disk full".to_owned());
         }),

@@ -160,7 +160,9 @@ impl Gateway {
         }
         for advert in adverts.into_iter().take(ADVERTS_MAX) {
             let stamp = advert.draft.stamp;
-            if advert.sealed.len() > ADVERT_BYTES_MAX {
+            let is_excluded =
+                self.rules.membership.excludes(&advert.draft.region, &advert.draft.gateway);
+            if is_excluded || advert.sealed.len() > ADVERT_BYTES_MAX {
                 continue;
             }
             if stamp.incarnation.0 > micros(self.now.unix.saturating_add(AHEAD_MAX)) {

@@ -30,6 +30,9 @@ impl Gateway {
     /// Counts the stored regions as lost, until their adverts arrive.
     pub(crate) fn on_regions_restored(&mut self, regions: Vec<ExpectedRegion>) {
         for expected in regions {
+            if self.removed_regions().contains(&expected.region) {
+                continue;
+            }
             // Our region may have taken the name of another one.
             if expected.region != self.me.region && !self.fabric.database.knows(&expected.region) {
                 self.fabric.database.lost_mut().restore(expected, self.now.mono);

@@ -152,6 +152,7 @@ impl Gateway {
         self.request_pace(link);
         self.send_digest(link);
         self.begin_reports(link);
+        self.begin_list_exchange(link);
     }
 
     /// Returns the reason if a link with this peer has to be rejected.
@@ -164,7 +165,7 @@ impl Gateway {
         } else if !known && self.peers.len() >= self.config.limits.gateways_max {
             Some("too many peers")
         } else {
-            None
+            self.list_rejection(hello)
         }
     }
 
@@ -253,6 +254,7 @@ impl Gateway {
             Control::Registered(received) => self.on_registered(link, received),
             Control::Arrived(requests) => self.on_arrived(link, &requests),
             Control::ArrivedAck => self.on_arrived_ack(link),
+            Control::List(message) => self.on_list_message(link, message),
             Control::Relayed(relayed) => self.on_relayed(relayed),
             message @ (Control::Receipts(_)
             | Control::Question(_)

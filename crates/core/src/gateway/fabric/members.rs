@@ -6,7 +6,8 @@ use std::{
 };
 
 use crate::{
-    Action, Config, Endpoint, Gateway, GatewayId, GatewayState, Member, RegionId,
+    Action, Config, Endpoint, Gateway, GatewayId, GatewayState, Incarnation, Member, Reach,
+    RegionId,
     fabric::{dialer::Dialer, lost::LOST_FOR},
     gateway::{fabric::names::NameUse, task::Task},
 };
@@ -111,6 +112,7 @@ impl Gateway {
     pub(crate) fn on_member(&mut self, member: Member) {
         self.members.dialing.wake();
         if member.gateway == self.me.gateway
+            || self.rules.membership.excludes(&member.region, &member.gateway)
             || self.name_conflict(&member.gateway, &member.region, NameUse::Advert).is_some()
             || self.has_better_member(&member)
         {
@@ -129,6 +131,59 @@ impl Gateway {
         }
         self.plan_dial(&member);
         self.members.enter(member);
+    }
+
+    /// Dials the listed gateways that gossip does not report, at their listed addresses.
+    pub(crate) fn enter_listed_members(&mut self) {
+        for member in self.listed_members() {
+            let known = self.members.get(&member.gateway);
+            let has_room = self.members.known.len() < self.config.limits.gateways_max;
+            let has_moved = |known: &Known| {
+                !known.is_seen()
+                    && known.member.region == member.region
+                    && known.member.endpoint != member.endpoint
+            };
+            if known.map_or(has_room, has_moved) && self.may_dial(&member) {
+                let gateway = member.gateway.clone();
+                self.on_member(member);
+                if let Some(known) = self.members.get_mut(&gateway) {
+                    known.lost = Some(self.now.mono);
+                }
+            }
+        }
+        self.members.review_due();
+    }
+
+    /// Stops dialling the gateways that gossip does not report, if their region is listed without
+    /// them.
+    pub(crate) fn forget_unlisted_members(&mut self) {
+        let is_unlisted = |(name, known): &(&GatewayId, &Known)| {
+            let listed = self.region_list().member(&known.member.region);
+            !known.is_seen() && listed.is_some_and(|region| !region.gateways.contains_key(*name))
+        };
+        let unlisted = self.members.iter().filter(is_unlisted).map(|(name, _)| name.clone());
+        for gateway in unlisted.collect::<Vec<_>>() {
+            self.members.forget(&gateway);
+        }
+    }
+
+    /// Returns the gateways for which the list has an address.
+    fn listed_members(&self) -> Vec<Member> {
+        let (list, mut members) = (self.region_list(), Vec::new());
+        for region in list.regions() {
+            for (gateway, listed) in list.member(region).into_iter().flat_map(|it| &it.gateways) {
+                members.extend(listed.address.clone().map(|endpoint| Member {
+                    gateway: gateway.clone(),
+                    region: region.clone(),
+                    incarnation: Incarnation(0),
+                    endpoint,
+                    reach: Reach::All,
+                    state: GatewayState::Starting,
+                    version: String::new(),
+                }));
+            }
+        }
+        members
     }
 
     /// Applies new seeds and a new list of regions to dial. Links that are up stay.
@@ -167,7 +222,8 @@ impl Gateway {
         known.lost.get_or_insert(self.now.mono);
         self.members.dialing.wake();
         if leaves {
-            return self.members.forget(gateway);
+            self.members.forget(gateway);
+            return self.enter_listed_members();
         }
         self.members.review_due();
         self.members.dialer.slow_down(gateway, self.now.mono);
@@ -184,6 +240,7 @@ impl Gateway {
         for gateway in over.map(|(gateway, _)| gateway.clone()).collect::<Vec<_>>() {
             self.members.forget(&gateway);
         }
+        self.enter_listed_members();
         // A seed at the address of one of them may be dialled again.
         self.members.dialing.wake();
     }

@@ -214,6 +214,7 @@ impl Gateway {
             | Control::Registered(_)
             | Control::Arrived(_)
             | Control::ArrivedAck
+            | Control::List(_)
             | Control::Relayed(_) => {}
         }
     }
@@ -322,6 +323,7 @@ impl Control {
             | Self::Registered(_)
             | Self::Arrived(_)
             | Self::ArrivedAck
+            | Self::List(_)
             | Self::Relayed(_) => return None,
         };
         Some(Addressing { to, maker: Some(maker), said_by: None })

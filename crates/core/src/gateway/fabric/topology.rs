@@ -143,7 +143,7 @@ impl Gateway {
             .filter(|(_, peer)| peer.link.as_ref().is_some_and(|link| link.health.is_silent()));
         Topology {
             state: self.state,
-            broker: self.local.broker.is_up(),
+            broker: self.local.broker.is_up() && self.exclusion().is_none(),
             transit: self.carries_transit(),
             transit_ruled: self.rules_transit(),
             origin_key: self.config.origin_key,

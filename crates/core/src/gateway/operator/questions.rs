@@ -105,7 +105,7 @@ impl Gateway {
             return self.actions.push(ended(ticket, Err(AskFailure::Busy)));
         }
         if let Some(region) = self.region_of(&to).filter(|region| self.shuts_out(region)) {
-            let why = format!("not asked, because our policy shuts out region {region}");
+            let why = format!("not asked, because this gateway shuts out region {region}");
             return self.actions.push(ended(ticket, Err(AskFailure::Refused(why))));
         }
         self.questions.last_number += 1;

@@ -172,7 +172,7 @@ impl Gateway {
         let is_listening = self.state == GatewayState::Starting && self.local.joins.is_listening();
         JoinConditions {
             broker: self.local.broker.is_up(),
-            draining: self.drain.is_some(),
+            draining: self.drain.is_some() || self.exclusion().is_some(),
             synchronised: self.is_synchronised() && !is_listening,
             waited: now.mono.saturating_sub(self.local.broker.since),
             join_alone: self.config.periods.join_alone,

@@ -135,6 +135,13 @@ impl Gateway {
         self.rules.orders.store.restore(orders, self.now.unix);
         self.rules.orders.trusted_at = Some(self.now.mono + TRUST_AFTER);
         self.rules.orders.stale = true;
+        self.forget_orders_of_removed();
+    }
+
+    /// Forgets the orders of the regions that are removed from the list.
+    pub(crate) fn forget_orders_of_removed(&mut self) {
+        let removed = self.removed_regions().clone();
+        self.rules.orders.stale |= self.rules.orders.store.forget(&removed);
     }
 
     /// Handles an order that an operator gives here, in the name of our region.

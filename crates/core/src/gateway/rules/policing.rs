@@ -212,7 +212,8 @@ impl Gateway {
 
     /// Returns true if our region vouches for callers of another one.
     pub(crate) fn vouches_for(&self, region: &RegionId) -> bool {
-        *region != self.me.region && self.config.vouch_for.contains(region)
+        let all = [&self.config.vouch_for, &self.rules.membership.vouch_for];
+        *region != self.me.region && all.iter().any(|regions| regions.contains(region))
     }
 
     /// Checks whether a request from another region would be allowed if its caller were proved. If

@@ -21,9 +21,9 @@ pub(crate) struct Inflow {
 }
 
 impl Gateway {
-    /// Returns true if our policy shuts this region out.
+    /// Returns true if our policy or the list of regions shuts this region out.
     pub(crate) fn shuts_out(&self, region: &RegionId) -> bool {
-        self.policy().shuts_out(region, self.region())
+        self.rules.shuts_out(region, self.region())
     }
 
     /// Checks that neither end of a message is shut out.

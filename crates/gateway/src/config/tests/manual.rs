@@ -37,7 +37,7 @@ callers = { ca = "ca.pem" }
 
 /// The tables of a configuration whose keys are only read if the table is present.
 const OPTIONAL_TABLES: &str = "[broker.tls]\n[broker.choria]\n[link.tls]\n[admin.tls]\n\
-    [identity.vault]\n[policy.callers]\n[vouch.signer]\n[[vouch.callers]]\n";
+    [identity.vault]\n[policy.callers]\n[vouch.signer]\n[[vouch.callers]]\n[[regions.signers]]\n";
 
 fn below(table: &str, key: &str) -> String {
     if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") }
@@ -146,8 +146,8 @@ fn documented_defaults_apply_without_the_key() {
     let without = read(BASE);
     let mut compared = 0;
     for (key, default) in documented("configuration.md") {
-        // These tables have required keys that refer to further files.
-        let whole = !key.starts_with("vouch.") && !key.starts_with("admin.tls.");
+        // These tables have required keys that refer to further files or keys.
+        let whole = ["vouch.", "admin.tls.", "regions."].iter().all(|it| !key.starts_with(it));
         let Some(default) = default.filter(|_| whole) else { continue };
         let text = with(BASE, &key, &default.replace("GATEWAY", "eu-1"));
         assert_eq!(read(&text), without, "{key} = {default}");

@@ -1,6 +1,6 @@
 //! Loads the files that `[vouch]` names.
 
-use std::{error::Error, fmt, fs, path::Path, sync::Arc};
+use std::{collections::BTreeMap, error::Error, fmt, fs, path::Path, sync::Arc};
 
 use antiphon_errors::with_sources;
 use antiphon_identity::{
@@ -46,7 +46,7 @@ impl Vouching {
         let mut loader = FileLoader { now: UnixTime::now(), problems: Vec::new() };
         match loader.all(&settings) {
             Some((keys, groups)) if loader.problems.is_empty() => {
-                Ok(Self { settings, digests, keys, groups })
+                Ok(Self { settings, digests, keys, groups, listed: BTreeMap::new() })
             }
             Some(_) | None => Err(VouchProblems(loader.problems)),
         }
@@ -189,7 +189,12 @@ impl FileLoader {
         // Checks one invented name for each pattern. If its new name is invalid, so are those of
         // all callers.
         for pattern in &callers.callers {
-            self.good(&format!("{key}.as"), known.name(&pattern.as_str().replace('*', "x")));
+            let name = known.name(&pattern.as_str().replace('*', "x"));
+            let name = self.good(&format!("{key}.as"), name);
+            if callers.listed.is_some() && name.is_some_and(|name| known.is_local(name.as_str())) {
+                let reason = "gives names that our nodes take for local or privileged callers";
+                self.add(&format!("{key}.as"), reason);
+            }
         }
         Some(Group { from: callers.from.clone(), callers: callers.callers.clone(), known })
     }

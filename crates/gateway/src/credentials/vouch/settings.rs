@@ -12,6 +12,7 @@ use antiphon_core::{
 };
 use antiphon_identity::{CredentialFiles, KeyAccess, vouch::NameTemplate};
 
+use super::RegionTemplate;
 use crate::credentials::callers::CallerTrust;
 
 /// Settings for vouching. This region signs requests of callers from regions with another CA, so
@@ -62,6 +63,9 @@ pub struct VouchedCallers {
     pub callers: Vec<Pattern>,
     /// The template for the names that our nodes see.
     pub names: NameTemplate,
+    /// The template of the entry with `from = "listed"`. Its `from` is empty then, it has no CA, and
+    /// `names` is that of an invented region.
+    pub listed: Option<RegionTemplate>,
     /// v2: a caller's token of our own issuer. All these callers get its rights.
     pub token: Option<PathBuf>,
 }
@@ -70,31 +74,6 @@ impl Vouch {
     /// Returns the regions whose callers this region vouches for.
     pub fn regions(&self) -> impl Iterator<Item = &RegionId> {
         self.callers.iter().flat_map(|callers| &callers.from)
-    }
-
-    /// Describes for operators how our nodes see a caller of another region. `None` stands for any
-    /// caller.
-    #[must_use]
-    pub fn describe(&self, from: &RegionId, caller: Option<&str>) -> String {
-        let mut of_region = self.callers.iter().filter(|callers| callers.from.contains(from));
-        let Some(caller) = caller else {
-            return "its gateways sign requests from there again: --caller NAME shows the name that \
-                    its nodes see"
-                .to_owned();
-        };
-        match of_region
-            .find(|callers| callers.callers.iter().any(|pattern| pattern.matches(caller)))
-        {
-            Some(callers) => {
-                format!(
-                    "its gateways vouch for {caller}, whom its nodes see as {}",
-                    callers.names.fill(caller)
-                )
-            }
-            None => {
-                format!("no [[vouch.callers]] there is for {caller}: dropped as caller-unproved")
-            }
-        }
     }
 
     /// Returns the paths of all files in the section.

@@ -1,20 +1,30 @@
 //! Keeps the keys and settings for vouching up to date while their files change.
 
-use std::{future::Future, path::Path, sync::Arc};
+use std::{collections::BTreeMap, future::Future, path::Path, sync::Arc};
 
 use antiphon_admin::Use;
+use antiphon_core::RegionId;
 use antiphon_identity::{CredentialFiles, Credentials};
 use tokio::sync::watch;
 
 use super::Vouching;
 use crate::credentials::{
     certificates::OwnCertificates,
+    listed::ListedCallers,
     renewal::{self, FileWatcher},
 };
 
 /// Gives access to the current [`Vouching`]. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Voucher(watch::Receiver<Arc<Vouching>>);
+pub struct Voucher(watch::Sender<Parts>);
+
+/// The content of the files, that of the list of regions, and both together.
+#[derive(Debug)]
+struct Parts {
+    files: Arc<Vouching>,
+    list: BTreeMap<RegionId, ListedCallers>,
+    current: Arc<Vouching>,
+}
 
 impl Voucher {
     /// Starts with `first`. The returned future watches its files, and must run for as long as the
@@ -30,23 +40,32 @@ impl Voucher {
         }
         let paths = first.settings.paths().map(Path::to_owned).collect();
         let watcher = FileWatcher::new(paths, first.digests.clone());
-        let (renewed, current) = watch::channel(first);
-        (Self(current), follow(own, watcher, renewed))
+        let parts = Parts { files: Arc::clone(&first), list: BTreeMap::new(), current: first };
+        let voucher = Self(watch::Sender::new(parts));
+        (voucher.clone(), follow(own, watcher, voucher))
     }
 
     /// Returns the current keys and callers.
     #[must_use]
     pub fn current(&self) -> Arc<Vouching> {
-        Arc::clone(&self.0.borrow())
+        Arc::clone(&self.0.borrow().current)
+    }
+
+    /// Replaces what the list of regions contains about callers.
+    pub fn set_list(&self, list: BTreeMap<RegionId, ListedCallers>) {
+        self.change(|parts| parts.list = list);
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Parts)) {
+        self.0.send_modify(|parts| {
+            change(parts);
+            parts.current = Arc::new(parts.files.with_list(&parts.list));
+        });
     }
 }
 
-async fn follow(
-    own: OwnCertificates,
-    mut watcher: FileWatcher,
-    renewed: watch::Sender<Arc<Vouching>>,
-) {
-    let settings = renewed.borrow().settings.clone();
+async fn follow(own: OwnCertificates, mut watcher: FileWatcher, voucher: Voucher) {
+    let settings = voucher.current().settings.clone();
     loop {
         let read = || Vouching::load(settings.clone()).map_err(|problems| problems.to_string());
         let report = |usable: Result<(), &str>| match &settings.tls {
@@ -58,7 +77,7 @@ async fn follow(
             own.used(Use::Vouch, tls, credentials);
         }
         tracing::info!("reloaded the files of [vouch]");
-        renewed.send_replace(Arc::new(next));
+        voucher.change(|parts| parts.files = Arc::new(next));
     }
 }
 

@@ -78,7 +78,7 @@ impl Secured {
             state: None,
         };
         self.endpoints.insert(gateway.to_owned(), endpoint);
-        let daemon = Daemon::start(config, environment).await.unwrap();
+        let daemon = Box::pin(Daemon::start(config, environment)).await.unwrap();
         self.fabric.gateways.insert(gateway.to_owned(), daemon);
     }
 

@@ -158,6 +158,11 @@ impl Troubles {
             .insert(key, RefusalFacts { place, kind, detail: detail.to_owned(), last: now });
     }
 
+    /// Forgets that certificates were unknown, because they may be trusted now.
+    pub(in crate::shell) fn trust_changed(&mut self) {
+        self.refusals.retain(|(_, kind), _| !["untrusted", "unknown-region"].contains(&&**kind));
+    }
+
     /// Compares both clocks with their previous values, and remembers a jump of the system's clock.
     pub(in crate::shell) fn check_clock(&mut self, now: Now) {
         let Some(before) = self.clock_before.replace(now) else { return };

@@ -1,38 +1,16 @@
 //! The file that keeps halts and other orders while all gateways restart.
-//!
-//! It has two lines of JSON: a [`Header`], and the list of orders. A changed byte in a caller's name
-//! would lift a halt, so the header has a digest.
 
-use std::{
-    fs::{self, File},
-    io::{self, Write as _},
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
-use antiphon_core::{Config, RegionId, StoredOrder};
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use ring::digest::{SHA256, digest};
-use serde::{Deserialize, Serialize};
+use antiphon_core::{Config, StoredOrder};
 
-/// The version of the format. Fields may be added to it; a gateway ignores those that it does not
-/// know.
+use crate::shell::stored::StateFile;
+
 const FORMAT: &str = "antiphon.orders-file.v1";
 
 /// The file of one gateway.
 #[derive(Clone, Debug)]
-pub(crate) struct OrdersFile {
-    pub(super) path: PathBuf,
-    fabric: RegionId,
-}
-
-/// The first line of the file.
-#[derive(Debug, Serialize, Deserialize)]
-struct Header {
-    format: String,
-    fabric: RegionId,
-    /// SHA-256 of the fabric's name and the rest of the file, in base64.
-    sha256: String,
-}
+pub(crate) struct OrdersFile(pub(super) StateFile);
 
 /// The error for a file of orders that cannot be used. The gateway does not start then, because it
 /// would let halted requests pass.
@@ -50,76 +28,25 @@ pub struct OrdersFileError {
 impl OrdersFile {
     pub(crate) fn new(folder: &Path, config: &Config) -> Self {
         let path = folder.join(format!("{}.orders", config.gateway));
-        Self { path, fabric: config.fabric.clone() }
+        Self(StateFile { path, fabric: config.fabric.clone(), format: FORMAT, what: "halts" })
     }
 
     /// Returns the stored orders. A missing file has none, and so has that of another fabric.
     pub(crate) fn read(&self) -> Result<Vec<StoredOrder>, OrdersFileError> {
-        use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied};
-        let failed = |reason| OrdersFileError { path: self.path.clone(), reason };
-        match self.path.symlink_metadata().map_err(|error| error.kind()) {
-            Err(NotFound | NotADirectory) => return Ok(Vec::new()),
-            // A gateway that an ordinary user starts cannot enter the folder of the service, and
-            // has never stored anything there.
-            Err(PermissionDenied) => {
-                let file = self.path.display();
-                tracing::warn!(%file, "no access to the state directory: halts are not stored");
-                return Ok(Vec::new());
-            }
-            Ok(_) | Err(_) => {}
-        }
-        let text = fs::read_to_string(&self.path).map_err(|error| failed(error.to_string()))?;
-        self.parse(&text).map_err(failed)
-    }
-
-    fn parse(&self, text: &str) -> Result<Vec<StoredOrder>, String> {
-        let (header, orders) = text.split_once('\n').ok_or("the file is incomplete")?;
-        let invalid = |line, error| format!("line {line} is invalid ({error})");
-        let header: serde_json::Value =
-            serde_json::from_str(header).map_err(|error| invalid(1, error))?;
-        if let Some(found) = header.get("format").filter(|found| **found != FORMAT) {
-            return Err(format!("expected the format {FORMAT}, found {found}"));
-        }
-        let Header { fabric, sha256, .. } =
-            serde_json::from_value(header).map_err(|error| invalid(1, error))?;
-        if sha256 != checksum(&fabric, orders) {
-            return Err("the file is damaged or incomplete (wrong checksum)".to_owned());
-        }
-        // The halts of a trial must not stop the fabric that the gateway joins afterwards. A new name
-        // of the region changes nothing, because each order names the region that gave it.
-        if fabric != self.fabric {
-            let file = self.path.display();
-            tracing::warn!(%file, %fabric, "ignored the stored halts of another fabric");
+        let path = self.0.path.clone();
+        if self.0.is_inaccessible() {
+            let file = path.display();
+            tracing::warn!(%file, "no access to the state directory: halts are not stored");
             return Ok(Vec::new());
         }
-        serde_json::from_str(orders).map_err(|error| invalid(2, error))
+        let read = self.0.read().map_err(|reason| OrdersFileError { path, reason })?;
+        Ok(read.unwrap_or_default())
     }
-
-    /// Replaces the file in one step, so that a crash leaves the old one or the new one.
-    pub(super) fn write(&self, orders: &[StoredOrder]) -> io::Result<()> {
-        let orders = serde_json::to_string(orders)? + "\n";
-        let header = serde_json::to_string(&Header {
-            format: FORMAT.to_owned(),
-            fabric: self.fabric.clone(),
-            sha256: checksum(&self.fabric, &orders),
-        })?;
-        let beside = self.path.with_extension("orders.new");
-        let mut file = File::create(&beside)?;
-        file.write_all(format!("{header}\n{orders}").as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&beside, &self.path)?;
-        // The new name survives a loss of power only once its folder is written.
-        self.path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
-    }
-}
-
-fn checksum(fabric: &RegionId, orders: &str) -> String {
-    STANDARD.encode(digest(&SHA256, format!("{fabric}\n{orders}").as_bytes()))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
+    use std::{fs, time::Duration};
 
     use antiphon_core::{FOREVER, Order, Stop};
 
@@ -128,6 +55,12 @@ mod tests {
 
     /// A file of the first format, which every later release has to read.
     const V1: &str = include_str!("v1.orders");
+
+    impl OrdersFile {
+        fn parse(&self, text: &str) -> Result<Vec<StoredOrder>, String> {
+            self.0.parse(text).map(Option::unwrap_or_default)
+        }
+    }
 
     fn halt() -> Vec<StoredOrder> {
         let order = Order {
@@ -147,7 +80,7 @@ mod tests {
         let file = OrdersFile::new(folder.path(), &core_config());
         assert_eq!(file.read().unwrap(), []);
         fs::write(folder.path().join("eu-1.orders.new"), "left by a crash").unwrap();
-        file.write(&halt()).unwrap();
+        file.0.write(&halt()).unwrap();
         assert_eq!(file.read().unwrap(), halt());
         assert_eq!(file.parse(V1).unwrap(), halt());
     }

@@ -1,0 +1,75 @@
+//! The state of a gateway's list of regions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_core::{
+    RegionId,
+    regions::{Exclusion, Signers},
+};
+use serde::{Deserialize, Serialize};
+
+/// The state of a gateway's list of regions.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RegionsFacts {
+    /// False while the gateway waits for its first list.
+    pub has_list: bool,
+    /// A checksum of the entries in force. Gateways that agree have the same one.
+    pub digest: String,
+    /// The keys that may sign: `[[regions.signers]]`.
+    pub signers: Vec<Signers>,
+    /// The number of regions that are members.
+    pub members: usize,
+    /// The other regions that are removed, or that `[regions] refuse` names.
+    pub removed: BTreeSet<RegionId>,
+    /// The reason why the gateway carries nothing.
+    pub exclusion: Option<Exclusion>,
+    /// The members with admissions that were made without knowledge of each other.
+    pub conflicts: BTreeSet<RegionId>,
+    /// The regions with entries that too few of today's keys have signed.
+    pub unsigned: BTreeSet<RegionId>,
+    /// The reason why the list cannot be stored.
+    pub not_stored: Option<String>,
+    /// The reason why an entry from a peer was refused in the last ten minutes.
+    pub refused: Option<String>,
+    /// The reason why the entry of the gateway's region does not fit its certificate.
+    pub own_rejection: Option<String>,
+    /// The regions whose callers are not vouched for because of their name, with the reason.
+    pub unvouched: BTreeMap<RegionId, String>,
+}
+
+/// A fault of the list of regions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListFault<'a> {
+    /// The gateway carries nothing.
+    Excluded(Exclusion),
+    /// Other gateways reject this one's certificate, for this reason.
+    OwnRejection(&'a str),
+    /// These regions were changed in two places at once.
+    Conflicts(&'a BTreeSet<RegionId>),
+    /// Entries of these regions have to be signed again.
+    Unsigned(&'a BTreeSet<RegionId>),
+    /// The list cannot be stored, for this reason.
+    NotStored(&'a str),
+    /// An entry from a peer was refused, for this reason.
+    Refused(&'a str),
+    /// The callers of a region are not vouched for, for this reason.
+    Unvouched(&'a RegionId, &'a str),
+}
+
+impl RegionsFacts {
+    /// Returns all faults of the list.
+    pub fn faults(&self) -> impl Iterator<Item = ListFault<'_>> {
+        let single = [
+            self.exclusion.map(ListFault::Excluded),
+            self.own_rejection.as_deref().map(ListFault::OwnRejection),
+            (!self.conflicts.is_empty()).then_some(ListFault::Conflicts(&self.conflicts)),
+            (!self.unsigned.is_empty()).then_some(ListFault::Unsigned(&self.unsigned)),
+            self.not_stored.as_deref().map(ListFault::NotStored),
+            self.refused.as_deref().map(ListFault::Refused),
+        ];
+        let unvouched =
+            self.unvouched.iter().map(|(region, why)| ListFault::Unvouched(region, why));
+        single.into_iter().flatten().chain(unvouched)
+    }
+}

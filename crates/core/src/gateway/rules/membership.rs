@@ -1,0 +1,254 @@
+//! The effects of the list of regions: which regions and gateways are excluded, and which are dialled.
+//!
+//! The driver derives its trust in certificates from the same list. The checks here do not depend on
+//! it, so that they also hold for what was verified a moment before a change.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use crate::{
+    Action, Config, Endpoint, Gateway, GatewayId, Hello, RegionId,
+    gateway::fabric::{links::close, peer::Peer},
+    regions::{EntryRefusal, Exclusion, RegionList, SignedEntry, Source},
+};
+
+/// The list of regions, and what follows from it. The list limits all collections.
+#[derive(Debug)]
+pub(crate) struct Membership {
+    pub(crate) list: RegionList,
+    /// True once the list is whole: it was stored or configured, or a sibling has supplied it.
+    pub(crate) has_list: bool,
+    /// The other regions that are removed, or that the configuration refuses.
+    removed: BTreeSet<RegionId>,
+    /// The names of revoked gateways, by region.
+    revoked: BTreeMap<RegionId, BTreeSet<GatewayId>>,
+    /// The listed addresses of all these gateways.
+    addresses: BTreeSet<Endpoint>,
+    /// The listed regions whose callers our region vouches for, as the driver reports them.
+    pub(crate) vouch_for: BTreeSet<RegionId>,
+    /// True if the driver has found our own certificate in a revocation.
+    is_certificate_revoked: bool,
+    /// The reason why this gateway carries nothing.
+    exclusion: Option<Exclusion>,
+}
+
+impl Membership {
+    pub(crate) fn new(config: &Config) -> Self {
+        let mut membership = Self {
+            list: RegionList::new(config.fabric.clone(), Vec::new()),
+            has_list: false,
+            removed: BTreeSet::new(),
+            revoked: BTreeMap::new(),
+            addresses: BTreeSet::new(),
+            vouch_for: BTreeSet::new(),
+            is_certificate_revoked: false,
+            exclusion: None,
+        };
+        membership.configure(config);
+        membership.review(config);
+        membership
+    }
+
+    /// Takes the signers and the entries of a configuration.
+    fn configure(&mut self, config: &Config) {
+        self.list.set_signers(config.regions.clone().unwrap_or_default().signers);
+        if let Some(entries) = &config.region_entries {
+            self.list.merge(entries.iter().cloned(), Source::Stored);
+            self.has_list = true;
+        }
+    }
+
+    /// Returns true if the gateway is revoked, or its region is removed.
+    pub(crate) fn excludes(&self, region: &RegionId, gateway: &GatewayId) -> bool {
+        self.removed.contains(region)
+            || self.revoked.get(region).is_some_and(|names| names.contains(gateway))
+    }
+
+    /// Returns true if no message may come from another region or go to it.
+    pub(crate) fn shuts_out(&self, region: &RegionId, ours: &RegionId) -> bool {
+        region != ours && (self.exclusion.is_some() || self.removed.contains(region))
+    }
+
+    /// Works out what the list excludes.
+    fn review(&mut self, config: &Config) {
+        let list = &self.list;
+        let refused = config.regions.iter().flat_map(|settings| &settings.refuse);
+        let removed = list.regions().filter(|region| list.is_removed(region));
+        self.removed = removed.chain(refused).cloned().collect();
+        // The gateways of a removed region keep their links with each other.
+        self.removed.remove(&config.region);
+        let revoked = list.regions().map(|region| (region.clone(), list.revoked(region).gateways));
+        self.revoked = revoked.filter(|(_, names)| !names.is_empty()).collect();
+        let mut addresses = BTreeSet::new();
+        for region in self.removed.iter().chain(self.revoked.keys()) {
+            let gateways = list.description(region).into_iter().flat_map(|it| &it.gateways);
+            let excluded = gateways.filter(|(name, _)| self.excludes(region, name));
+            addresses.extend(excluded.filter_map(|(_, gateway)| gateway.address.clone()));
+        }
+        self.addresses = addresses;
+        self.exclusion = if config.regions.is_some() && !self.has_list {
+            Some(Exclusion::NoList)
+        } else if list.is_removed(&config.region) {
+            Some(Exclusion::Removed)
+        } else {
+            let is_named = self.excludes(&config.region, &config.gateway);
+            (is_named || self.is_certificate_revoked).then_some(Exclusion::Revoked)
+        };
+    }
+}
+
+impl Gateway {
+    /// Returns the list of regions. It is empty if the gateway has never used one.
+    #[must_use]
+    pub const fn region_list(&self) -> &RegionList {
+        &self.rules.membership.list
+    }
+
+    /// Returns true if the list is whole. Only then may the driver store it.
+    #[must_use]
+    pub const fn has_region_list(&self) -> bool {
+        self.rules.membership.has_list
+    }
+
+    /// Returns the other regions that are removed, or that the configuration refuses.
+    #[must_use]
+    pub const fn removed_regions(&self) -> &BTreeSet<RegionId> {
+        &self.rules.membership.removed
+    }
+
+    /// Returns true if the list has this address for a gateway that is revoked or removed.
+    #[must_use]
+    pub fn is_excluded_address(&self, endpoint: &Endpoint) -> bool {
+        self.rules.membership.addresses.contains(endpoint)
+    }
+
+    /// Returns the reason why the list keeps this gateway from carrying messages.
+    #[must_use]
+    pub const fn exclusion(&self) -> Option<Exclusion> {
+        self.rules.membership.exclusion
+    }
+
+    /// Handles entries from the state directory, or from an operator.
+    pub(crate) fn on_entries_given(&mut self, entries: Vec<Arc<SignedEntry>>, source: Source) {
+        let names_us = entries.iter().any(|signed| signed.entry.region == self.me.region);
+        let is_accepted = self.merge_entries(entries, source).is_none();
+        // An operator's change to another region is not a list: it lacks the earlier removals.
+        if source != Source::Untrusted || (names_us && is_accepted) {
+            self.complete_list();
+        }
+    }
+
+    /// Adds entries to the list, and applies them. Returns the reason if one was refused.
+    pub(crate) fn merge_entries(
+        &mut self,
+        entries: Vec<Arc<SignedEntry>>,
+        source: Source,
+    ) -> Option<EntryRefusal> {
+        let mut merged = self.rules.membership.list.merge(entries, source);
+        if !merged.changed.is_empty() {
+            self.rules.membership.review(&self.config);
+            if self.rules.membership.has_list {
+                self.offer_changes(&merged.changed);
+            }
+            self.apply_membership();
+            self.actions.push(Action::ListChanged { regions: merged.changed });
+        }
+        merged.refused.pop().map(|(_, refusal)| refusal)
+    }
+
+    /// Notes that the list is whole, so that this gateway may carry messages.
+    pub(crate) fn complete_list(&mut self) {
+        if !std::mem::replace(&mut self.rules.membership.has_list, true) {
+            self.review_whole_list();
+        }
+    }
+
+    /// Applies other signers, other refused regions, or another configured list.
+    pub(crate) fn reconfigure_membership(&mut self, before: &Config) {
+        let Config { regions, region_entries, .. } = &self.config;
+        if *regions != before.regions || *region_entries != before.region_entries {
+            self.rules.membership.configure(&self.config);
+            self.review_whole_list();
+        }
+        // The seeds may be new.
+        self.bar_seeds();
+    }
+
+    /// Handles the driver's report that it trusts other certificates than before.
+    pub(crate) fn on_trust_changed(&mut self, is_revoked: bool) {
+        let membership = &mut self.rules.membership;
+        if std::mem::replace(&mut membership.is_certificate_revoked, is_revoked) != is_revoked {
+            membership.review(&self.config);
+            self.apply_membership();
+        }
+        self.bar_seeds();
+        self.forget_unlisted_members();
+        self.enter_listed_members();
+        self.reconfigure_dialing();
+        // Adverts of a new region may have arrived before its entry, and have been rejected.
+        let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
+        links.collect::<Vec<_>>().into_iter().for_each(|link| self.send_digest(link));
+    }
+
+    /// Returns the reason if the list forbids a link with this peer.
+    pub(crate) fn list_rejection(&self, peer: &Hello) -> Option<&'static str> {
+        if self.rules.membership.excludes(&peer.region, &peer.gateway) {
+            Some("the gateway is revoked, or its region is removed")
+        } else if self.exclusion() == Some(Exclusion::NoList) && peer.region != self.me.region {
+            Some("this gateway has no list of regions yet")
+        } else {
+            None
+        }
+    }
+
+    fn review_whole_list(&mut self) {
+        self.rules.membership.review(&self.config);
+        self.apply_membership();
+        self.restart_list_exchanges();
+        self.actions.push(Action::ListChanged { regions: BTreeSet::new() });
+    }
+
+    /// Ends all that this gateway has to do with excluded regions and gateways.
+    fn apply_membership(&mut self) {
+        let rejected = |(name, peer): (&GatewayId, &Peer)| {
+            let link = peer.link.as_ref().map(|link| link.id);
+            Some((name.clone(), link, self.list_rejection(&peer.hello)?))
+        };
+        for (gateway, link, reason) in self.peers.iter().filter_map(rejected).collect::<Vec<_>>() {
+            if let Some(link) = link {
+                self.actions.push(close(link, reason));
+                self.on_link_down(link, reason.to_owned());
+            }
+            self.forget_peer(&gateway);
+        }
+        self.forget_excluded();
+        self.bar_seeds();
+        self.local.joining.wake();
+        self.review_avoided_links();
+    }
+
+    fn forget_excluded(&mut self) {
+        let membership = &self.rules.membership;
+        let advertised = self.fabric.database.gateways();
+        let hinted = self.hints.store.all().map(|(region, gateway, _)| (gateway, region));
+        let excluded = advertised.chain(hinted).filter(|(name, of)| membership.excludes(of, name));
+        let excluded: Vec<GatewayId> = excluded.map(|(gateway, _)| gateway.clone()).collect();
+        let members = self.members.iter().map(|(_, known)| &known.member);
+        let members = members.filter(|member| membership.excludes(&member.region, &member.gateway));
+        for member in members.cloned().collect::<Vec<_>>() {
+            self.members.forget_of_region(&member.gateway, &member.region);
+        }
+        for region in &self.rules.membership.removed {
+            self.fabric.stale.all |= self.fabric.database.give_up(region);
+        }
+        self.on_distrusted(&excluded);
+        self.forget_orders_of_removed();
+    }
+
+    fn bar_seeds(&mut self) {
+        let addresses = &self.rules.membership.addresses;
+        self.members.dialer.bar_seeds(|seed| addresses.contains(seed));
+    }
+}

@@ -1,0 +1,87 @@
+//! The signed list of regions: its entries, and the rules that decide which of them are in force.
+//!
+//! Operators sign entries, and gateways carry them. Drivers verify signatures, so that this module
+//! only compares keys.
+//!
+//! - An entry names the entries that it replaces. A signer cannot name an entry that does not exist
+//!   yet, so no version, however high, blocks a later entry.
+//! - An admission widens trust. It counts only while enough of the configured keys have signed it.
+//! - Removals and revocations narrow trust. Once accepted, they stay, whatever happens to their
+//!   keys. Only the admission in force can lift them, by name.
+
+mod draft;
+mod entry;
+mod hex;
+mod list;
+mod record;
+mod signers;
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::{
+    draft::{Change, DraftError},
+    entry::{Content, Description, Entry, ListedGateway, Revoked, SealedEntry, SignedEntry},
+    hex::{Digest, HexError, OperatorKey, Signature},
+    list::{EntryRefusal, Merged, RegionList, Source},
+    record::{RegionState, RegionStatus},
+    signers::{ListSettings, Signers},
+};
+use crate::model::id::RegionId;
+
+/// The version of the format of entries. An entry with another one is refused.
+pub const ENTRY_FORMAT: &str = "antiphon.region-entry.v1";
+/// Limit on the text of an entry, in bytes.
+pub const ENTRY_BYTES_MAX: usize = 96 << 10;
+/// Limit on the signatures of an entry.
+pub const SIGNATURES_MAX: usize = 16;
+/// Limit on the entries that an entry replaces, and on those that it lifts.
+pub const NAMED_MAX: usize = 256;
+/// Limit on the entries in one message.
+pub const ENTRIES_MAX: usize = 1024;
+/// Limit on the regions in one offer.
+pub const OFFERED_MAX: usize = 16_384;
+/// Limit on the regions whose entries a gateway requests at a time.
+pub const WANTED_MAX: usize = 16;
+
+/// A message by which two gateways bring their lists up to date. They exchange these only when a
+/// link comes up, and when a list changes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ListMessage {
+    /// The sender uses a list, which has this checksum; `None`: it has no list yet. A gateway sends
+    /// the other messages only to peers that have sent this one.
+    Summary(Option<u64>),
+    /// Regions whose entries the receiver may lack.
+    Offer {
+        /// The regions, each with the checksum of its entries.
+        regions: Vec<(RegionId, u64)>,
+        /// True if these are all regions of the sender's list.
+        is_whole: bool,
+    },
+    /// A request for the entries of these regions. The answer is one [`Self::Entries`] for each.
+    Want(Vec<RegionId>),
+    /// All entries of one region. They travel together, so that an admission never arrives without
+    /// the removals and revocations that restrict it.
+    Entries {
+        /// The region.
+        region: RegionId,
+        /// Its entries. Those with an invalid signature have been removed.
+        entries: Vec<Arc<SignedEntry>>,
+    },
+}
+
+/// The reason why a gateway carries nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Exclusion {
+    /// It uses a list, and has none yet.
+    NoList,
+    /// Its region is removed.
+    Removed,
+    /// Its name or its certificate is revoked.
+    Revoked,
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,266 @@
+//! The entries of all regions, and the rules by which new ones are accepted.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Content, Description, Digest, RegionState, RegionStatus, Revoked, SignedEntry, Signers,
+    record::{Reading, Record},
+    signers::{have_signed, missing},
+};
+use crate::model::{hash::fnv1a_of, id::RegionId};
+
+/// Limit on all entries, in bytes.
+const LIST_BYTES_MAX: usize = 32 << 20;
+/// Limit on the revocations of one region, in bytes.
+const REVOKED_BYTES_MAX: usize = 1 << 20;
+/// The least size with which an entry counts towards these limits, so that they limit the number of
+/// entries too.
+const WEIGHT_MIN: usize = 4 << 10;
+
+/// The list of regions, as one gateway or operator knows it.
+///
+/// Limits: [`LIST_BYTES_MAX`] and [`REVOKED_BYTES_MAX`]; further entries are refused. Only entries
+/// of today's keys count, so that a stolen key cannot fill the list for good.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RegionList {
+    pub(super) fabric: RegionId,
+    pub(super) signers: Vec<Signers>,
+    pub(super) records: BTreeMap<RegionId, Record>,
+}
+
+/// The origin of entries, which decides about those that too few of today's keys have signed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Source {
+    /// A peer or a command. Such entries are refused.
+    Untrusted,
+    /// The sibling that supplies the first list. Such removals and revocations are accepted, because
+    /// they outlast their keys.
+    Trusted,
+    /// The state directory or the configuration. All entries are kept, and admissions count once
+    /// enough keys have signed them.
+    Stored,
+}
+
+/// The result of a merge.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Merged {
+    /// The regions that have new entries or signatures.
+    pub changed: BTreeSet<RegionId>,
+    /// The entries that were refused. Those that are known or outdated are not among them.
+    pub refused: Vec<(Digest, EntryRefusal)>,
+}
+
+/// The reason why an entry is refused.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum EntryRefusal {
+    /// It was made for this other fabric.
+    #[error("the entry is for the fabric {0}")]
+    OtherFabric(RegionId),
+    /// No configured key may sign for this region.
+    #[error("no key in [[regions.signers]] may sign for region {0}")]
+    NoSigner(RegionId),
+    /// Too few of the configured keys have signed it.
+    #[error("the entry of region {region} needs {missing} more of the keys in [[regions.signers]]")]
+    TooFewSignatures {
+        /// Its region.
+        region: RegionId,
+        /// The number of signatures that it lacks.
+        missing: usize,
+    },
+    /// The list has no room for it.
+    #[error("the list has no room for another entry of region {0}")]
+    Full(RegionId),
+}
+
+impl RegionList {
+    /// Creates an empty list that accepts entries of these signers.
+    #[must_use]
+    pub const fn new(fabric: RegionId, signers: Vec<Signers>) -> Self {
+        Self { fabric, signers, records: BTreeMap::new() }
+    }
+
+    /// Returns the fabric of the list.
+    #[must_use]
+    pub const fn fabric(&self) -> &RegionId {
+        &self.fabric
+    }
+
+    /// Returns the keys that may sign.
+    #[must_use]
+    pub fn signers(&self) -> &[Signers] {
+        &self.signers
+    }
+
+    /// Replaces the keys that may sign. All entries are kept.
+    pub fn set_signers(&mut self, signers: Vec<Signers>) {
+        self.signers = signers;
+    }
+
+    /// Adds entries and signatures. The result does not depend on their order, within the limits.
+    pub fn merge(
+        &mut self,
+        entries: impl IntoIterator<Item = impl Into<Arc<SignedEntry>>>,
+        source: Source,
+    ) -> Merged {
+        let mut used = self.weight(self.entries(), source);
+        let mut before: BTreeMap<RegionId, Option<Record>> = BTreeMap::new();
+        let mut refused = Vec::new();
+        for offered in entries {
+            let offered: Arc<SignedEntry> = offered.into();
+            let region = offered.entry.region.clone();
+            let known = self.records.get(&region);
+            if !known.is_some_and(|record| record.contains(&offered.id)) {
+                if let Err(refusal) = self.check(&offered, source, used) {
+                    let is_outdated = known.is_some_and(|record| record.is_replaced(&offered.id));
+                    refused.extend((!is_outdated).then_some((offered.id, refusal)));
+                    continue;
+                }
+                used += weight(&offered);
+            }
+            before.entry(region.clone()).or_insert_with(|| known.cloned());
+            self.records.entry(region).or_default().add(offered, &self.signers);
+        }
+        let mut changed = BTreeSet::new();
+        for (region, before) in before {
+            let Some(record) = self.records.get_mut(&region) else { continue };
+            record.prune(&self.signers);
+            if before.as_ref() != Some(record) {
+                changed.insert(region);
+            }
+        }
+        Merged { changed, refused }
+    }
+
+    /// Returns all entries, by region.
+    pub fn entries(&self) -> impl Iterator<Item = &SignedEntry> {
+        self.records.values().flat_map(Record::entries)
+    }
+
+    /// Returns the regions that have an entry.
+    pub fn regions(&self) -> impl Iterator<Item = &RegionId> {
+        self.records.keys()
+    }
+
+    /// Returns the description of a region that is a member.
+    #[must_use]
+    pub fn member(&self, region: &RegionId) -> Option<&Description> {
+        let (state, decider) = self.read(region)?.state();
+        decider.filter(|_| state == RegionState::Member)?.entry.content.description()
+    }
+
+    /// Returns the latest description of a region, even if it is removed or has lapsed.
+    #[must_use]
+    pub fn description(&self, region: &RegionId) -> Option<&Description> {
+        self.read(region)?.state().1?.entry.content.description()
+    }
+
+    /// Returns true if a removal of the region is in force.
+    #[must_use]
+    pub fn is_removed(&self, region: &RegionId) -> bool {
+        self.read(region).is_some_and(|reading| reading.removal().is_some())
+    }
+
+    /// Returns the revocations of a region that are in force.
+    pub fn revocations<'a>(
+        &'a self,
+        region: &RegionId,
+    ) -> impl Iterator<Item = &'a SignedEntry> + use<'a> {
+        let restrictions = self.read(region).into_iter().flat_map(Reading::restrictions);
+        restrictions.filter(|signed| signed.is_revocation())
+    }
+
+    /// Returns all that these revocations contain.
+    #[must_use]
+    pub fn revoked(&self, region: &RegionId) -> Revoked {
+        let mut all = Revoked::default();
+        for signed in self.revocations(region) {
+            if let Content::Revoked(revoked) = &signed.entry.content {
+                all.extend(revoked);
+            }
+        }
+        all
+    }
+
+    /// Returns the result of a region's entries, or `None` if it has none.
+    #[must_use]
+    pub fn status(&self, region: &RegionId) -> Option<RegionStatus> {
+        Some(self.read(region)?.status(region))
+    }
+
+    /// Returns the status of every region.
+    pub fn statuses(&self) -> impl Iterator<Item = RegionStatus> {
+        self.regions().filter_map(|region| self.status(region))
+    }
+
+    /// Returns a checksum of what is in force. Gateways that agree have the same one.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        let mut ids = Vec::new();
+        for RegionStatus { state, entry, revocations, .. } in self.statuses() {
+            ids.extend(entry.filter(|_| state != RegionState::Lapsed));
+            ids.extend(revocations);
+        }
+        fnv1a_of(&ids.iter().map(|id| id.0.as_slice()).collect::<Vec<_>>())
+    }
+
+    /// Returns the entries of a region that peers get.
+    #[must_use]
+    pub fn shared(&self, region: &RegionId) -> Vec<Arc<SignedEntry>> {
+        self.read(region).into_iter().flat_map(Reading::shared).cloned().collect()
+    }
+
+    /// Returns a checksum of these entries and of their keys, or `None` if there are none.
+    pub(crate) fn checksum(&self, region: &RegionId) -> Option<u64> {
+        self.read(region).filter(|reading| reading.shared().next().is_some()).map(Reading::checksum)
+    }
+
+    pub(super) fn read(&self, region: &RegionId) -> Option<Reading<'_>> {
+        Some(self.records.get(region)?.read(&self.signers))
+    }
+
+    /// Checks whether a new entry is accepted. `used` is the weight of the list.
+    fn check(&self, new: &SignedEntry, source: Source, used: usize) -> Result<(), EntryRefusal> {
+        let region = || new.entry.region.clone();
+        if new.entry.fabric != self.fabric {
+            return Err(EntryRefusal::OtherFabric(new.entry.fabric.clone()));
+        }
+        let needs_keys = match source {
+            Source::Stored => return Ok(()),
+            Source::Trusted => new.is_admission() || new.sealed.signatures.is_empty(),
+            Source::Untrusted => true,
+        };
+        match missing(&self.signers, new).filter(|_| needs_keys) {
+            None if needs_keys => return Err(EntryRefusal::NoSigner(region())),
+            None | Some(0) => {}
+            Some(missing) => {
+                return Err(EntryRefusal::TooFewSignatures { region: region(), missing });
+            }
+        }
+        let known = self.records.get(&new.entry.region);
+        let revocations = known.into_iter().flat_map(Record::entries);
+        let revoked = self.weight(revocations.filter(|signed| signed.is_revocation()), source);
+        let is_full = used + weight(new) > LIST_BYTES_MAX
+            || (new.is_revocation() && revoked + weight(new) > REVOKED_BYTES_MAX);
+        // A full list must not keep a member from being removed.
+        if is_full && !(new.is_removal() && known.is_some()) {
+            return Err(EntryRefusal::Full(region()));
+        }
+        Ok(())
+    }
+
+    /// Returns the weight of those entries that count towards the limits for this source.
+    fn weight<'a>(&self, entries: impl Iterator<Item = &'a SignedEntry>, source: Source) -> usize {
+        let counts =
+            |signed: &&SignedEntry| source == Source::Trusted || have_signed(&self.signers, signed);
+        entries.filter(counts).map(weight).sum()
+    }
+}
+
+fn weight(signed: &SignedEntry) -> usize {
+    signed.sealed.text.len().max(WEIGHT_MIN)
+}

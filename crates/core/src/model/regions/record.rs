@@ -1,0 +1,203 @@
+//! The entries of one region, and which of them are in force.
+
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Digest, ENTRIES_MAX, SIGNATURES_MAX, SignedEntry, Signers, signers::have_signed};
+use crate::model::{hash::fnv1a_of, id::RegionId};
+
+/// Limit on the admissions of a region, and on its removals. The least important ones go.
+const KEPT_MAX: usize = 4;
+
+/// The entries of one region. Limits: [`KEPT_MAX`] admissions and removals; the list limits the
+/// revocations.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Record(BTreeMap<Digest, Arc<SignedEntry>>);
+
+/// A record, as a gateway with these signers reads it.
+#[derive(Clone, Copy)]
+pub(super) struct Reading<'a> {
+    record: &'a Record,
+    signers: &'a [Signers],
+    /// The admission that counts unless the region is removed.
+    pub(super) admission: Option<&'a SignedEntry>,
+}
+
+/// The state of a region in the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RegionState {
+    /// An admission is in force.
+    Member,
+    /// A removal is in force.
+    Removed,
+    /// Its latest admission no longer counts, because a key was withdrawn.
+    Lapsed,
+    /// The list has only revocations for it.
+    Unlisted,
+}
+
+/// The result of all entries of a region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegionStatus {
+    /// The region.
+    pub region: RegionId,
+    /// Its state.
+    pub state: RegionState,
+    /// The version of `entry`, or 0.
+    pub version: u64,
+    /// The admission or removal that decides the state.
+    pub entry: Option<Digest>,
+    /// The admissions that were made without knowledge of `entry`, and have lost.
+    pub conflicts: Vec<Digest>,
+    /// The revocations in force.
+    pub revocations: Vec<Digest>,
+    /// Those of `entry` and `revocations` that too few of today's keys have signed. Other gateways
+    /// no longer accept them.
+    pub unsigned: Vec<Digest>,
+}
+
+impl Record {
+    pub(super) fn entries(&self) -> impl Iterator<Item = &SignedEntry> + Clone {
+        self.0.values().map(|signed| &**signed)
+    }
+
+    pub(super) fn contains(&self, id: &Digest) -> bool {
+        self.0.contains_key(id)
+    }
+
+    /// Returns true if an entry names this one as an earlier admission. That entry's keys do not
+    /// matter, or the withdrawal of a key would put an older admission in force again.
+    pub(super) fn is_replaced(&self, id: &Digest) -> bool {
+        self.entries().any(|other| other.entry.replaces.contains(id))
+    }
+
+    pub(super) fn read<'a>(&'a self, signers: &'a [Signers]) -> Reading<'a> {
+        let counting = self.heads().filter(|head| have_signed(signers, head));
+        Reading { record: self, signers, admission: counting.max_by_key(|head| rank(head)) }
+    }
+
+    /// Adds an entry, or its signatures if it is known.
+    pub(super) fn add(&mut self, offered: Arc<SignedEntry>, signers: &[Signers]) {
+        let Some(known) = self.0.get_mut(&offered.id) else {
+            self.0.insert(offered.id, offered);
+            return;
+        };
+        let ours = &known.sealed.signatures;
+        let new = offered.sealed.signatures.iter().filter(|(key, _)| !ours.contains_key(key));
+        let mut all: Vec<_> = ours.iter().chain(new).collect();
+        // Signatures of unknown keys are kept for gateways with other signers. Any peer can make
+        // such signatures, so they must not take the room of those that count here.
+        all.sort_by_key(|(key, _)| !signers.iter().any(|group| group.keys.contains(key)));
+        let kept = all.into_iter().take(SIGNATURES_MAX);
+        let kept: BTreeMap<_, _> = kept.map(|(key, signature)| (*key, *signature)).collect();
+        if kept != *ours {
+            Arc::make_mut(known).sealed.signatures = kept;
+        }
+    }
+
+    /// Removes the admissions that later entries make needless, and what exceeds the limits.
+    pub(super) fn prune(&mut self, signers: &[Signers]) {
+        let needless = self.entries().filter(|old| self.entries().any(|new| covers(new, old)));
+        for id in needless.map(|old| old.id).collect::<Vec<_>>() {
+            self.0.remove(&id);
+        }
+        let reading = self.read(signers);
+        let mut admissions: Vec<_> = self.entries().filter(|it| it.is_admission()).collect();
+        admissions.sort_by_key(|signed| {
+            Reverse((!self.is_replaced(&signed.id), have_signed(signers, signed), rank(signed)))
+        });
+        let mut removals: Vec<_> = self.entries().filter(|it| it.is_removal()).collect();
+        removals.sort_by_key(|signed| Reverse((!reading.is_lifted(signed), rank(signed))));
+        let excess = admissions.iter().skip(KEPT_MAX).chain(removals.iter().skip(KEPT_MAX));
+        for id in excess.map(|signed| signed.id).collect::<Vec<_>>() {
+            self.0.remove(&id);
+        }
+    }
+
+    /// Returns the admissions that no entry replaces.
+    fn heads(&self) -> impl Iterator<Item = &SignedEntry> {
+        self.entries().filter(|signed| signed.is_admission() && !self.is_replaced(&signed.id))
+    }
+}
+
+impl<'a> Reading<'a> {
+    /// Returns the removal in force.
+    pub(super) fn removal(self) -> Option<&'a SignedEntry> {
+        self.restrictions().filter(|signed| signed.is_removal()).max_by_key(|signed| rank(signed))
+    }
+
+    /// Returns the removals and revocations in force.
+    pub(super) fn restrictions(self) -> impl Iterator<Item = &'a SignedEntry> {
+        self.record.entries().filter(move |it| !it.is_admission() && !self.is_lifted(it))
+    }
+
+    /// Returns the region's state, and the entry that decides it.
+    pub(super) fn state(self) -> (RegionState, Option<&'a SignedEntry>) {
+        let lapsed = || self.record.heads().max_by_key(|head| rank(head));
+        match (self.removal(), self.admission) {
+            (Some(removal), _) => (RegionState::Removed, Some(removal)),
+            (None, Some(admission)) => (RegionState::Member, Some(admission)),
+            (None, None) => lapsed()
+                .map_or((RegionState::Unlisted, None), |head| (RegionState::Lapsed, Some(head))),
+        }
+    }
+
+    pub(super) fn status(self, region: &RegionId) -> RegionStatus {
+        let (state, decider) = self.state();
+        let entry = decider.map(|signed| signed.id);
+        let has_lost =
+            |head: &&SignedEntry| Some(head.id) != entry && have_signed(self.signers, head);
+        let revocations = || self.restrictions().filter(|signed| signed.is_revocation());
+        let all = decider.into_iter().chain(revocations());
+        let unsigned = all.filter(|signed| !have_signed(self.signers, signed));
+        RegionStatus {
+            region: region.clone(),
+            state,
+            version: decider.map_or(0, |signed| signed.entry.version),
+            entry,
+            conflicts: self.record.heads().filter(has_lost).map(|head| head.id).collect(),
+            revocations: revocations().map(|signed| signed.id).collect(),
+            unsigned: unsigned.map(|signed| signed.id).collect(),
+        }
+    }
+
+    /// Returns the entries that peers get: those that today's keys have signed, and all removals
+    /// and revocations in force.
+    pub(super) fn shared(self) -> impl Iterator<Item = &'a Arc<SignedEntry>> {
+        let is_shared = move |signed: &&Arc<SignedEntry>| {
+            have_signed(self.signers, signed) || !(signed.is_admission() || self.is_lifted(signed))
+        };
+        self.record.0.values().filter(is_shared).take(ENTRIES_MAX)
+    }
+
+    /// Returns a checksum of the shared entries and their keys.
+    pub(super) fn checksum(self) -> u64 {
+        let mut parts: Vec<&[u8]> = Vec::new();
+        for signed in self.shared() {
+            parts.push(&signed.id.0);
+            parts.extend(signed.sealed.signatures.keys().map(|key| key.0.as_slice()));
+        }
+        fnv1a_of(&parts)
+    }
+
+    fn is_lifted(self, signed: &SignedEntry) -> bool {
+        self.admission.is_some_and(|admission| admission.entry.lifts.contains(&signed.id))
+    }
+}
+
+/// Returns the order of entries that do not name each other. It is the same at every gateway.
+pub(super) fn rank(signed: &SignedEntry) -> (u64, Digest) {
+    (signed.entry.version, signed.id)
+}
+
+/// Returns true if `new` keeps every entry out that the admission `old` kept out. Otherwise `old`
+/// stays, so that a signer cannot make gateways forget the history of a region.
+fn covers(new: &SignedEntry, old: &SignedEntry) -> bool {
+    let named = |id: &Digest| new.entry.replaces.contains(id);
+    old.is_admission()
+        && named(&old.id)
+        && new.entry.version >= old.entry.version
+        && old.entry.replaces.iter().all(named)
+}

@@ -1,0 +1,73 @@
+//! The section `[regions]`: the keys that may sign the list of regions, and a first list.
+
+use std::{collections::BTreeSet, path::Path, sync::Arc};
+
+use antiphon_admin::regions::{
+    ListFile, ListSettings, OperatorKey, RegionList, SIGNATURES_MAX, SignedEntry, Signers, Source,
+};
+use antiphon_config::{Table, read_text};
+use antiphon_core::{Config as Core, RegionId};
+use antiphon_identity::{Credentials, CredentialsError};
+
+use super::{Config, core_keys};
+use crate::credentials::listed::ListedTrust;
+
+/// Reads the section, and the list that it names.
+pub(super) fn read(root: &Table<'_>, core: &mut Core) {
+    let Some(table) = root.table("regions").optional() else { return };
+    let groups = table.tables("signers");
+    if groups.is_empty() {
+        table.problem("signers", "is missing: add [[regions.signers]] with the operators' keys");
+    }
+    let refuse: BTreeSet<RegionId> = table.each("refuse").or_default();
+    if refuse.contains(&core.region) {
+        table.problem("refuse", "contains our own region");
+    }
+    let list = table.file("list").try_map(|path| entries(&path, &core.fabric));
+    core.region_entries = list.optional();
+    core.regions = Some(ListSettings { signers: groups.iter().map(signers).collect(), refuse });
+}
+
+fn signers(table: &Table<'_>) -> Signers {
+    let keys = table.each::<OperatorKey, BTreeSet<_>>("keys");
+    let keys = keys.check(|keys| !keys.is_empty(), "must contain a key").required();
+    let most = keys.as_ref().map_or(SIGNATURES_MAX, BTreeSet::len).min(SIGNATURES_MAX);
+    let reason = format!("must be from 1 to {most}");
+    let required = table.get::<usize>("required").check(|it| (1..=most).contains(it), reason);
+    Signers {
+        keys: keys.unwrap_or_default(),
+        required: required.or(1_usize),
+        regions: core_keys::regions(table, "regions"),
+    }
+}
+
+fn entries(path: &Path, fabric: &RegionId) -> Result<Vec<Arc<SignedEntry>>, String> {
+    let text = read_text(path).map_err(|problems| problems.to_string())?;
+    let file = ListFile::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+    let of_entries = file.entries.iter().map(|signed| &signed.entry.fabric);
+    if let Some(other) = of_entries.chain([&file.fabric]).find(|other| *other != fabric) {
+        return Err(format!("{} is for the fabric {other}, expected {fabric}", path.display()));
+    }
+    Ok(file.entries.into_iter().map(Arc::new).collect())
+}
+
+impl Config {
+    /// Returns the list that a gateway has with this configuration, if it had these entries before.
+    pub(crate) fn region_list(
+        &self,
+        before: impl IntoIterator<Item = Arc<SignedEntry>>,
+    ) -> RegionList {
+        let signers = self.regions.clone().unwrap_or_default().signers;
+        let mut list = RegionList::new(self.fabric.clone(), signers);
+        let configured = self.region_entries.iter().flatten().cloned();
+        list.merge(before.into_iter().chain(configured), Source::Stored);
+        list
+    }
+
+    /// Returns the credentials for links, with the trust of the configured list.
+    pub(crate) fn link_credentials(&self) -> Result<Credentials, CredentialsError> {
+        let mut listed = ListedTrust::default();
+        listed.update(&self.region_list([]), self);
+        Ok(listed.apply(&self.link.tls.credentials()?.credentials))
+    }
+}

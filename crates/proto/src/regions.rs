@@ -1,0 +1,107 @@
+//! The messages by which gateways exchange the list of regions.
+
+use antiphon_core::{
+    Control,
+    regions::{
+        ENTRIES_MAX, ENTRY_BYTES_MAX, ListMessage, OFFERED_MAX, OperatorKey, SIGNATURES_MAX,
+        SealedEntry, Signature, WANTED_MAX,
+    },
+};
+use bytes::Bytes;
+
+use crate::{
+    ControlIn, FieldError,
+    field::{invalid, list, name, text},
+    v1::{self, region_list::Body},
+};
+
+impl From<&ListMessage> for v1::RegionList {
+    fn from(message: &ListMessage) -> Self {
+        let body = match message {
+            ListMessage::Summary(checksum) => {
+                Body::Summary(v1::ListSummary { checksum: *checksum })
+            }
+            ListMessage::Offer { regions, is_whole } => Body::Offer(v1::ListOffer {
+                regions: regions
+                    .iter()
+                    .map(|(region, checksum)| v1::OfferedRegion {
+                        region: region.to_string(),
+                        checksum: *checksum,
+                    })
+                    .collect(),
+                whole: *is_whole,
+            }),
+            ListMessage::Want(regions) => Body::Want(v1::ListWant {
+                regions: regions.iter().map(ToString::to_string).collect(),
+            }),
+            ListMessage::Entries { region, entries } => Body::Entries(v1::ListEntries {
+                region: region.to_string(),
+                entries: entries.iter().map(|signed| (&signed.sealed).into()).collect(),
+            }),
+        };
+        Self { body: Some(body) }
+    }
+}
+
+impl TryFrom<v1::RegionList> for ControlIn {
+    type Error = FieldError;
+
+    fn try_from(message: v1::RegionList) -> Result<Self, FieldError> {
+        let message = match message.body {
+            None => return Ok(Self::Unknown),
+            Some(Body::Summary(summary)) => ListMessage::Summary(summary.checksum),
+            Some(Body::Offer(offer)) => {
+                let read = |offered: v1::OfferedRegion| {
+                    Ok((name("offer.regions.region", &offered.region)?, offered.checksum))
+                };
+                let regions = list("offer.regions", offer.regions, OFFERED_MAX)?.into_iter();
+                let regions = regions.map(read).collect::<Result<_, FieldError>>()?;
+                ListMessage::Offer { regions, is_whole: offer.whole }
+            }
+            Some(Body::Want(want)) => {
+                let regions = list("want.regions", want.regions, WANTED_MAX)?;
+                let regions = regions.iter().map(|region| name("want.regions", region));
+                ListMessage::Want(regions.collect::<Result<_, _>>()?)
+            }
+            Some(Body::Entries(v1::ListEntries { region, entries })) => {
+                let entries = list("entries.entries", entries, ENTRIES_MAX)?.into_iter();
+                return Ok(Self::Entries {
+                    region: name("entries.region", &region)?,
+                    sealed: entries.map(TryInto::try_into).collect::<Result<_, _>>()?,
+                });
+            }
+        };
+        Ok(Self::Message(Control::List(message)))
+    }
+}
+
+impl From<&SealedEntry> for v1::ListEntry {
+    fn from(sealed: &SealedEntry) -> Self {
+        let signature = |(key, signature): (&OperatorKey, &Signature)| v1::OperatorSignature {
+            key: Bytes::copy_from_slice(&key.0),
+            signature: Bytes::copy_from_slice(&signature.0),
+        };
+        let signatures = sealed.signatures.iter().map(signature).collect();
+        Self { text: sealed.text.clone(), signatures }
+    }
+}
+
+impl TryFrom<v1::ListEntry> for SealedEntry {
+    type Error = FieldError;
+
+    fn try_from(entry: v1::ListEntry) -> Result<Self, FieldError> {
+        let read = |signed: v1::OperatorSignature| {
+            let key = OperatorKey(array("entries.entries.signatures.key", &signed.key)?);
+            Ok((key, Signature(array("entries.entries.signatures.signature", &signed.signature)?)))
+        };
+        let signatures = list("entries.entries.signatures", entry.signatures, SIGNATURES_MAX)?;
+        Ok(Self {
+            text: text("entries.entries.text", entry.text, ENTRY_BYTES_MAX)?,
+            signatures: signatures.into_iter().map(read).collect::<Result<_, FieldError>>()?,
+        })
+    }
+}
+
+fn array<const N: usize>(field: &str, bytes: &[u8]) -> Result<[u8; N], FieldError> {
+    bytes.try_into().map_err(|_| invalid(field, &format_args!("expected {N} bytes")))
+}
