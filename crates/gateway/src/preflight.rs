@@ -59,6 +59,8 @@ pub struct Preflight {
     pub broker: BrokerResult,
     /// The seeds.
     pub seeds: Vec<SeedResult>,
+    /// True if a list of regions supplies further addresses to dial.
+    pub has_list: bool,
     /// The address that other gateways will dial.
     pub advertise: AdvertiseResult,
     /// Resources and limits of this command's process. The gateway has the same limits if it is
@@ -119,6 +121,7 @@ async fn try_all(config: &Config, clock: Clock) -> Preflight {
         addresses,
         broker,
         seeds,
+        has_list: config.region_entries.is_some(),
         advertise,
         process: facts::process(),
         frame_bytes_max: config.limits.frame_bytes_max,

@@ -280,6 +280,8 @@ fn no_seeds(evidence: &Evidence) -> Outcome {
         let reports = reports.iter().filter(|report| has_settings(report));
         reports.clone().count() > 0
             && reports.clone().all(|report| report.daemon.settings.seeds.is_empty())
+            // A list of regions has the addresses of the other gateways.
+            && reports.clone().all(|report| report.daemon.regions.is_none())
     });
     let closed = evidence.closed_regions();
     let names = evidence.region_names();

@@ -4,7 +4,7 @@ mod document;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_admin::{Daemon, EnrolmentFacts, Report, Severity, Use};
+use antiphon_admin::{Daemon, EnrolmentFacts, RegionsFacts, Report, Severity, Use};
 use antiphon_core::{BrokerView, Priority, QueueView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -50,6 +50,7 @@ pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
         ("regions", regions_line(core)),
         ("waiting", waiting(core, detail).into()),
     ];
+    pairs.extend(daemon.regions.as_ref().map(|list| ("list", list_line(list).into())));
     pairs.extend(observe::summary(report).map(|summary| ("observed", summary.into())));
     let certificates = certificates::lines(report).into_iter();
     pairs.extend(certificates.map(|line| ("certificate", Cell::from(line))));
@@ -64,6 +65,14 @@ pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
         Detail::Summary => brief_findings(report),
     }));
     Table::pairs(pairs)
+}
+
+fn list_line(list: &RegionsFacts) -> String {
+    if !list.has_list {
+        return "none yet".to_owned();
+    }
+    let members = human::count(list.members as u64, "member");
+    format!("{members}, {} removed or refused, checksum {}", list.removed.len(), list.digest)
 }
 
 /// Returns one row for each gateway, for `--all`.

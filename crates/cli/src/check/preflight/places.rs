@@ -118,6 +118,9 @@ fn seeds(tried: &Preflight) -> String {
 
 fn some_seeds(evidence: &PreflightEvidence) -> Outcome {
     when_good(evidence, |tried| {
+        if tried.has_list {
+            return Outcome::inapplicable("the list of regions has the addresses");
+        }
         let finding = tried.seeds.is_empty().then(|| Finding::warning("[link] seeds is empty"));
         Outcome::of(finding, seeds(tried))
     })

@@ -1,6 +1,6 @@
 //! The status for programs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{CaInUse, EnrolmentFacts, OwnCertificate, Report, Use};
 use antiphon_core::{GatewayState, Priority, QueueView, RegionId};
@@ -55,6 +55,10 @@ pub struct Document<'a> {
     /// The CAs that it trusts, and those above its certificates, ordered by expiry.
     #[schemars(extend("$comment" = "since 0.2.0"))]
     cas: Vec<Ca<'a>>,
+    /// Its signed list of regions; absent if it uses none, or has none yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    region_list: Option<List<'a>>,
     /// The messages of all collectives and regions.
     messages: Account,
     /// Messages that this gateway dropped.
@@ -63,6 +67,17 @@ pub struct Document<'a> {
     refusals: &'a BTreeMap<String, BTreeMap<String, u64>>,
     /// The findings, the worst first; empty if there are none.
     findings: Vec<Finding>,
+}
+
+/// A summary of the signed list of regions.
+#[derive(Debug, Serialize, JsonSchema)]
+struct List<'a> {
+    /// The number of regions that are members.
+    members: usize,
+    /// The other regions that are removed, or that the gateway's file refuses.
+    removed: &'a BTreeSet<RegionId>,
+    /// A checksum of the entries in force. Gateways that agree have the same one.
+    checksum: &'a str,
 }
 
 /// The connection to the broker.
@@ -237,6 +252,11 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
         },
         enrolment: daemon.enrolment.as_ref().map(|facts| enrolment(facts, report)),
         certificates: daemon.certificates.iter().map(|own| certificate(own, report)).collect(),
+        region_list: report.daemon.regions.as_ref().filter(|list| list.has_list).map(|list| List {
+            members: list.members,
+            removed: &list.removed,
+            checksum: &list.digest,
+        }),
         cas: report.cas_in_use().into_iter().map(|used| ca(used, report)).collect(),
         messages: Account::of(core),
         drops: Drops {

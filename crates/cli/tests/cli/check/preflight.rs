@@ -64,6 +64,7 @@ pub(crate) fn good() -> PreflightEvidence {
         },
         process: ProcessFacts { open_files_max: 65_536, ..ProcessFacts::default() },
         frame_bytes_max: 8 << 20,
+        has_list: false,
         ..Preflight::default()
     };
     let server = ServerFacts {
