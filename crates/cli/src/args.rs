@@ -18,6 +18,7 @@ use crate::{
         read::{
             ReadArgs, archive, audit, check, events, explain, nodes, requests, top, topology, trace,
         },
+        region,
         sim::{self, replay},
         version,
     },
@@ -179,6 +180,9 @@ pub enum Command {
     /// Run Choria nodes, and check their files
     #[command(subcommand)]
     Node(node::Command),
+    /// Add, change and remove regions, with a signed list
+    #[command(subcommand)]
+    Region(region::Command),
     /// Show and verify certificates, and request new ones
     #[command(subcommand)]
     Identity(identity::Command),

@@ -8,12 +8,14 @@ pub mod completion;
 pub mod config;
 pub mod context;
 pub mod gateway;
+mod holder;
 pub mod identity;
 pub mod lab;
 pub mod man;
 pub mod node;
 mod pings;
 pub mod read;
+pub mod region;
 pub mod sim;
 pub mod version;
 

@@ -16,6 +16,7 @@ pub mod links;
 pub mod nodes;
 pub mod observe;
 pub mod policy;
+pub mod region_list;
 pub mod regions;
 pub mod requests;
 pub mod routes;

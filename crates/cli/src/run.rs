@@ -12,6 +12,7 @@ use crate::{
         read::{
             self, archive, audit, check, events, explain, nodes, requests, top, topology, trace,
         },
+        region,
         sim::{self, replay},
         version,
     },
@@ -30,6 +31,7 @@ pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
         Command::Gateway(command) => gateway::run(command),
         Command::Config(command) => config::run(command).map(Into::into),
         Command::Identity(command) => identity::run(command).map(Into::into),
+        Command::Region(command) => region::run(command).map(Into::into),
         Command::Node(command) => node::run(command),
         Command::Lab(command) => lab::run(command).map(Into::into),
         Command::Status { args, strict } => read(Resource::Status { strict }, args),

@@ -1,6 +1,7 @@
-//! `antiphon lab up | down | status`.
+//! `antiphon lab up | add | remove | down | status`.
 
 mod down;
+mod regions;
 mod status;
 
 use std::env;
@@ -10,6 +11,7 @@ use std::sync::Arc;
 
 use antiphon_output::CommandLine;
 pub use down::{Down, DownError, down};
+pub use regions::{AddOptions, RemoveOptions, add, remove};
 pub use status::{Status, StatusError, StatusRow, status};
 
 use crate::lab::{Lab, Options, ReadyCheck, UpError, down_command};
@@ -61,7 +63,7 @@ pub struct Up {
     pub manifest: Manifest,
 }
 
-/// The error of `antiphon lab up`. All processes that were already started have ended.
+/// The error of `antiphon lab up`, `add` or `remove`. All processes that it started have ended.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UpCommandError {
@@ -71,8 +73,11 @@ pub enum UpCommandError {
     /// The lab did not start.
     #[error(transparent)]
     Up(#[from] UpError),
+    /// The processes of a removed region did not end.
+    #[error(transparent)]
+    Down(#[from] DownError),
     /// The command received Ctrl-C or SIGTERM.
-    #[error("interrupted; all processes of the lab have ended")]
+    #[error("interrupted; all processes that the command started have ended")]
     Interrupted,
 }
 

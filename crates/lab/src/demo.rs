@@ -31,7 +31,7 @@ const REASON_LINES: usize = 3;
 #[non_exhaustive]
 pub enum DemoError {
     /// The lab did not start.
-    #[error("cannot start the fabric")]
+    #[error("cannot start or change the fabric")]
     Up(#[from] UpError),
     /// The folder for the lab cannot be created.
     #[error("cannot create a folder for the fabric")]
@@ -104,7 +104,8 @@ async fn show(folder: &Path, program: &Path, ready: ReadyCheck) -> Result<(), De
         Err(error) if !dir.exists() => return Err(error.into()),
         Err(error) => return Err(failed("Start", error.into())),
     };
-    let mut stage = Stage { lab, program: program.to_owned(), step: "" };
+    let Options { regions, ready, .. } = options;
+    let mut stage = Stage { lab, program: program.to_owned(), step: "", regions, ready };
     story::tell(&mut stage).await.map_err(|error| failed(stage.step, error))
 }
 
@@ -114,6 +115,10 @@ struct Stage {
     program: PathBuf,
     /// The title of the current step.
     step: &'static str,
+    /// The number of regions whose nodes must answer.
+    regions: usize,
+    /// The check that all gateways see each other.
+    ready: Option<ReadyCheck>,
 }
 
 impl Stage {

@@ -3,6 +3,7 @@
 mod error;
 mod files;
 mod keys;
+mod list;
 mod options;
 mod region;
 mod relays;
@@ -14,8 +15,10 @@ use std::sync::Arc;
 
 pub use error::UpError;
 pub(crate) use error::down_command;
+pub(crate) use list::List;
 pub use options::{Options, ReadyCheck, Relayed};
 pub use region::{Gateway, Nodes, Region};
+pub(crate) use start::join::add_region;
 
 use crate::manifest::Manifest;
 use crate::names;

@@ -30,6 +30,9 @@ pub use tokens::{ORGANISATION, ServerCredentials, Tokens, UserCredentials};
 /// about expiring certificates appear.
 pub(crate) const VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
+/// The Common Name of a CA that all regions share.
+const CA_NAME: &str = "Antiphon lab CA";
+
 /// Time by which certificates are backdated, because clocks may differ.
 const BACKDATE: Duration = Duration::from_secs(3600);
 
@@ -59,7 +62,7 @@ impl Pki {
     /// # Errors
     /// Returns an error if a file cannot be written, or if the system provides no randomness.
     pub fn create(folder: &Path) -> Result<Self, PkiError> {
-        Self::create_named(folder, "Antiphon lab CA")
+        Self::create_named(folder, CA_NAME)
     }
 
     /// Creates a CA like [`Pki::create`], with this common name.
@@ -79,6 +82,15 @@ impl Pki {
             name: name.to_owned(),
             issuer: Issuer::new(params, key),
         })
+    }
+
+    /// Reads the CA that [`Pki::create`] has written to `folder`.
+    pub(crate) fn open(folder: &Path) -> Result<Self, PkiError> {
+        let file = folder.join("ca-key.pem");
+        let text = fs::read_to_string(&file).map_err(|error| PkiError::read(&file, error))?;
+        let key = KeyPair::from_pem(&text).map_err(|error| PkiError::read(&file, error))?;
+        let issuer = Issuer::new(ca_params(CA_NAME, VALIDITY), key);
+        Ok(Self { folder: folder.to_owned(), name: CA_NAME.to_owned(), issuer })
     }
 
     /// Replaces the CA's certificate by one with the same name and key that expires after this time.

@@ -31,15 +31,15 @@ impl Sockets {
         Ok(Self { folder })
     }
 
-    /// Returns the path of a gateway's socket.
-    pub(crate) fn socket(&self, gateway: &str) -> PathBuf {
-        self.folder.path().join(format!("{gateway}.sock"))
-    }
-
     /// Keeps the folder when this value is dropped. [`remove`] finds it through the link.
     pub(crate) fn keep(&mut self) {
         self.folder.disable_cleanup(true);
     }
+}
+
+/// Returns the path of a gateway's socket, in the folder that [`Sockets::create`] created for `dir`.
+pub(crate) fn socket(dir: &Path, gateway: &str) -> io::Result<PathBuf> {
+    Ok(fs::read_link(link(dir))?.join(format!("{gateway}.sock")))
 }
 
 /// Deletes the folder and the link that [`Sockets::create`] created for `dir`, if they exist.
@@ -76,7 +76,7 @@ mod tests {
     fn sockets_have_short_paths_and_go_with_their_owner() {
         let dir = tempfile::tempdir().unwrap();
         let sockets = Sockets::create(dir.path()).unwrap();
-        let path = sockets.socket("eu-1");
+        let path = socket(dir.path(), "eu-1").unwrap();
         assert!(path.as_os_str().len() <= PATH_BYTES_MAX);
         assert_eq!(fs::read_link(link(dir.path())).unwrap(), path.parent().unwrap());
 
@@ -89,7 +89,7 @@ mod tests {
     fn a_folder_that_is_kept_is_found_and_removed_later() {
         let dir = tempfile::tempdir().unwrap();
         let mut sockets = Sockets::create(dir.path()).unwrap();
-        let folder = sockets.socket("eu-1").parent().unwrap().to_owned();
+        let folder = socket(dir.path(), "eu-1").unwrap().parent().unwrap().to_owned();
         sockets.keep();
         drop(sockets);
         assert!(folder.is_dir());

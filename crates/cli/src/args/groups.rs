@@ -27,7 +27,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("Change", &["drain", "undrain", "halt", "resume", "link", "observe", "policy", "log-level"]),
     ("Choria client", &["ping", "find", "req", "facts", "tasks", "playbook"]),
     ("Run", &["gateway", "node"]),
-    ("Certificates", &["identity"]),
+    ("Trust", &["region", "identity"]),
     ("Simulate", &["sim", "replay"]),
     ("This program", &["context", "version", "completion", "man"]),
 ];

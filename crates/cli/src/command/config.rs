@@ -10,6 +10,7 @@ use std::{
 use antiphon_core::RegionId;
 use antiphon_gateway::config::{self, Config};
 
+pub(super) use self::new::regions_section;
 use crate::{
     Exit, Failure,
     output::{human, screen},

@@ -1,4 +1,4 @@
-//! `antiphon lab up | down | status`.
+//! `antiphon lab up | add | remove | down | status`.
 
 mod ready;
 
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use antiphon_lab::{
     UpError,
-    cli::{self, DirOptions, StatusRow, UpCommandError, UpOptions},
+    cli::{self, AddOptions, DirOptions, RemoveOptions, StatusRow, UpCommandError, UpOptions},
     progress::Terminal,
 };
 
@@ -25,6 +25,10 @@ use crate::{
 pub enum Command {
     /// Start a fabric in the background: brokers, gateways, nodes
     Up(UpOptions),
+    /// Start one more region, and add it to the running fabric
+    Add(AddOptions),
+    /// Remove a region from the fabric, and stop its processes
+    Remove(RemoveOptions),
     /// Demonstrate a fabric, also with faults; takes less than a minute
     Demo,
     /// Stop the lab
@@ -46,6 +50,8 @@ pub enum Command {
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Up(options) => up(&options),
+        Command::Add(options) => add(&options),
+        Command::Remove(options) => remove(&options),
         Command::Demo => demo(),
         Command::Down(lab) => down(&lab),
         Command::Status { lab, output } => status(&lab, output),
@@ -60,6 +66,19 @@ fn up(options: &UpOptions) -> Result<Exit, Failure> {
     Ok(Exit::Good)
 }
 
+fn add(options: &AddOptions) -> Result<Exit, Failure> {
+    let adding = Box::pin(cli::add(options, Some(ready::check_all()), Arc::new(Terminal::new())));
+    let region = runtime()?.block_on(adding).map_err(up_failure)?;
+    print(&format!("Region {region} has joined.\n"))?;
+    Ok(Exit::Good)
+}
+
+fn remove(options: &RemoveOptions) -> Result<Exit, Failure> {
+    let ended = runtime()?.block_on(Box::pin(cli::remove(options))).map_err(up_failure)?;
+    print(&format!("Region {} is removed. {ended}\n", options.region))?;
+    Ok(Exit::Good)
+}
+
 fn demo() -> Result<Exit, Failure> {
     let program = std::env::current_exe().map_err(Failure::problem)?;
     let shown = Box::pin(antiphon_lab::demo::run(&program, ready::check_all()));
@@ -67,14 +86,14 @@ fn demo() -> Result<Exit, Failure> {
     Ok(Exit::Good)
 }
 
-/// Converts the error. A number out of range and a lab that already runs are usage errors, because
-/// the user can correct them.
+/// Converts the error. Those that the user can correct on the command line are usage errors.
 fn up_failure(error: UpCommandError) -> Failure {
-    use UpCommandError::Up;
-    match matches!(error, Up(UpError::Number { .. } | UpError::Running { .. })) {
-        true => Failure::usage(error),
-        false => Failure::problem(error),
-    }
+    use UpError::{Manifest, Number, Region, Running};
+    let is_usage = matches!(
+        error,
+        UpCommandError::Up(Number { .. } | Running { .. } | Manifest(_) | Region { .. })
+    );
+    if is_usage { Failure::usage(error) } else { Failure::problem(error) }
 }
 
 fn down(lab: &DirOptions) -> Result<Exit, Failure> {

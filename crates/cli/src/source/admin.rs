@@ -8,6 +8,7 @@ use std::{path::Path, path::PathBuf, sync::Arc, time::Duration};
 
 use antiphon_admin::{
     Address, AdminError, Answer, Client, PolicyOutcome, Purpose, Question, Report, TraceQuery,
+    regions::{ListFile, Submitted},
 };
 use antiphon_core::{
     ExplainQuery, Explanation, GatewayId, OrderGiven, OrderView, RegionId, RequestsQuery,
@@ -294,6 +295,14 @@ impl AdminConnection {
         purpose: Purpose,
     ) -> Result<PolicyOutcome, Failure> {
         in_time(&self.address, self.client.apply_policy(text, purpose)).await
+    }
+
+    /// Gives entries of the list of regions to the gateway, which passes them on.
+    ///
+    /// # Errors
+    /// Fails if the gateway does not answer, or if the operator may not change it.
+    pub async fn submit_regions(&mut self, entries: &ListFile) -> Result<Submitted, Failure> {
+        in_time(&self.address, self.client.submit_regions(entries, Purpose::Apply, who())).await
     }
 
     /// Waits until the gateway no longer answers. Its admin service ends with the process.

@@ -16,6 +16,7 @@ mod large;
 mod lost_region;
 mod machine;
 mod manual;
+mod region;
 mod schemas;
 mod simulation;
 mod top;

@@ -261,6 +261,13 @@ fn a_replay_fits_its_published_schema() {
     conform(&document, &schema("replay"), "replay");
 }
 
+#[test]
+fn a_list_of_regions_fits_its_published_schema() {
+    let desk = crate::region::Desk::with_list();
+    desk.ok("region revoke us --gateway us-2 --list acme.regions --key alice.key");
+    conform(&desk.listed("acme.regions"), &schema("listed-regions"), "listed-regions");
+}
+
 fn run(args: &[&str]) -> Value {
     let output = Command::new(env!("CARGO_BIN_EXE_antiphon")).args(args).output().unwrap();
     let error = String::from_utf8_lossy(&output.stderr);

@@ -1,13 +1,17 @@
 //! The steps of the demonstration, in order.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_output::CommandLine;
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{DemoError, NODES, PATIENCE, Stage};
-use crate::{Gateway, Region, wait};
+use crate::{
+    Gateway, Options, Region,
+    lab::{List, add_region},
+    wait,
+};
 
 /// Time between killing a gateway and the next ping.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -46,10 +50,9 @@ pub(super) async fn tell(stage: &mut Stage) -> Result<(), DemoError> {
     fleet(stage, &["puppet", "enable"], "enabled").await?;
     title(stage, "The links between eu and us are cut");
     cut(stage).await?;
-    title(
-        stage,
-        "The links are restored, and gateway us-1 is killed (kill -9). Two seconds later:",
-    );
+    title(stage, "The links are restored. A fourth region joins, and is removed while it runs");
+    join_and_remove(stage).await?;
+    title(stage, "Gateway us-1 is killed (kill -9). Two seconds later:");
     kill(stage).await?;
     title(stage, "The outcomes of all messages");
     accounts(stage).await?;
@@ -78,7 +81,7 @@ async fn show_ping(stage: &Stage) -> Result<(), DemoError> {
 
 /// Pings all nodes. Returns the nodes that answered, with the number of their answers.
 async fn ping(stage: &Stage) -> Result<BTreeMap<String, u32>, DemoError> {
-    let expect = (NODES * stage.lab.regions().len()).to_string();
+    let expect = (NODES * stage.regions).to_string();
     let dir = stage.dir();
     let arguments = ["ping", "--lab", &dir, "--region", HOME, "--expect", &expect, "-o", "json"];
     let value = stage.json(&arguments).await?;
@@ -102,7 +105,7 @@ fn by_region(answers: &BTreeMap<String, u32>) -> BTreeMap<String, usize> {
 
 /// Returns an error unless every node answered exactly once.
 fn complete(stage: &Stage, answers: &BTreeMap<String, u32>) -> Result<(), DemoError> {
-    let nodes = NODES * stage.lab.regions().len();
+    let nodes = NODES * stage.regions;
     let twice = answers.values().filter(|copies| **copies > 1).count();
     if answers.len() == nodes && twice == 0 {
         say(&format!("  all {nodes} nodes answered exactly once"));
@@ -142,7 +145,7 @@ async fn fleet(stage: &Stage, request: &[&str], output: &str) -> Result<(), Demo
     for (output_value, nodes) in &values {
         say(&format!("  {output}: {output_value} on {nodes} nodes"));
     }
-    let all = NODES * stage.lab.regions().len();
+    let all = NODES * stage.regions;
     if values.values().sum::<usize>() == all && values.len() == 1 {
         return Ok(());
     }
@@ -182,6 +185,22 @@ async fn reroute(stage: &Stage) -> Result<String, DemoError> {
         around.then(|| names.join(" or "))
     });
     rerouted.await.ok_or_else(|| DemoError::Failed("no other route to us was found".to_owned()))
+}
+
+async fn join_and_remove(stage: &mut Stage) -> Result<(), DemoError> {
+    let mut options = Options::new(stage.lab.dir(), &stage.program);
+    (options.nodes, options.ready) = (NODES, stage.ready.take());
+    let (region, confirmed) = Box::pin(add_region(options, Arc::new(()))).await?;
+    let name = region.name();
+    say(&format!("$ antiphon region add {name}.request\n  {confirmed}"));
+    stage.regions += 1;
+    show_ping(stage).await?;
+    // Answers that are on their way would be dropped with the region.
+    settled(stage).await?;
+    let confirmed = List::of(stage.lab.dir(), &stage.program).remove(name).await?;
+    say(&format!("$ antiphon region remove {name}\n  {confirmed}"));
+    stage.regions -= 1;
+    show_ping(stage).await
 }
 
 async fn kill(stage: &mut Stage) -> Result<(), DemoError> {

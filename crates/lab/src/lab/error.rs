@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use antiphon_output::CommandLine;
 
+use crate::manifest::ManifestError;
 use crate::nats::NatsError;
 use crate::pki::PkiError;
 use crate::ports::NoPort;
@@ -16,7 +17,8 @@ pub(crate) fn down_command(dir: &Path) -> CommandLine {
     CommandLine::new("antiphon lab down").option("--dir", dir.display())
 }
 
-/// The error when a lab does not start. All processes that were already started have ended.
+/// The error when a lab does not start, or cannot be changed. All processes that were started for
+/// this have ended.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UpError {
@@ -76,6 +78,25 @@ pub enum UpError {
     /// A gateway or a group of nodes did not start.
     #[error(transparent)]
     Process(#[from] ProcessError),
+    /// The folder contains no lab.
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
+    /// The lab has no region of this name, or no other one.
+    #[error("cannot remove region {name}: {reason}")]
+    Region {
+        /// The name of the region.
+        name: String,
+        /// The reason, for people.
+        reason: &'static str,
+    },
+    /// A command that changes the list of regions failed.
+    #[error("`{command}` failed: {reason}")]
+    Command {
+        /// The command line.
+        command: String,
+        /// Its messages.
+        reason: String,
+    },
     /// All processes run, but the gateways did not see each other in time.
     #[error("the regions do not see each other after {limit:?}: {missing}")]
     NotWhole {

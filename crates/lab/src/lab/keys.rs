@@ -30,10 +30,12 @@ pub(super) struct VouchKeys {
     pub(super) callers: PathBuf,
 }
 
-/// The numbers of regions, gateways and nodes that need keys.
-#[derive(Clone, Copy)]
+/// The regions that need keys, and the numbers of their gateways and nodes.
+#[derive(Clone)]
 pub(super) struct Plan {
-    regions: usize,
+    pub(super) regions: Vec<String>,
+    /// The user of the running lab that these regions join; `None` for a new lab.
+    pub(super) user: Option<UserCredentials>,
     gateways: usize,
     nodes: usize,
     own_cas: bool,
@@ -43,7 +45,8 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn of(options: &Options) -> Self {
         let Options { regions, gateways, own_cas, key_cache, .. } = *options;
-        Self { regions, gateways, nodes: options.all_nodes(), own_cas, key_cache }
+        let regions = (0..regions).map(names::region).collect();
+        Self { regions, user: None, gateways, nodes: options.all_nodes(), own_cas, key_cache }
     }
 }
 
@@ -53,15 +56,21 @@ pub(super) fn make(
     files: &Files,
     progress: &dyn Progress,
 ) -> Result<BTreeMap<String, Arc<Keys>>, PkiError> {
-    let regions: Vec<String> = (0..plan.regions).map(names::region).collect();
+    let regions: Vec<String> = plan.regions.clone();
     let profiles = |region: &String| profiles(plan, region);
     let count = 1 + regions.iter().map(|region| profiles(region).len()).sum::<usize>();
     progress.begin("Creating keys and certificates", count);
     if !plan.own_cas {
         let all: Vec<_> = regions.iter().flat_map(profiles).collect();
-        let pki = Pki::create(&files.pki())?;
-        let keys = Keys::make(pki, plan, all, &|done| progress.done(done))?;
-        let keys = Arc::new(keys);
+        let done = |done| progress.done(done);
+        let keys = Arc::new(match plan.user.clone() {
+            None => Keys::make(Pki::create(&files.pki())?, plan, all, &done)?,
+            Some(user) => {
+                let (pki, tokens) = (Pki::open(&files.pki())?, Tokens::open(&files.pki())?);
+                pki.issue(&all, &done)?;
+                Keys { pki, tokens, user, vouch: None }
+            }
+        });
         return Ok(regions.into_iter().map(|region| (region, Arc::clone(&keys))).collect());
     }
     let mut made = BTreeMap::new();

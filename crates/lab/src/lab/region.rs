@@ -115,7 +115,7 @@ impl Region {
         }
     }
 
-    pub(super) fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         let brokers = self.broker.servers_mut().iter_mut().map(Server::process_mut);
         let gateways = self.gateways.iter_mut().map(|gateway| &mut gateway.process);
         let nodes = self.nodes.iter_mut().map(|nodes| &mut nodes.process);

@@ -1,6 +1,7 @@
 //! Starts a lab in stages.
 
 mod gateways;
+pub(crate) mod join;
 mod nodes;
 mod vouch;
 
@@ -14,10 +15,11 @@ use super::files::Files;
 use super::keys::{self, Keys, broker_certificate};
 use super::relays::Relays;
 use super::{Lab, Options, ReadyCheck, Region, Relayed, UpError};
+use crate::manifest::Manifest;
 use crate::nats::{self, Cluster, ClusterOptions, NatsError};
 use crate::progress::Progress;
 use crate::sockets::Sockets;
-use crate::{names, running, wait};
+use crate::{running, wait};
 
 /// Longest time until all gateways see each other, after they are ready.
 const READY_LIMIT: Duration = Duration::from_secs(60);
@@ -40,18 +42,19 @@ pub(super) async fn up(options: &Options, progress: Arc<dyn Progress>) -> Result
     refuse_second(&files)?;
     let dir = files.dir().to_owned();
     let sockets = Sockets::create(&dir).map_err(|source| UpError::write(&dir, source))?;
-    let keys = make_keys(options, &files, Arc::clone(&progress)).await?;
+    let plan = keys::Plan::of(options);
+    let keys = make_keys(&plan, &files, Arc::clone(&progress)).await?;
     let start = Start { options, files, keys, progress };
 
     let mut relays = Relays::default();
-    let mut regions = start.brokers().await?;
+    let mut regions = start.brokers(plan.regions).await?;
     start.relay_brokers(&regions, &mut relays).await?;
-    start.gateways(&mut regions, &mut relays, &sockets).await?;
+    start.gateways(&mut regions, &mut relays).await?;
     start.nodes(&mut regions).await?;
     let keys = Arc::clone(&regions.first().expect("a lab has a region").keys);
     let lab = Lab { dir, keys, regions, relays, sockets };
     if let Some(ready) = &options.ready {
-        start.wait_until_ready(ready, &lab).await?;
+        start.wait_until_ready(ready, &lab.manifest()).await?;
     }
     lab.manifest().write(&lab.dir).map_err(|source| UpError::write(&lab.dir, source))?;
     start.progress.end();
@@ -71,22 +74,21 @@ fn refuse_second(files: &Files) -> Result<(), UpError> {
 /// Creates all keys and certificates. Runs outside the runtime's own threads, because it uses much
 /// processor time.
 async fn make_keys(
-    options: &Options,
+    plan: &keys::Plan,
     files: &Files,
     progress: Arc<dyn Progress>,
 ) -> Result<BTreeMap<String, Arc<Keys>>, UpError> {
-    let (plan, files) = (keys::Plan::of(options), files.clone());
+    let (plan, files) = (plan.clone(), files.clone());
     let made = spawn_blocking(move || keys::make(&plan, &files, &*progress));
     Ok(made.await.expect("creating keys does not panic")?)
 }
 
 impl Start<'_> {
-    async fn brokers(&self) -> Result<Vec<Region>, UpError> {
-        let count = self.options.regions;
-        self.progress.begin("Starting brokers", count);
+    async fn brokers(&self, names: Vec<String>) -> Result<Vec<Region>, UpError> {
+        self.progress.begin("Starting brokers", names.len());
         let program = nats::find().map_err(NatsError::from)?;
         let mut regions = Vec::new();
-        for name in (0..count).map(names::region) {
+        for name in names {
             let cluster = ClusterOptions {
                 program: program.clone(),
                 folder: self.files.region(&name)?,
@@ -116,10 +118,10 @@ impl Start<'_> {
         Ok(())
     }
 
-    async fn wait_until_ready(&self, ready: &ReadyCheck, lab: &Lab) -> Result<(), UpError> {
+    async fn wait_until_ready(&self, ready: &ReadyCheck, lab: &Manifest) -> Result<(), UpError> {
         self.progress.begin("Waiting until all regions see each other", 1);
         let missing = Mutex::new(String::new());
-        let agreed = wait::until(READY_LIMIT, async || match ready(lab.manifest()).await {
+        let agreed = wait::until(READY_LIMIT, async || match ready(lab.clone()).await {
             Ok(()) => Some(()),
             Err(reason) => {
                 *missing.lock().unwrap_or_else(PoisonError::into_inner) = reason;

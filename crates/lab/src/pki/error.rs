@@ -16,6 +16,14 @@ pub enum PkiError {
         #[source]
         source: io::Error,
     },
+    /// The file of a key cannot be read.
+    #[error("cannot read {}: {reason}", path.display())]
+    Read {
+        /// The path.
+        path: PathBuf,
+        /// The reason, for people.
+        reason: String,
+    },
     /// An RSA key cannot be created.
     #[error("cannot create an RSA key: {0}")]
     Key(String),
@@ -43,6 +51,10 @@ pub enum PkiError {
 }
 
 impl PkiError {
+    pub(super) fn read(path: &Path, reason: impl ToString) -> Self {
+        Self::Read { path: path.to_owned(), reason: reason.to_string() }
+    }
+
     pub(super) fn write(path: &Path, source: io::Error) -> Self {
         Self::Write { path: path.to_owned(), source }
     }

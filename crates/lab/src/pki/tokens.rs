@@ -51,6 +51,13 @@ impl Tokens {
         Ok(Self { folder: folder.to_owned(), issuer: Issuer::new(seed) })
     }
 
+    /// Reads the issuer that [`Tokens::create`] has written to `folder`.
+    pub(crate) fn open(folder: &Path) -> Result<Self, PkiError> {
+        let file = folder.join("issuer.seed");
+        let seed = Seed::from_file(&file).map_err(|error| PkiError::read(&file, error))?;
+        Ok(Self { folder: folder.to_owned(), issuer: Issuer::new(seed) })
+    }
+
     /// Returns the path of the issuer's seed.
     #[must_use]
     pub fn seed(&self) -> PathBuf {

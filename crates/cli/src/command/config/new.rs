@@ -1,6 +1,7 @@
 //! `antiphon config new`: creates the configuration of a gateway from a few values.
 
 mod answers;
+mod join;
 mod service;
 mod text;
 
@@ -18,6 +19,7 @@ use antiphon_wire::Collective;
 use anyhow::anyhow;
 
 use self::answers::Answers;
+pub(in crate::command) use self::text::regions_section;
 use crate::{
     Exit, Failure,
     output::{
@@ -42,9 +44,23 @@ pub struct Args {
     /// The key of the certificate
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
-    /// The CA of the other gateways and of the broker
+    /// The CA of the broker, and of the other gateways unless a list names theirs
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
+    /// The signed list of regions, from `antiphon region init`, `add` or `export`. It supplies the
+    /// gateway's names, the other regions, and the keys that may change the list
+    #[arg(long, value_name = "FILE", conflicts_with = "names")]
+    join: Option<PathBuf>,
+    /// Accept the list only if it has this fingerprint
+    #[arg(long, value_name = "TEXT", requires = "join")]
+    fingerprint: Option<String>,
+    /// A certificate that this region's nodes accept as privileged. With it, the gateway vouches for
+    /// the callers of all listed regions
+    #[arg(long, value_name = "FILE", requires_all = ["join", "vouch_key"])]
+    vouch_certificate: Option<PathBuf>,
+    /// The key of that certificate
+    #[arg(long, value_name = "FILE", requires = "vouch_certificate")]
+    vouch_key: Option<PathBuf>,
     /// The name of the fabric, which is the same in all regions
     #[arg(long, value_name = "NAME")]
     fabric: Option<RegionId>,
@@ -83,7 +99,7 @@ pub struct Args {
     /// Replace an existing file
     #[arg(long)]
     force: bool,
-    /// Put the configuration, the certificate, the key and the CA into /etc/antiphon, and start the
+    /// Put the configuration and the files that it names into /etc/antiphon, and start the
     /// service antiphon-gateway
     #[arg(long, conflicts_with = "file")]
     install: bool,

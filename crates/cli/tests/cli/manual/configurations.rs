@@ -131,9 +131,9 @@ fn every_configuration_is_read_by_what_it_is_for() {
     assert!(read > 10, "{read}");
 }
 
-/// The README's configuration loads with the certificates that the manual's commands create.
+/// The smallest configuration loads with the certificates that the manual's commands create.
 #[test]
-fn the_readmes_configuration_fits_the_certificates_that_the_manual_makes() {
+fn the_smallest_configuration_fits_the_certificates_that_the_manual_makes() {
     let folder = tempfile::tempdir().unwrap();
     let block = |page: &str, label: &str| {
         let pages = pages(&root());
@@ -145,7 +145,7 @@ fn the_readmes_configuration_fits_the_certificates_that_the_manual_makes() {
     let made = Command::new("bash").args(["-c", &script]).current_dir(&folder).output().unwrap();
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     let path = folder.path().join("gateway.toml");
-    fs::write(&path, block("README.md", "gateway.toml")).unwrap();
+    fs::write(&path, block("docs/install.md", "gateway.toml")).unwrap();
     let checked = config::check(&path).unwrap_or_else(|problems| panic!("{problems:?}"));
     assert_eq!(checked.gateway.as_str(), "eu-1");
 }

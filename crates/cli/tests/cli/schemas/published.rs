@@ -39,6 +39,7 @@ fn all() -> Vec<Published> {
         printed::<resource::nodes::Document<'_>>(&["nodes"]),
         printed::<resource::observe::Document<'_>>(&["observe"]),
         printed::<resource::policy::Document<'_>>(&["policy show"]),
+        printed::<resource::region_list::Document>(&["region list"]),
         printed::<resource::regions::Document<'_>>(&["regions"]),
         printed::<resource::requests::Document<'_>>(&["requests"]),
         printed::<resource::routes::Document<'_>>(&["routes"]),

@@ -14,7 +14,7 @@ use crate::lab::{Gateway, Region, Relayed, UpError};
 use crate::names;
 use crate::ports::{self, ATTEMPTS};
 use crate::process::Process;
-use crate::sockets::Sockets;
+use crate::sockets;
 
 impl Start<'_> {
     /// Starts all gateways and waits until they are ready. If other programs took their ports,
@@ -23,11 +23,11 @@ impl Start<'_> {
         &self,
         regions: &mut [Region],
         relays: &mut Relays,
-        sockets: &Sockets,
     ) -> Result<(), UpError> {
         let mut attempt = 1;
         loop {
-            match self.gateways_once(regions, relays, sockets).await {
+            let places = self.places(regions)?;
+            match self.gateways_at(&places, regions, relays).await {
                 Err(UpError::Process(error)) if attempt < ATTEMPTS && error.is_port_race() => {
                     attempt += 1;
                     regions.iter_mut().for_each(|region| region.gateways.clear());
@@ -37,26 +37,27 @@ impl Start<'_> {
         }
     }
 
-    async fn gateways_once(
+    /// Starts a gateway at each place, and waits until all are ready.
+    pub(super) async fn gateways_at(
         &self,
+        places: &[Place],
         regions: &mut [Region],
         relays: &mut Relays,
-        sockets: &Sockets,
     ) -> Result<(), UpError> {
-        let places = self.places(regions)?;
         self.progress.begin("Starting gateways", places.len());
         if self.options.relayed != Relayed::Nothing {
-            relays.start_links(&places).await?;
+            relays.start_links(places).await?;
         }
         let federation: BTreeMap<_, _> =
             regions.iter().map(|region| (region.name.clone(), region.name.clone())).collect();
-        for place in &places {
+        for place in places {
             let Some(region) = regions.iter_mut().find(|region| region.name == place.region) else {
                 continue;
             };
             let files = GatewayFiles {
                 config: self.files.region(&region.name)?.join(format!("{}.toml", place.gateway)),
-                socket: sockets.socket(&place.gateway),
+                socket: sockets::socket(self.files.dir(), &place.gateway)
+                    .map_err(|source| UpError::write(self.files.dir(), source))?,
             };
             let http = ports::local(ports::free()?);
             let config = GatewayConfig {
@@ -64,7 +65,7 @@ impl Start<'_> {
                 region: &place.region,
                 gateway: &place.gateway,
                 broker: self.broker(region, &place.gateway, relays),
-                link: self.link(place, &places, relays),
+                link: self.link(place, places, relays),
                 transit: Transit { allow: true },
                 export: Export { collectives: names::COLLECTIVES.map(str::to_owned).to_vec() },
                 federation: Federation { names: federation.clone() },
@@ -78,7 +79,8 @@ impl Start<'_> {
         self.all_ready(regions).await
     }
 
-    fn places(&self, regions: &[Region]) -> Result<Vec<Place>, UpError> {
+    /// Chooses a free port for the links of each gateway.
+    pub(super) fn places(&self, regions: &[Region]) -> Result<Vec<Place>, UpError> {
         let mut places = Vec::new();
         for region in regions {
             for number in 1..=self.options.gateways {
@@ -128,6 +130,8 @@ impl Start<'_> {
     ) -> Result<Gateway, UpError> {
         fs::write(&files.config, config.text(&self.options.gateway_settings))
             .map_err(|source| UpError::write(&files.config, source))?;
+        // An earlier gateway of this name may have left a list of regions with other keys.
+        fs::remove_file(files.config.with_extension("regions")).ok();
         let arguments =
             vec!["gateway".into(), "run".into(), "--config".into(), files.config.clone().into()];
         let log = files.config.with_extension("log");

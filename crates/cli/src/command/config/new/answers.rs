@@ -15,16 +15,18 @@ use antiphon_broker::{MonitorUrl, ServerUrl};
 use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use antiphon_https::tcp::loopback;
-use antiphon_identity::inspect::Inspected;
 use antiphon_wire::Collective;
 use anyhow::anyhow;
 use rustix::fs::{Access, access};
 
-use super::{Args, server};
-use crate::{Failure, output::human, output::screen::message};
+use super::{Args, join::Join, server};
+use crate::{
+    Failure,
+    command::holder::{Holder, LINK_PORT, check_dialable},
+    output::human,
+    output::screen::message,
+};
 
-/// The default port for links.
-const LINK_PORT: u16 = 7440;
 /// The difference between the port for links and the port for metrics and health.
 const HTTP_PORT_OFFSET: u16 = 2;
 /// The monitoring port of nats-server in the examples of its documentation.
@@ -32,9 +34,6 @@ const MONITOR_PORT: u16 = 8222;
 
 /// The first port that a process without privileges may listen on.
 const UNPRIVILEGED_PORT_MIN: u16 = 1024;
-/// The name that `puppetserver ca setup` adds to the certificate of every server, also with its
-/// domain.
-const PUPPET: &str = "puppet";
 
 /// All values of the new file.
 pub(super) struct Answers {
@@ -59,6 +58,18 @@ pub(super) struct Answers {
     pub(super) observe: bool,
     /// True if other teams run the other regions.
     pub(super) separate_teams: bool,
+    /// The signed list of regions, if the gateway uses one.
+    pub(super) join: Option<Join>,
+    /// True if the list states that other regions cannot dial the gateway.
+    pub(super) behind_firewall: bool,
+    /// The files with which the gateway vouches for callers of listed regions.
+    pub(super) vouch: Option<VouchFiles>,
+}
+
+/// A certificate that the region's nodes accept as privileged, and its key.
+pub(super) struct VouchFiles {
+    pub(super) certificate: PathBuf,
+    pub(super) key: PathBuf,
 }
 
 impl Answers {
@@ -73,9 +84,21 @@ impl Answers {
             prompt.want(args.certificate, "--certificate", "Certificate of the gateway (PEM file)");
         let key = prompt.want(args.key, "--key", "Key of the certificate (PEM file)");
         let ca = prompt.want(args.ca, "--ca", "CA of the other gateways and the broker (PEM file)");
-        let presented = certificate.as_deref().map(CertificateIdentity::by).unwrap_or_default();
+        // The check of the new configuration reports why a certificate cannot be read.
+        let presented = certificate.as_deref().and_then(|file| Holder::read(file).ok());
+        let mut presented = presented.unwrap_or_default();
+        let join =
+            args.join.map(|file| Join::read(file, args.fingerprint.as_deref())).transpose()?;
         if let (Some(file), false) = (&certificate, presented.names.is_empty()) {
             prompt.note = format!(" ({} contains no antiphon:// URI)", file.display());
+        }
+        if let Some(join) = &join {
+            prompt.note = format!(" ({} lists no host of the certificate)", join.file.display());
+            presented.fabric.get_or_insert_with(|| join.list.fabric().clone());
+            if let Some((region, gateway)) = join.find(&presented) {
+                (presented.region, presented.gateway) = (Some(region), Some(gateway));
+            }
+            presented.names.clear();
         }
         let fabric =
             prompt.want(args.fabric.or(presented.fabric), "--fabric", "Name of the fabric");
@@ -95,7 +118,7 @@ impl Answers {
             [..] => args.broker,
         };
         let mut seeds = args.seed;
-        if seeds.is_empty() {
+        if seeds.is_empty() && join.is_none() {
             let question = "Gateway of another region (host:port, empty for none)";
             seeds.extend(prompt.may_want::<Endpoint>(question));
         }
@@ -119,8 +142,23 @@ impl Answers {
         if broker.is_empty() {
             return Err(missing());
         }
+        let certificate = certificate.ok_or_else(missing)?;
+        let listed = join.as_ref().map(|join| join.require(&region, &gateway, &certificate));
+        let listed = listed.transpose()?.flatten().cloned();
+        let advertise = args.advertise.or_else(|| listed.as_ref()?.address.clone());
+        let vouch = args.vouch_certificate.zip(args.vouch_key).map(|(certificate, key)| {
+            io::Result::Ok(VouchFiles {
+                certificate: from_folder(&folder, certificate)?,
+                key: from_folder(&folder, key)?,
+            })
+        });
+        let join = join
+            .map(|Join { file, list }| from_folder(&folder, file).map(|file| Join { file, list }));
         Ok(Self {
-            certificate: from_folder(&folder, certificate.ok_or_else(missing)?)?,
+            certificate: from_folder(&folder, certificate)?,
+            join: join.transpose()?,
+            vouch: vouch.transpose()?,
+            behind_firewall: listed.is_some_and(|listed| listed.address.is_none()),
             key: from_folder(&folder, key.ok_or_else(missing)?)?,
             ca: from_folder(&folder, ca.ok_or_else(missing)?)?,
             fabric: fabric.ok_or_else(missing)?,
@@ -130,7 +168,7 @@ impl Answers {
             names,
             broker,
             monitors,
-            advertise: args.advertise.map_or_else(|| this_host(&presented.hosts), Ok)?,
+            advertise: advertise.map_or_else(|| this_host(&presented.hosts), Ok)?,
             seeds,
             collectives: args.collective,
             observe: args.observe,
@@ -209,68 +247,9 @@ fn loopback_of(address: &Endpoint) -> Option<IpAddr> {
     }
 }
 
-/// Rejects an address that names no single host, such as `0.0.0.0`.
-fn check_dialable(flag: &str, address: &Endpoint) -> Result<(), Failure> {
-    let is_no_host =
-        |ip: IpAddr| ip.is_unspecified() || ip.is_multicast() || ip == Ipv4Addr::BROADCAST;
-    if address.host().parse().is_ok_and(is_no_host) {
-        let advice = "use the name or address at which other hosts reach the gateway";
-        return Err(Failure::usage(anyhow!("{flag}: no gateway can dial {address}: {advice}")));
-    }
-    Ok(())
-}
-
-/// The identity in a certificate: fabric, region and gateway, or else its DNS names.
-#[derive(Default)]
-struct CertificateIdentity {
-    fabric: Option<RegionId>,
-    region: Option<RegionId>,
-    gateway: Option<GatewayId>,
-    /// The names that identify the region, if no URI does.
-    names: Vec<String>,
-    /// The names of the host.
-    hosts: Vec<String>,
-}
-
-impl CertificateIdentity {
-    /// Reads the identity from a certificate file. An unreadable file yields none, because the
-    /// check of the new configuration reports the reason later.
-    fn by(certificate: &Path) -> Self {
-        let read = Inspected::from_file(certificate).unwrap_or_default();
-        let Some(first) = read.into_iter().next() else { return Self::default() };
-        let uri = first.leaf.uris.iter().find_map(|uri| uri.strip_prefix("antiphon://"));
-        let mut hosts = first.leaf.dns_names;
-        // A Puppet Server's certificate has further names, such as `puppet`, which the servers of
-        // other regions have too. Gateways refuse a certificate that matches two regions.
-        let is_subject = |host: &String| first.leaf.common_names.contains(host);
-        hosts.sort_by_key(|host| !is_subject(host));
-        let Some(uri) = uri else {
-            let mut names = hosts.clone();
-            if hosts.iter().any(|host| is_subject(host) && host != PUPPET) {
-                names.retain(|name| is_subject(name) || name.split('.').next() != Some(PUPPET));
-            } else if hosts.len() > 1 {
-                names.retain(|name| name != PUPPET);
-            }
-            return Self { names, hosts, ..Self::default() };
-        };
-        let mut parts = uri.split('/');
-        let mut next = || parts.next().unwrap_or_default();
-        Self {
-            fabric: next().parse().ok(),
-            region: next().parse().ok(),
-            gateway: next().parse().ok(),
-            names: Vec::new(),
-            hosts,
-        }
-    }
-}
-
 /// Returns a path that is also valid in `folder`: an absolute one, unless `folder` is empty.
-fn from_folder(folder: &Path, file: PathBuf) -> Result<PathBuf, Failure> {
-    match folder.as_os_str().is_empty() {
-        true => Ok(file),
-        false => Ok(std::path::absolute(file)?),
-    }
+fn from_folder(folder: &Path, file: PathBuf) -> io::Result<PathBuf> {
+    if folder.as_os_str().is_empty() { Ok(file) } else { std::path::absolute(file) }
 }
 
 /// Returns the address at which other regions can dial this host. The kernel often knows only the

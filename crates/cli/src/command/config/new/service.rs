@@ -43,9 +43,10 @@ enum Role {
     Certificate,
     Key,
     Ca,
+    List,
 }
 
-/// Copies the certificate, the key and the CA to the service's folder, writes the configuration there,
+/// Copies the files that the configuration names to the service's folder, writes it there,
 /// and starts the service. A service that runs already is restarted.
 ///
 /// # Errors
@@ -56,11 +57,18 @@ pub(super) fn install(mut answers: Answers, force: bool) -> Result<(), Failure> 
         Failure::usage(anyhow!("{STATE}: {error}: --install needs the Debian or RPM package"))
     })?;
     let folder = Folder { uid: state.uid(), gid: state.gid(), force };
-    let files = [
+    let mut files = vec![
         (&mut answers.certificate, "gateway.pem", Role::Certificate),
         (&mut answers.key, "gateway-key.pem", Role::Key),
         (&mut answers.ca, "ca.pem", Role::Ca),
     ];
+    if let Some(join) = &mut answers.join {
+        files.push((&mut join.file, "regions.list", Role::List));
+    }
+    if let Some(vouch) = &mut answers.vouch {
+        files.push((&mut vouch.certificate, "vouch.pem", Role::Certificate));
+        files.push((&mut vouch.key, "vouch-key.pem", Role::Key));
+    }
     for (file, name, role) in files {
         let content = fs::read(&file).map_err(|error| failed("read", &file.display(), &error))?;
         let (content, readers) = role.copy(content);
@@ -76,7 +84,7 @@ impl Role {
     /// Returns the content of the copy of a file, and who may read it.
     fn copy(self, content: Vec<u8>) -> (Vec<u8>, Readers) {
         match (self, contains_private_key(&content)) {
-            (Self::Certificate | Self::Ca, false) => (content, Readers::All),
+            (Self::Certificate | Self::Ca, false) | (Self::List, _) => (content, Readers::All),
             // The key stays in the certificate's file, because a renewal will put it there again.
             (Self::Certificate, true) | (Self::Key, _) => (content, Readers::Service),
             // This may be the key of the CA, which the service must not have.

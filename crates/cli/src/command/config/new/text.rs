@@ -1,7 +1,8 @@
 //! The text of the new file, with comments for later changes.
 
-use std::fmt::Display;
+use std::{fmt::Display, path::Path};
 
+use antiphon_admin::regions::Signers;
 use toml::Value;
 
 use super::answers::Answers;
@@ -30,7 +31,7 @@ impl Answers {
             ),
         };
         format!(
-            "# Gateway {gateway} of region {region}. After a change, run antiphon config check FILE and restart.\n\
+            "# Gateway {gateway} of region {region}. After a change, run antiphon gateway reload.\n\
              fabric = {fabric_quoted}\n\
              region = {region_quoted}\n\
              gateway = {gateway_quoted}\n\
@@ -49,10 +50,11 @@ impl Answers {
              listen = {listen}\n\
              # The address for gateways of other regions.\n\
              advertise = {advertise}\n\
-             # Gateways of other regions. One that is running is enough.\n\
+             {reach}\
+             # {seeds_purpose}\n\
              seeds = {seeds}\n\
              {tls}\n\
-             {identity}\
+             {identity}{regions}{vouch}\
              \n\
              [export]\n\
              # Collectives whose requests may pass to and from other regions.\n\
@@ -83,12 +85,61 @@ impl Answers {
             broker_tls = if speaks_tls { tls.clone() } else { format!("# {tls}") },
             listen = quoted(self.listen()),
             advertise = quoted(&self.advertise),
+            reach = if self.behind_firewall { "reach = \"siblings\"\n" } else { "" },
+            seeds_purpose = if self.join.is_some() {
+                "Gateways to dial besides those in the list of regions."
+            } else {
+                "Gateways of other regions. One that is running is enough."
+            },
+            regions = self.regions_text().unwrap_or_default(),
+            vouch = self.vouch_text().unwrap_or_default(),
             seeds = list(&self.seeds),
             collectives = list(&self.collectives),
             http = quoted(self.http()),
             admin = quoted(format_args!("unix:{}", self.socket.display())),
         )
     }
+
+    fn regions_text(&self) -> Option<String> {
+        let join = self.join.as_ref()?;
+        Some(format!("\n{}", regions_section(&join.file, join.list.signers())))
+    }
+
+    fn vouch_text(&self) -> Option<String> {
+        let vouch = self.vouch.as_ref()?;
+        let [certificate, key, ca] =
+            [&vouch.certificate, &vouch.key, &self.ca].map(|file| quoted(file.display()));
+        Some(format!(
+            "\n[vouch]\n\
+             # Signs requests of other regions again, so that the nodes here accept them.\n\
+             certificate = {certificate}\n\
+             key = {key}\n\
+             ca = {ca}\n\
+             \n\
+             [[vouch.callers]]\n\
+             # The operators who sign the list of regions can admit callers.\n\
+             from = \"listed\"\n\
+             callers = [\"choria=*.mcollective\"]\n\
+             as = \"choria={{name}}.{{region}}\"\n"
+        ))
+    }
+}
+
+/// Returns the section `[regions]` for the list in `file`.
+pub(in crate::command) fn regions_section(file: &Path, signers: &[Signers]) -> String {
+    let group = |group: &Signers| {
+        let regions = group.regions.as_ref().map(|all| format!("regions = {}\n", list(all)));
+        let (keys, required, regions) =
+            (list(&group.keys), group.required, regions.unwrap_or_default());
+        format!("\n[[regions.signers]]\nkeys = {keys}\nrequired = {required}\n{regions}")
+    };
+    format!(
+        "[regions]\n\
+         # The list to start with. Later changes arrive over the links: antiphon region list shows them.\n\
+         list = {}\n{}",
+        quoted(file.display()),
+        signers.iter().map(group).collect::<String>()
+    )
 }
 
 fn quoted(value: impl Display) -> String {

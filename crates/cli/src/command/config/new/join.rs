@@ -1,0 +1,64 @@
+//! `--join`: the values that come from a signed list of regions.
+
+use std::path::{Path, PathBuf};
+
+use antiphon_admin::regions::{ListedGateway, RegionList};
+use antiphon_core::{GatewayId, RegionId};
+use anyhow::anyhow;
+
+use crate::{
+    Failure,
+    command::{holder::Holder, region::files},
+    output::{human, screen::message},
+};
+
+/// The file of a list, and its content.
+pub(super) struct Join {
+    pub(super) file: PathBuf,
+    pub(super) list: RegionList,
+}
+
+impl Join {
+    /// Reads the file, and shows its fingerprint and the operators whom it makes the gateway trust.
+    pub(super) fn read(file: PathBuf, fingerprint: Option<&str>) -> Result<Self, Failure> {
+        let read = files::read_list(&file)?;
+        files::compare(&file, &read.fingerprint(), fingerprint)?;
+        for group in &read.signers {
+            let (required, keys) = (group.required, human::list(&group.keys));
+            message(format_args!("changes of the list need {required} of the keys {keys}"));
+        }
+        Ok(Self { file, list: read.list() })
+    }
+
+    /// Returns the region and the name of the listed gateway with a host name of this holder.
+    pub(super) fn find(&self, holder: &Holder) -> Option<(RegionId, GatewayId)> {
+        let is_held = |host: &String| holder.names.iter().any(|it| it.eq_ignore_ascii_case(host));
+        self.list.regions().find_map(|region| {
+            let mut gateways = self.list.member(region)?.gateways.iter();
+            let (gateway, _) = gateways.find(|(_, it)| it.host.as_ref().is_some_and(is_held))?;
+            Some((region.clone(), gateway.clone()))
+        })
+    }
+
+    /// Returns what the list states about a gateway. Fails if other gateways would refuse it.
+    pub(super) fn require(
+        &self,
+        region: &RegionId,
+        gateway: &GatewayId,
+        certificate: &Path,
+    ) -> Result<Option<&ListedGateway>, Failure> {
+        let refused = |reason: String| Failure::usage(anyhow!("{}: {reason}", self.file.display()));
+        let Some(description) = self.list.member(region) else {
+            return Err(refused(format!(
+                "region {region} is not a member: see antiphon region list --list FILE"
+            )));
+        };
+        if !files::is_issued_by(certificate, &description.ca)? {
+            return Err(refused(format!("no CA of {region} has issued {}", certificate.display())));
+        }
+        if self.list.revoked(region).gateways.contains(gateway) {
+            return Err(refused(format!("the gateway {gateway} is revoked")));
+        }
+        Ok(description.gateways.get(gateway))
+    }
+}

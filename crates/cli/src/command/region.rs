@@ -1,0 +1,71 @@
+//! `antiphon region`: makes, changes and shows the signed list of regions.
+
+mod apply;
+mod change;
+mod confirmations;
+mod convert;
+mod describe;
+pub(super) mod files;
+mod identity;
+mod init;
+mod keys;
+mod revoke;
+mod show;
+mod sign;
+mod source;
+
+use crate::{Exit, Failure};
+
+/// The subcommands of `antiphon region`.
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Show the list, or all about one region
+    List(show::Args),
+    /// Create an operator's key, and print its public key
+    Key(keys::Args),
+    /// Describe a new region, with public data only
+    Request(describe::RequestArgs),
+    /// Print the first list, from requests or from a gateway's configuration
+    Init(init::Args),
+    /// Admit the region of a request, and print its join file
+    Add(change::AddArgs),
+    /// Change the CAs or the gateways of a region
+    Update(change::UpdateArgs),
+    /// Shut out a gateway or a certificate of a region
+    Revoke(revoke::Args),
+    /// Undo revocations
+    Reinstate(revoke::ReinstateArgs),
+    /// Shut out a whole region, even if it keeps running
+    Remove(change::RemoveArgs),
+    /// Add your signature to the changes in a file
+    Sign(sign::Args),
+    /// Give a file to the fabric, and wait until all gateways have stored it
+    Apply(apply::Args),
+    /// Print the list as a file, for config new --join or for --list
+    Export(source::SourceArgs),
+    /// Print the identity section for a gateway of 0.1.0, which knows no list
+    Identity(identity::Args),
+}
+
+/// Runs the subcommand.
+///
+/// # Errors
+/// Fails if a file or an option is invalid, or if the connected gateway does not answer or refuses
+/// the change. Other gateways that do not confirm a change only determine the exit code.
+pub fn run(command: Command) -> Result<Exit, Failure> {
+    match command {
+        Command::List(args) => show::run(&args),
+        Command::Key(args) => keys::run(&args),
+        Command::Request(args) => describe::request(&args),
+        Command::Init(args) => init::run(&args),
+        Command::Add(args) => change::add(&args),
+        Command::Update(args) => change::update(&args),
+        Command::Revoke(args) => revoke::run(&args),
+        Command::Reinstate(args) => revoke::reinstate(&args),
+        Command::Remove(args) => change::remove(&args),
+        Command::Sign(args) => sign::run(&args),
+        Command::Apply(args) => apply::run(&args),
+        Command::Export(source) => files::print_list(&source.load()?.file).map(|()| Exit::Good),
+        Command::Identity(args) => identity::run(&args),
+    }
+}

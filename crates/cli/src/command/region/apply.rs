@@ -1,0 +1,125 @@
+//! Gives signed entries to a gateway, which passes them on: `antiphon region apply`.
+
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+
+use antiphon_admin::regions::{ListFile, RegionList, RegionState, SignedEntry, Source};
+use antiphon_core::{RegionId, Snapshot};
+use anyhow::anyhow;
+
+use super::{confirmations, files, source};
+use crate::{
+    Exit, Failure,
+    command::runtime,
+    output::{screen::message, text::clean_line},
+    source::admin::AdminArgs,
+};
+
+/// The arguments of `antiphon region apply`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// A saved change or a whole list; - means standard input
+    file: PathBuf,
+    #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+/// The option that limits the wait for other gateways.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct WaitArgs {
+    /// The longest time to wait for other gateways
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
+    wait: Duration,
+}
+
+pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
+    let (exit, _) = submit(&args.admin, &files::read_list(&args.file)?, &args.wait)?;
+    Ok(exit)
+}
+
+/// Submits entries, and waits for all gateways. Returns the exit code, and the list of the connected
+/// gateway with these entries.
+pub(super) fn submit(
+    admin: &AdminArgs,
+    change: &ListFile,
+    WaitArgs { wait }: &WaitArgs,
+) -> Result<(Exit, ListFile), Failure> {
+    runtime()?.block_on(async {
+        let mut asked = admin.connect().await?;
+        // Read first: the gateway forgets others when it stops trusting them.
+        let report = asked.report().await?;
+        let gateway = &report.core.gateway;
+        let before = source::of_gateway(&asked, &report.core).await?.file.list();
+        require_bystander(&report.core, &before, change)?;
+        let submitted = asked.submit_regions(change).await?;
+        if !submitted.refused.is_empty() {
+            let reasons = submitted.refused.join("; ");
+            let reasons = clean_line(&reasons);
+            return Err(Failure::usage(anyhow!("{gateway} has changed nothing: {reasons}")));
+        }
+        for warning in &submitted.warnings {
+            message(format_args!("{gateway}: {} (warning)", clean_line(warning)));
+        }
+        let loaded = source::of_gateway(&asked, &report.core).await?;
+        let after = loaded.file.list();
+        let regions = change.entries.iter().map(|signed| &signed.entry.region).collect();
+        let conflicts = show_conflicts(&after, change, &regions);
+        let targets = confirmations::targets(&report, &before, &after, &loaded.refused);
+        let entries = in_force(&after, &regions);
+        let confirmed = confirmations::wait(&asked, &report.core, targets, entries, *wait).await?;
+        Ok((confirmed.max(conflicts), loaded.file))
+    })
+}
+
+/// Fails if a change shuts out the connected gateway, which could then confirm nothing.
+fn require_bystander(
+    core: &Snapshot,
+    before: &RegionList,
+    change: &ListFile,
+) -> Result<(), Failure> {
+    let Snapshot { gateway, region, .. } = core;
+    let mut after = before.clone();
+    after.merge(change.entries.clone(), Source::Untrusted);
+    let advice = if after.is_removed(region) {
+        "a gateway of another region"
+    } else if after.revoked(region).gateways.contains(gateway) {
+        "another gateway"
+    } else {
+        return Ok(());
+    };
+    let text = format!("with this change, {gateway} itself is shut out: give it to {advice}");
+    Err(Failure::usage(anyhow!(text)))
+}
+
+/// Shows the conflicts of these regions. It is a problem if a submitted entry has lost one.
+fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<&RegionId>) -> Exit {
+    let mut exit = Exit::Good;
+    for status in regions.iter().filter_map(|region| list.status(region)) {
+        let is_ours = |id| change.entries.iter().any(|signed| signed.id == id);
+        let has_lost =
+            status.conflicts.iter().copied().any(is_ours) && !status.entry.is_some_and(is_ours);
+        let region = &status.region;
+        if has_lost {
+            exit = Exit::Problem;
+            message(format_args!(
+                "another change of {region} wins over this one: see antiphon region list {region}"
+            ));
+        } else if !status.conflicts.is_empty() && status.state == RegionState::Member {
+            message(format_args!(
+                "another change of {region} has lost a conflict: see antiphon region list {region}"
+            ));
+        }
+    }
+    exit
+}
+
+/// Returns the entries that decide about these regions, and that other gateways would accept.
+fn in_force(list: &RegionList, regions: &BTreeSet<&RegionId>) -> Vec<SignedEntry> {
+    let mut ids = BTreeSet::new();
+    for status in regions.iter().filter_map(|region| list.status(region)) {
+        let all = status.entry.into_iter().chain(status.revocations);
+        ids.extend(all.filter(|id| !status.unsigned.contains(id)));
+    }
+    list.entries().filter(|signed| ids.contains(&signed.id)).cloned().collect()
+}

@@ -1,0 +1,96 @@
+//! Describes the regions that a gateway's configuration trusts, for `antiphon region init --config`.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+
+use antiphon_admin::regions::{Description, ListedGateway, Request};
+use antiphon_core::{Endpoint, MemberView, RegionId};
+use antiphon_gateway::config::{self, Admin, Config};
+use anyhow::anyhow;
+
+use super::files;
+use crate::{Failure, command::runtime, output::screen::message, source::admin::AdminArgs};
+
+/// Returns a request for each region that the configuration names, or that its gateway knows.
+pub(super) fn requests(file: &Path, admin: &AdminArgs) -> Result<Vec<Request>, Failure> {
+    let config = config::check(file).map_err(|problems| Failure::usage(anyhow!("{problems}")))?;
+    let members = members(&config, admin).unwrap_or_else(|failure| {
+        message(format_args!(
+            "{failure}\nThe list gets no addresses, and only the regions that the file names \
+             (warning)"
+        ));
+        Vec::new()
+    });
+    let trust = &config.link.tls.files;
+    if !trust.crl.is_empty() {
+        message(
+            "[link] tls.crl stays in force only at the gateways that name it. For all others, run \
+             antiphon region revoke REGION --crl FILE (warning)",
+        );
+    }
+    let mut regions: BTreeSet<RegionId> = config.naming.names.keys().cloned().collect();
+    regions.extend(trust.region_cas.keys().filter_map(|region| region.parse().ok()));
+    regions.extend(members.iter().map(|member| member.region.clone()));
+    regions.insert(config.region.clone());
+    let request = |region: RegionId| {
+        let description = describe(&config, &region, &members)?;
+        Ok(Request { fabric: config.fabric.clone(), region, description })
+    };
+    regions.into_iter().map(request).collect()
+}
+
+/// Returns the gateways whose signed adverts the configuration's gateway holds.
+fn members(config: &Config, admin: &AdminArgs) -> Result<Vec<MemberView>, Failure> {
+    let address = match &config.admin {
+        Admin::Unix { path, .. } if !admin.is_named() => {
+            format!("unix:{}", path.display()).parse().map_err(Failure::usage)?
+        }
+        Admin::Unix { .. } | Admin::Tcp { .. } => admin.address()?,
+    };
+    let asking = async { admin.connect_to(&address).await?.report().await };
+    let mut core = runtime()?.block_on(asking)?.core;
+    if (&core.fabric, &core.region) != (&config.fabric, &config.region) {
+        return Err(Failure::usage(anyhow!("{address} is not a gateway of {}", config.region)));
+    }
+    core.gateways.retain(|member| member.state.is_some());
+    Ok(core.gateways)
+}
+
+fn describe(
+    config: &Config,
+    region: &RegionId,
+    members: &[MemberView],
+) -> Result<Description, Failure> {
+    let trust = &config.link.tls.files;
+    let names = config.naming.names.get(region).into_iter().flatten();
+    let mut description = Description {
+        ca: files::read_cas(trust.region_cas.get(region.as_str()).unwrap_or(&trust.ca))?,
+        callers_ca: callers_ca(config, region).map(|file| files::read_cas(file)).transpose()?,
+        names: names.map(|name| name.to_ascii_lowercase()).collect(),
+        ..Description::default()
+    };
+    for member in members.iter().filter(|member| member.region == *region) {
+        let address = member.endpoint.parse::<Endpoint>().ok();
+        let host = address.as_ref().map(|address| address.host().to_ascii_lowercase());
+        let listed = ListedGateway {
+            host: host.and_then(|host| description.names.take(&host)),
+            address: address.filter(|_| member.reach.is_all()),
+        };
+        description.gateways.insert(member.gateway.clone(), listed);
+    }
+    Ok(description)
+}
+
+/// Returns the file with the CAs of a region's callers, if the configuration names one.
+fn callers_ca<'a>(config: &'a Config, region: &RegionId) -> Option<&'a PathBuf> {
+    let vouch = config.vouch.as_ref().map(|vouching| vouching.settings());
+    if *region == config.region {
+        let of_nodes = vouch.and_then(|vouch| vouch.tls.as_ref());
+        let of_broker = config.broker.tls.as_ref().map(|tls| &tls.files);
+        return of_nodes.or(of_broker).map(|files| &files.ca);
+    }
+    let entries = vouch?.callers.iter().filter(|entry| entry.from.contains(region));
+    entries.filter_map(|entry| entry.trust.ca.as_ref()).next()
+}

@@ -1,0 +1,201 @@
+//! Descriptions of regions from options and certificates, and `antiphon region request`.
+
+use std::{
+    path::{Path, PathBuf},
+    str::FromStr,
+};
+
+use antiphon_admin::regions::{Description, ListedGateway, Request};
+use antiphon_core::{Endpoint, GatewayId, RegionId};
+use antiphon_errors::with_sources;
+use anyhow::anyhow;
+
+use super::files::{self, invalid};
+use crate::{
+    Exit, Failure,
+    command::holder::{Holder, LINK_PORT, check_dialable},
+    output::screen::{message, print},
+};
+
+/// The arguments of `antiphon region request`.
+#[derive(Clone, Debug, clap::Args)]
+#[command(mut_arg("ca", |arg| arg.required(true)))]
+#[command(mut_arg("certificate", |arg| arg.required(true)))]
+pub struct RequestArgs {
+    /// The name of the fabric [default: from a URI in the certificates]
+    #[arg(long, value_name = "NAME")]
+    fabric: Option<RegionId>,
+    /// The name of the new region [default: from a URI in the certificates]
+    #[arg(long, value_name = "NAME")]
+    region: Option<RegionId>,
+    #[command(flatten)]
+    facts: Facts,
+}
+
+/// The options that describe a region, or the changed part of it.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct Facts {
+    /// The CAs of the region's gateways (PEM). Unless the list has others, also those of its callers
+    #[arg(long, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// The CAs of the region's callers (PEM)
+    #[arg(long, value_name = "FILE")]
+    callers_ca: Option<PathBuf>,
+    /// Other regions do not vouch for callers of this one
+    #[arg(long, conflicts_with = "callers_ca")]
+    no_callers: bool,
+    /// The certificate of a gateway (PEM), which supplies its name and host; may be repeated
+    #[arg(long, value_name = "FILE")]
+    certificate: Vec<PathBuf>,
+    /// The name and address of a gateway, if no certificate supplies them; may be repeated
+    #[arg(long = "gateway", value_name = "NAME=HOST[:PORT]")]
+    gateways: Vec<Named>,
+    /// Other regions cannot dial these gateways
+    #[arg(long)]
+    behind_firewall: bool,
+    /// Accept certificates with this DNS name as gateways too; * matches any characters
+    #[arg(long, value_name = "DNS")]
+    name: Vec<String>,
+}
+
+/// A gateway with its address.
+#[derive(Clone, Debug)]
+struct Named {
+    gateway: GatewayId,
+    address: Endpoint,
+}
+
+impl FromStr for Named {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (gateway, address) = text.split_once('=').ok_or("expected NAME=HOST[:PORT]")?;
+        let address = address.parse::<Endpoint>().or_else(|error| at_host(address).ok_or(error));
+        Ok(Self {
+            gateway: gateway.parse::<GatewayId>().map_err(|error| error.to_string())?,
+            address: address.map_err(|error| error.to_string())?,
+        })
+    }
+}
+
+fn at_host(host: &str) -> Option<Endpoint> {
+    format!("{host}:{LINK_PORT}").parse().ok()
+}
+
+pub(super) fn request(args: &RequestArgs) -> Result<Exit, Failure> {
+    let mut holder = Holder::default();
+    if let Some(first) = args.facts.certificate.first() {
+        holder = Holder::read(first)?;
+    }
+    let missing =
+        |flag| Failure::usage(anyhow!("add {flag}: the certificate has no antiphon:// URI"));
+    let mut request = Request {
+        fabric: args.fabric.clone().or(holder.fabric).ok_or_else(|| missing("--fabric"))?,
+        region: args.region.clone().or(holder.region).ok_or_else(|| missing("--region"))?,
+        description: Description { callers_ca: Some(String::new()), ..Description::default() },
+    };
+    args.facts.apply(&mut request)?;
+    if request.description.gateways.is_empty() {
+        let text = "the certificate names no single gateway: add --gateway NAME=HOST for each";
+        return Err(Failure::usage(anyhow!(text)));
+    }
+    let text = request.to_text();
+    Request::parse(&text).map_err(|error| Failure::usage(anyhow!(with_sources(&error))))?;
+    message(format_args!("fingerprint of the request: {}", request.fingerprint()));
+    print(&text)?;
+    Ok(Exit::Good)
+}
+
+impl Facts {
+    /// Changes the description in a request as the options state.
+    pub(super) fn apply(&self, request: &mut Request) -> Result<(), Failure> {
+        self.apply_cas(&mut request.description)?;
+        request.description.names.extend(self.name.iter().map(|name| name.to_ascii_lowercase()));
+        for named in &self.gateways {
+            check_dialable("--gateway", &named.address)?;
+        }
+        let mut certified = Vec::new();
+        for file in &self.certificate {
+            let Some((gateway, listed)) = self.certified(file, request)? else { continue };
+            if certified.contains(&gateway) {
+                let advice = "name one of them with --gateway NAME=HOST";
+                return Err(invalid(file, format_args!("two gateways are {gateway}: {advice}")));
+            }
+            certified.push(gateway.clone());
+            request.description.gateways.insert(gateway, listed);
+        }
+        let description = &mut request.description;
+        let has_hosts = description.gateways.values().any(|listed| listed.host.is_some());
+        for Named { gateway, address } in &self.gateways {
+            if has_hosts && !description.gateways.contains_key(gateway) {
+                let advice = "add its --certificate, because this region's have no antiphon:// URI";
+                return Err(Failure::usage(anyhow!("--gateway {gateway}: {advice}")));
+            }
+            let listed = description.gateways.entry(gateway.clone()).or_default();
+            listed.address = Some(address.clone()).filter(|_| !self.behind_firewall);
+        }
+        Ok(())
+    }
+
+    fn apply_cas(&self, description: &mut Description) -> Result<(), Failure> {
+        if let Some(file) = &self.ca {
+            let ca = files::read_cas(file)?;
+            if description.callers_ca.as_ref() == Some(&description.ca) {
+                description.callers_ca = Some(ca.clone());
+            }
+            description.ca = ca;
+        }
+        if self.no_callers || self.callers_ca.is_some() {
+            description.callers_ca = self.callers_ca.as_deref().map(files::read_cas).transpose()?;
+        }
+        Ok(())
+    }
+
+    /// Returns the gateway that holds a certificate, or `None` if the region's gateways share it.
+    fn certified(
+        &self,
+        file: &Path,
+        request: &Request,
+    ) -> Result<Option<(GatewayId, ListedGateway)>, Failure> {
+        let Request { fabric, region, description } = request;
+        let holder = Holder::read(file)?;
+        if !files::is_issued_by(file, &description.ca)? {
+            return Err(invalid(file, format_args!("no CA of region {region} has issued it")));
+        }
+        let host = holder.host();
+        let (gateway, certified_host) = match (&holder.fabric, &holder.region) {
+            (Some(of), Some(within)) if (of, within) != (fabric, region) => {
+                let reason = format_args!("is for {of}/{within}, expected {fabric}/{region}");
+                return Err(invalid(file, reason));
+            }
+            (_, Some(_)) => (holder.gateway.clone(), None),
+            (_, None) => {
+                let no_name = || invalid(file, "has no antiphon:// URI, and no DNS name");
+                let host = host.clone().ok_or_else(no_name)?;
+                (Some(self.name_of(&host, description).ok_or_else(no_name)?), Some(host))
+            }
+        };
+        let Some(gateway) = gateway else { return Ok(None) };
+        let address = host.as_deref().and_then(at_host).filter(|_| !self.behind_firewall);
+        let is_named = self.gateways.iter().any(|named| named.gateway == gateway);
+        if address.is_none() && !is_named && !self.behind_firewall {
+            let advice = format_args!("has no host name: add --gateway {gateway}=HOST:PORT");
+            return Err(invalid(file, advice));
+        }
+        Ok(Some((gateway, ListedGateway { address, host: certified_host })))
+    }
+
+    /// Returns the name of the gateway on a host: that of the option with this host or of the only
+    /// one, that in the list, or the first part of the host name.
+    fn name_of(&self, host: &str, description: &Description) -> Option<GatewayId> {
+        let only = match (self.gateways.as_slice(), self.certificate.len()) {
+            ([only], 1) => Some(only),
+            _ => None,
+        };
+        let named = self.gateways.iter().find(|named| named.address.host() == host).or(only);
+        let mut listed = description.gateways.iter();
+        let listed = listed.find(|(_, listed)| listed.host.as_deref() == Some(host));
+        let known = named.map(|named| &named.gateway).or(listed.map(|(gateway, _)| gateway));
+        known.cloned().or_else(|| host.split('.').next()?.parse().ok())
+    }
+}

@@ -1,0 +1,106 @@
+//! `antiphon region init`: the first list of a fabric.
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use antiphon_admin::regions::{
+    Change, ListFile, OperatorKey, RegionList, Request, SIGNATURES_MAX, Signers, Source,
+};
+use anyhow::anyhow;
+
+use super::{
+    change::draft,
+    convert, files,
+    keys::{self, KeyArgs, Keys},
+};
+use crate::{
+    Exit, Failure, command::config::regions_section, output::screen::message,
+    source::admin::AdminArgs,
+};
+
+/// The arguments of `antiphon region init`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// Files from `antiphon region request`, one for each region
+    #[arg(value_name = "REQUEST", required_unless_present = "config")]
+    requests: Vec<PathBuf>,
+    /// List the regions that this gateway's configuration trusts; run this on the gateway
+    #[arg(long, value_name = "FILE", conflicts_with = "requests")]
+    config: Option<PathBuf>,
+    /// The public key of an operator who may sign, besides those of --key; may be repeated
+    #[arg(long, value_name = "KEY")]
+    signer: Vec<OperatorKey>,
+    /// The number of operators who must sign each change
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    required: usize,
+    #[command(flatten)]
+    keys: KeyArgs,
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
+    let keys = args.keys.read_any()?;
+    let signers = vec![args.signers(&keys)?];
+    let requests = args.requests()?;
+    let first = requests.first().ok_or_else(|| Failure::usage(anyhow!("no region to list")))?;
+    let mut list = RegionList::new(first.fabric.clone(), signers.clone());
+    let (mut entries, mut hosts) = (Vec::new(), BTreeSet::new());
+    for Request { fabric, region, description } in requests {
+        if fabric != *list.fabric() {
+            let expected = list.fabric();
+            return Err(Failure::usage(anyhow!("{region} is for fabric {fabric}, not {expected}")));
+        }
+        if list.description(&region).is_some() {
+            return Err(Failure::usage(anyhow!("two requests are for region {region}")));
+        }
+        let own: BTreeSet<_> = description.host_names().map(str::to_owned).collect();
+        if let Some(host) = own.intersection(&hosts).find(|host| !host.contains('*')) {
+            return Err(Failure::usage(anyhow!("{host} is a gateway of two regions")));
+        }
+        hosts.extend(own);
+        let signed = draft(&list, &region, Change::Add(description))?;
+        list.merge([signed.clone()], Source::Stored);
+        entries.push(signed);
+    }
+    keys.sign(entries.iter_mut().collect())?;
+    let file = ListFile { fabric: list.fabric().clone(), signers, entries };
+    files::print_list(&file)?;
+    if let Some(reason) = file.entries.iter().find_map(|it| keys::refusal(&file.signers, it)) {
+        message(format_args!("{reason}. Next, an operator runs: antiphon region sign FILE"));
+    }
+    if args.config.is_some() {
+        let section = regions_section(format!("{}.regions", file.fabric).as_ref(), &file.signers);
+        message(format_args!(
+            "Copy the signed list to all gateways, add this to their files with its name, and \
+             reload them:\n\n{section}"
+        ));
+    }
+    Ok(Exit::Good)
+}
+
+impl Args {
+    fn signers(&self, own: &Keys) -> Result<Signers, Failure> {
+        let keys: BTreeSet<_> = self.signer.iter().copied().chain(own.public()).collect();
+        if keys.is_empty() {
+            return Err(Failure::usage(anyhow!("no operator: add --key FILE or --signer KEY")));
+        }
+        let (required, most) = (self.required, keys.len().min(SIGNATURES_MAX));
+        if !(1..=most).contains(&required) {
+            let text = format!("--required: expected 1 to {most} for these keys, found {required}");
+            return Err(Failure::usage(anyhow!(text)));
+        }
+        Ok(Signers { keys, required, regions: None })
+    }
+
+    fn requests(&self) -> Result<Vec<Request>, Failure> {
+        if let Some(config) = &self.config {
+            return convert::requests(config, &self.admin);
+        }
+        let read = |file: &PathBuf| {
+            let request = files::read_request(file)?;
+            files::compare(file, &request.fingerprint(), None)?;
+            Ok(request)
+        };
+        self.requests.iter().map(read).collect()
+    }
+}

@@ -1,0 +1,88 @@
+//! The list that a command starts from: that of a gateway, or a file.
+
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+
+use antiphon_admin::{
+    UNKNOWN_TOPIC,
+    regions::{ListFile, RegionsQuery},
+};
+use antiphon_core::{RegionId, Snapshot};
+use antiphon_errors::with_sources;
+use anyhow::anyhow;
+
+use super::files;
+use crate::{
+    Failure,
+    command::runtime,
+    source::{
+        admin::{AdminArgs, AdminConnection},
+        target::Target,
+    },
+};
+
+/// The time that the connected gateway may take to send its list.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The options that select a list.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SourceArgs {
+    /// Work on this file from `antiphon region export`, without a gateway
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["admin", "lab"])]
+    pub(super) list: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) admin: AdminArgs,
+}
+
+/// A list, as a gateway or a file has it.
+pub(super) struct Loaded {
+    pub(super) file: ListFile,
+    /// The regions that the gateway refuses, whatever the list contains.
+    pub(super) refused: BTreeSet<RegionId>,
+}
+
+impl SourceArgs {
+    /// Reads the list, which is not empty.
+    pub(super) fn load(&self) -> Result<Loaded, Failure> {
+        if let Some(file) = &self.list {
+            return Ok(Loaded { file: files::read_list(file)?, refused: BTreeSet::new() });
+        }
+        runtime()?.block_on(async {
+            let mut asked = self.admin.connect().await?;
+            let core = asked.report().await?.core;
+            let loaded = of_gateway(&asked, &core).await?;
+            if loaded.file.entries.is_empty() {
+                let advice = "give it one with antiphon region apply FILE";
+                return Err(Failure::problem(anyhow!(
+                    "{} has no list yet: {advice}",
+                    core.gateway
+                )));
+            }
+            Ok(loaded)
+        })
+    }
+}
+
+/// Reads the list of the connected gateway, which made this snapshot.
+pub(super) async fn of_gateway(
+    asked: &AdminConnection,
+    core: &Snapshot,
+) -> Result<Loaded, Failure> {
+    let gateway = &core.gateway;
+    let query = RegionsQuery { region: None, entries: true };
+    let view = match asked.ask(&Target::of(core), &query, TIMEOUT).await? {
+        Ok(answer) => answer.content,
+        Err(reason) if reason.contains(UNKNOWN_TOPIC) => {
+            let text = "its release knows no list of regions: upgrade it, or ask another gateway";
+            return Err(Failure::problem(anyhow!("{gateway}: {text}")));
+        }
+        Err(reason) => return Err(Failure::unanswered(anyhow!("{gateway}: {reason}"))),
+    };
+    let Some(settings) = &view.settings else {
+        let text = "uses no list of regions: see docs/regions.md#convert-a-fabric";
+        return Err(Failure::problem(anyhow!("{gateway} {text}")));
+    };
+    let file = view.file(&core.fabric).map_err(|error| {
+        Failure::problem(anyhow!("invalid list from {gateway}: {}", with_sources(&error)))
+    })?;
+    Ok(Loaded { file, refused: settings.refuse.clone() })
+}
