@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 import address
@@ -145,6 +146,36 @@ def stopped_problems():
         yield "more than the number of pods changes"
 
 
+def region_list_problems(authority: pod.Authority) -> Iterator[str]:
+    """Checks that gateways accept the signers and the list, and that a new list restarts no pod."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+
+        def region(*words: str) -> str:
+            command = [ANTIPHON, "region", *words]
+            return subprocess.check_output(command, cwd=folder, text=True, stdin=subprocess.DEVNULL)
+
+        certificate = pod.secrets([], authority, "eu")["gateway-certificates"]["tls.crt"]
+        (folder / "ca.pem").write_text(authority.pem)
+        (folder / "eu.pem").write_text(certificate)
+        signers = json.dumps([{"keys": [region("key", "operator.key").strip()], "required": 1}])
+        request = region("request", "--ca", "ca.pem", "--certificate", "eu.pem", "--gateway", "eu-0=a.example.net")
+        (folder / "eu.request").write_text(request)
+        (folder / "list").write_text(region("init", "eu.request", "--key", "operator.key"))
+        values = HERE / "values/existing-secret.yaml"
+        options = ["--set-json", f"regionList.signers={signers}", "--set-file", f"regionList.content={folder}/list"]
+        before = chart.render(values, *options)
+        yield from config_problems(before, authority)
+        if "\n[regions]\n" not in chart.of_kind(before, "ConfigMap")["antiphon"]["data"]["antiphon-0.toml"]:
+            yield "the configuration has no section [regions]"
+        region("update", "eu", "--gateway", "eu-1=b.example.net", "--list", "list", "--key", "operator.key")
+        after = chart.render(values, *options)
+        if chart.of_kind(after, "ConfigMap")["antiphon-regions"]["data"]["list"] != (folder / "list").read_text():
+            yield "the list in the ConfigMap differs from the file"
+        if chart.gateways(before) != chart.gateways(after):
+            yield "a new list changes the pods"
+
+
 def package_problems():
     """Checks that a packed chart contains the files to which links in its folder lead."""
     with tempfile.TemporaryDirectory() as folder:
@@ -164,6 +195,7 @@ def main():
     for what, problems in dependency.TESTS.items():
         check(what, problems())
     check("stopping a gateway restarts no other", stopped_problems())
+    check("a list of regions reaches the gateways", region_list_problems(authority))
     for what, problems in address.TESTS.items():
         check(what, problems(ANTIPHON))
     for what, problems in fabric.tests(ANTIPHON):

@@ -26,6 +26,10 @@ policy: ""
 drainGrace: 25s
 config: {}
 
+regionList:
+  signers: []
+  content: ""
+
 link:
   listen: 0.0.0.0
   port: 7440

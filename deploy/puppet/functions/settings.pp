@@ -54,6 +54,11 @@ function antiphon::settings(String[1] $host, Enum['', '.new'] $suffix) >> Hash {
   }
   # Earlier releases do not know the key.
   $teams = $antiphon::gateway::separate_teams ? { true => { 'separate_teams' => true }, default => {} }
+  $list = $antiphon::gateway::region_list ? { undef => {}, default => { 'list' => "regions${suffix}.list" } }
+  $listed = $antiphon::gateway::signers.empty ? {
+    true    => {},
+    default => { 'regions' => { 'signers' => $antiphon::gateway::signers } + $list },
+  }
   $defaults = {
     'fabric'   => $antiphon::gateway::fabric,
     'region'   => $region,
@@ -77,5 +82,5 @@ function antiphon::settings(String[1] $host, Enum['', '.new'] $suffix) >> Hash {
     'http'     => { 'listen' => $antiphon::gateway::http },
   }
   # At the first run, the other names do not exist before the check.
-  antiphon::merge($defaults + $teams + $policy, antiphon::with_suffix($antiphon::gateway::settings, $suffix))
+  antiphon::merge($defaults + $teams + $listed + $policy, antiphon::with_suffix($antiphon::gateway::settings, $suffix))
 }

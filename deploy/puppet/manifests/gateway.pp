@@ -18,7 +18,14 @@
 #   The name of the fabric, the same in every region.
 #
 # @param regions
-#   All regions of the fabric, by name. This machine belongs to the region that lists its certificate's name.
+#   All regions of the fabric, by name. This machine belongs to the region that lists its certificate's name. With
+#   `signers`, only that region is needed.
+#
+# @param signers
+#   The operators who may sign the list of regions. Other regions are then trusted as that list describes them.
+#
+# @param region_list
+#   The list that the gateway starts with: the output of `antiphon region init`, `add` or `export`. Needs `signers`.
 #
 # @param ensure
 #   `absent` stops the gateway, and removes its package, its configuration and its key.
@@ -71,6 +78,8 @@ class antiphon::gateway (
   Antiphon::Name                          $fabric,
   Hash[Antiphon::Name, Antiphon::Region]  $regions,
   Enum['present', 'absent']               $ensure         = 'present',
+  Array[Antiphon::Signers]                $signers        = [],
+  Optional[String[1]]                     $region_list    = undef,
   Optional[Antiphon::Name]                $gateway        = undef,
   Array[String[1]]                        $collectives    = ['mcollective'],
   Boolean                                 $transit        = false,
@@ -92,6 +101,9 @@ class antiphon::gateway (
   } else {
     unless $certificates {
       fail('antiphon::gateway: Puppet\'s agent has no certificate here: run `puppet ssl bootstrap`, or set certificates')
+    }
+    if $region_list and $signers.empty {
+      fail('antiphon::gateway: region_list needs signers')
     }
     contain antiphon::gateway::install
     contain antiphon::gateway::config

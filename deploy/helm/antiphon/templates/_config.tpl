@@ -57,6 +57,12 @@
 {{- if include "antiphon.vouchSecret" $root -}}
 {{- $_ := set $config "vouch" (dict "certificate" "../vouch/tls.crt" "key" "../vouch/tls.key" "ca" "../vouch/ca.crt") -}}
 {{- end -}}
+{{- if or $values.regionList.signers $values.regionList.content -}}
+{{- if not (and $values.regionList.signers $values.regionList.content) -}}
+{{- fail "regionList needs both signers and content, because new pods have no stored list" -}}
+{{- end -}}
+{{- $_ := set $config "regions" (dict "signers" $values.regionList.signers "list" "../regions/list") -}}
+{{- end -}}
 {{- if $values.policy -}}
 {{- $_ := set $config "policy" (dict "file" "../policy/policy.toml") -}}
 {{- end -}}

@@ -7,7 +7,7 @@
 {{- if eq (int $values.replicas) 1 }}
 - A second gateway (replicas). A region with one gateway is unreachable while it restarts.
 {{- end }}
-{{- if not $values.link.seeds }}
+{{- if not (or $values.link.seeds $values.regionList.content) }}
 - A gateway of another region in link.seeds. Without it, this region waits until another region uses one of the addresses above as a seed.
 {{- end }}
 {{- if $values.broker.enabled }}

@@ -23,3 +23,14 @@ data:
   policy.toml: |
     {{- .Values.policy | nindent 4 }}
 {{- end }}
+{{- if .Values.regionList.content }}
+---
+# A change of this ConfigMap restarts nothing: running gateways get changes of the list over their links.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "antiphon.fullname" . }}-regions
+  labels: {{- include "antiphon.labels" . | nindent 4 }}
+data:
+  list: {{ .Values.regionList.content | toJson }}
+{{- end }}

@@ -176,6 +176,9 @@ spec:
             {{- if include "antiphon.vouchSecret" . }}
             - {name: vouch, mountPath: /etc/antiphon/vouch, readOnly: true}
             {{- end }}
+            {{- if .Values.regionList.content }}
+            - {name: regions, mountPath: /etc/antiphon/regions, readOnly: true}
+            {{- end }}
             {{- if .Values.policy }}
             - {name: policy, mountPath: /etc/antiphon/policy, readOnly: true}
             {{- end }}
@@ -192,7 +195,7 @@ spec:
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         {{- if not $state }}
-        # The list of nodes. A new pod copies it from another gateway of the region.
+        # The lists of nodes and regions, and halts. A new pod copies them from other gateways.
         - name: state
           emptyDir: {sizeLimit: 64Mi}
         {{- end }}
@@ -234,6 +237,11 @@ spec:
           secret:
             secretName: {{ . | quote }}
             defaultMode: 0440
+        {{- end }}
+        {{- if .Values.regionList.content }}
+        - name: regions
+          configMap:
+            name: {{ $name }}-regions
         {{- end }}
         {{- if .Values.policy }}
         - name: policy

@@ -3,7 +3,7 @@
 # @api private
 class antiphon::gateway::absent {
   $files = [
-    'gateway.toml', 'gateway.new.toml', 'policy.toml', 'policy.new.toml',
+    'gateway.toml', 'gateway.new.toml', 'policy.toml', 'policy.new.toml', 'regions.list', 'regions.new.list',
     'gateway.pem', 'gateway.new.pem', 'gateway-key.pem', 'gateway-key.new.pem',
   ]
   file { $files.map |$name| { "/etc/antiphon/${name}" }:

@@ -1,4 +1,4 @@
-# @summary Writes the certificates, `gateway.toml` and `policy.toml`, after a check.
+# @summary Writes the certificates, the list of regions, `gateway.toml` and `policy.toml`, after a check.
 #
 # New files are first written beside those in use, as `*.new.pem` and `*.new.toml`. They replace the others if the gateway
 # accepts all of them together. If not, they stay, so that the operator can read the lines that the error names.
@@ -8,6 +8,7 @@ class antiphon::gateway::config {
   $folder = '/etc/antiphon'
   $header = "# Written by Puppet (class antiphon::gateway), which overwrites changes.\n\n"
   $policy = $antiphon::gateway::policy
+  $list = $antiphon::gateway::region_list
   $check = 'check the new configuration'
 
   # The gateway's user must be able to read all files.
@@ -50,6 +51,16 @@ class antiphon::gateway::config {
         *       => $order,
       }
     }
+    if $list {
+      file { "${folder}/regions${suffix}.list":
+        ensure  => file,
+        content => $list,
+        owner   => 'root',
+        group   => 'root',
+        mode    => '0644',
+        *       => $order,
+      }
+    }
     file { "${folder}/gateway${suffix}.toml":
       ensure  => file,
       content => "${header}${antiphon::toml(antiphon::settings($trusted['certname'], $suffix))}",
@@ -63,5 +74,8 @@ class antiphon::gateway::config {
   Antiphon::Gateway::Certificates['certificates'] -> File["${folder}/gateway.toml"]
   if $policy {
     File["${folder}/policy.toml"] -> File["${folder}/gateway.toml"]
+  }
+  if $list {
+    File["${folder}/regions.list"] -> File["${folder}/gateway.toml"]
   }
 }

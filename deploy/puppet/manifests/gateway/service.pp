@@ -26,6 +26,10 @@ class antiphon::gateway::service {
       before      => Service['antiphon-gateway'],
     }
 
+    if $antiphon::gateway::region_list {
+      File['/etc/antiphon/regions.list'] ~> Exec['apply the configuration of antiphon-gateway']
+    }
+
     service { 'antiphon-gateway':
       ensure => $antiphon::gateway::service_ensure,
       enable => $antiphon::gateway::service_enable,
