@@ -176,11 +176,15 @@ test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of 
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade --nocapture
 
+.PHONY: test-regions
+test-regions: ## test: Follow docs/regions.md under load: add, change and remove regions and gateways
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) && $(TEST) --test workspace -- --ignored real::regions:: --nocapture
+
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
-test-choria: build ## test: Test events with Choria's own server and tools, which it builds with Go
+test-choria: build ## test: Test events and a new region with Choria's own server and tools, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
-	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored choria_shows --nocapture
+	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored real::choria:: --nocapture
 
 .PHONY: fuzz
 # Not part of .ci/run: it compiles with instrumentation, and each target takes FUZZ_SECONDS.

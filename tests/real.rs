@@ -30,6 +30,7 @@ mod policy;
 mod protocol2;
 mod recommended;
 mod refused;
+mod regions;
 mod reload;
 mod renewal;
 mod rolling;

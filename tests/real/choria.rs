@@ -1,4 +1,4 @@
-//! Test of events with Choria's own server and tools: in one region, they show the nodes of all.
+//! Tests with Choria's own server and tools: events of all regions, and a region that joins.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,9 +9,9 @@ use std::{
 };
 
 use antiphon_lab::{pki::Profile, process::Process, wait};
-use antiphon_tests::{Fabric, Peer, vector};
+use antiphon_tests::{Fabric, Load, Peer, vector};
 
-use crate::real::events;
+use crate::real::{events, regions::Operator};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The region with Choria's tools.
@@ -221,4 +221,23 @@ async fn choria_shows_starts_stops_and_states_of_all_regions_once() {
     shown.remove("[startup] ready");
     assert_eq!(shown, expected.into_iter().map(|event| (event, 1)).collect());
     assert_eq!(screen.states(), states);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Choria's commands: make test-choria"]
+async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
+    const NODE: &str = "choria.ap.example.net";
+    let program = PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
+    let mut operator = Operator::with_two_regions().await;
+    let _server = start(&program, &operator.fabric, "ap", NODE, ["server", "run"]);
+    let stay = operator.load(&["eu", "us"]).await;
+
+    operator.follow("add-region").await;
+
+    let mut all = operator.nodes(&["eu", "us", "ap"]);
+    all.insert(NODE.to_owned());
+    operator.until_answered("us", &all).await;
+    operator.finish("add a region", stay).await;
+    let load = Load::for_nodes(&operator.fabric, "eu", 100, all).await;
+    operator.finish("with Choria's node", load).await;
 }

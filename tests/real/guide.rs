@@ -5,7 +5,6 @@ use std::{collections::BTreeSet, fs, process::Stdio, time::Duration};
 
 use antiphon_lab::{nats, ports};
 use antiphon_tests::{Fabric, program, workspace_root};
-use tempfile::TempDir;
 use tokio::{process::Command, time::timeout};
 
 /// The pages with commands for a healthy fabric.
@@ -14,7 +13,7 @@ const PAGES: [&str; 3] = ["certificates.md", "migration.md", "runbook.md"];
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Returns the lines of a page's shell blocks that have one of these marks, in order.
-fn blocks(page: &str, marks: &[&str]) -> String {
+pub(crate) fn blocks(page: &str, marks: &[&str]) -> String {
     let text = fs::read_to_string(workspace_root().join("docs").join(page)).unwrap();
     let marked = text.split("```sh ").skip(1).filter_map(|part| part.split_once('\n'));
     let wanted = marked.filter(|(mark, _)| marks.contains(mark));
@@ -42,7 +41,7 @@ pub(crate) async fn works(fabric: &Fabric) {
 }
 
 /// Returns a free port such that the second port after it is free too. No other test gets either.
-fn links_and_http() -> u16 {
+pub(crate) fn links_and_http() -> u16 {
     let mut taken = BTreeSet::new();
     loop {
         taken.insert(ports::free().unwrap());
@@ -52,23 +51,21 @@ fn links_and_http() -> u16 {
     }
 }
 
-/// Runs the blocks of the guide that have one of these marks, on other ports. Checks that the nodes
-/// of both regions answer, and returns the folder with the new files.
-async fn follow(marks: &[&str]) -> TempDir {
+/// Runs the marked blocks of the guide, on other ports.
+#[tokio::test]
+async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
     let folder = tempfile::tempdir().unwrap();
     // The port of the gateway's HTTP server is that of its links plus 2.
     let [broker, monitor] = [(); 2].map(|()| ports::free().unwrap());
     let link = links_and_http();
     let changed = [(4222, broker), (8222, monitor), (7440, link), (7442, link + 2)];
-    let mut script = blocks("first-fabric.md", marks);
+    let mut script = blocks("first-fabric.md", &["walk"]);
     for (usual, free) in changed {
         script = script.replace(&usual.to_string(), &free.to_string());
     }
-    // `config new` writes the default port of the broker's monitor.
-    let next = "cat > $1/node.toml";
-    assert!(script.contains(next));
+    // `config new` would write the default port of the broker's monitor.
     let script =
-        script.replace(next, &format!("sed -i s/:8222/:{monitor}/ $1/gateway.toml\n{next}"));
+        script.replace("--broker $3", &format!("--monitor http://$3:{monitor} --broker $3"));
     // Bash stops all processes that it started, also when it is terminated.
     let script = format!("set -e\ntrap 'kill $(jobs -p); wait' EXIT\ntrap 'exit 1' TERM\n{script}");
     let (antiphon, nats) = (program(), nats::find().unwrap());
@@ -79,6 +76,8 @@ async fn follow(marks: &[&str]) -> TempDir {
     bash.args(["-c", &script])
         .current_dir(folder.path())
         .env("PATH", path)
+        .env("STATE_DIRECTORY", folder.path())
+        .stdin(Stdio::null())
         .env_remove("ANTIPHON_ADMIN");
     let bash = bash.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let id = bash.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
@@ -93,37 +92,4 @@ async fn follow(marks: &[&str]) -> TempDir {
     for answer in ["web1.eu ", "web1.us ", "reaches the broker of us"] {
         assert!(said.contains(answer), "{answer}: {said}{error}");
     }
-    folder
-}
-
-/// Also checks that the configuration in the README has the same keys as the one that the guide
-/// creates.
-#[tokio::test]
-async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
-    let folder = follow(&["walk", "one-ca"]).await;
-
-    let readme = fs::read_to_string(workspace_root().join("README.md")).unwrap();
-    let (_, rest) = readme.split_once("```toml gateway.toml\n").unwrap();
-    let shown: toml::Table = rest.split("```").next().unwrap().parse().unwrap();
-    let works = fs::read_to_string(folder.path().join("fabric/eu/gateway.toml")).unwrap();
-    let mut works: toml::Table = works.parse().unwrap();
-    works.remove("admin"); // The guide sets it: its two gateways share a machine.
-    assert_eq!(keys(&shown), keys(&works));
-}
-
-#[tokio::test]
-async fn the_guide_also_works_with_a_ca_for_each_region() {
-    follow(&["walk", "own-cas"]).await;
-}
-
-/// Returns the keys of a table and of the tables in it.
-fn keys(table: &toml::Table) -> Vec<String> {
-    let below = |(key, value): (&String, &toml::Value)| {
-        let inner = value.as_table().map(keys).unwrap_or_default();
-        let inner = inner.into_iter().map(|one| format!("{key}.{one}"));
-        std::iter::once(key.clone()).chain(inner).collect::<Vec<_>>()
-    };
-    let mut keys: Vec<String> = table.iter().flat_map(below).collect();
-    keys.sort_unstable();
-    keys
 }

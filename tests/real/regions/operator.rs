@@ -1,0 +1,277 @@
+//! An operator who runs the commands of `docs/regions.md`, beside brokers and nodes of three regions
+//! with their own CAs.
+//!
+//! All machines are one folder here. So gateways get addresses on loopback, and a process in place of
+//! `--install`. Their certificates contain only host names, like those of Puppet's agents.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::{Output, Stdio},
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
+
+use antiphon_lab::{http, names, process::Process, wait};
+use antiphon_testkit::pki::{Authority, Subject};
+use antiphon_tests::{Caller, Fabric, Load, Peer, program};
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::real::guide::{blocks, links_and_http};
+
+pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const BROADCAST: &str = "mcollective.broadcast.agent.discovery";
+/// The number of requests a second.
+const RATE: u32 = 100;
+/// The most commands for a task, besides one for each new gateway.
+const COMMANDS_MAX: usize = 4;
+/// The machines that have a certificate.
+const HOSTS: [&str; 8] = ["eu-1", "eu-2", "us-1", "us-2", "us-3", "us-4", "ap-1", "ap-2"];
+
+/// The number of the next single ping.
+static NEXT: AtomicU64 = AtomicU64::new(1);
+
+pub(crate) struct Operator {
+    /// The gateways, by the name of their machine.
+    pub(crate) gateways: BTreeMap<String, Gateway>,
+    /// The brokers and nodes.
+    pub(crate) fabric: Fabric,
+    /// The port for links of each machine.
+    ports: BTreeMap<&'static str, u16>,
+    /// The machine that the manual calls the old gateway.
+    pub(crate) old: &'static str,
+}
+
+pub(crate) struct Gateway {
+    pub(crate) process: Process,
+    pub(crate) config: PathBuf,
+    admin: String,
+    http: SocketAddr,
+}
+
+impl Operator {
+    /// Starts the gateways of `eu` and `us`.
+    pub(crate) async fn with_two_regions() -> Self {
+        let fabric = Fabric::up(|options| {
+            (options.gateways, options.nodes, options.own_cas) = (0, 1, true);
+        })
+        .await;
+        let ports = HOSTS.into_iter().map(|host| (host, links_and_http())).collect();
+        let mut operator = Self { gateways: BTreeMap::new(), fabric, ports, old: "" };
+        operator.issue_certificates();
+        operator.follow("key").await;
+        operator.follow("start").await;
+        let section = blocks("regions.md", &["add-region"]).replace("\\\n", " ");
+        let install = section.lines().find(|line| line.contains("config new")).unwrap();
+        for host in ["eu-1", "eu-2", "us-1", "us-2"] {
+            let region = &host[..2];
+            let line = install.replace("ap.join", "acme.regions").replace("ap-1", host);
+            let line = line.replace("ap-", &format!("{region}-"));
+            operator.install(&line.replace(".ap.", &format!(".{region}."))).await;
+        }
+        operator.until_linked(&["eu-1", "eu-2", "us-1", "us-2"]).await;
+        operator.until_answered("eu", &operator.nodes(&["eu", "us"])).await;
+        operator
+    }
+
+    fn issue_certificates(&self) {
+        for region in self.fabric.lab.regions() {
+            let (name, pki) = (region.name(), region.pki());
+            let vouch = pki.files(&names::privileged(name));
+            self.copy(&pki.ca(), &format!("{name}-ca.pem"));
+            self.copy(&vouch.certificate, &format!("{name}-vouch.pem"));
+            self.copy(&vouch.key, &format!("{name}-vouch-key.pem"));
+            let ca = Authority::read(pki.ca().parent().unwrap());
+            for host in HOSTS.iter().filter(|host| host.starts_with(name)) {
+                let files = ca.write(host, &Subject::host(&format!("{host}.example.net")));
+                self.copy(&files.certificate, &format!("{host}.pem"));
+                self.copy(&files.key, &format!("{host}-key.pem"));
+            }
+        }
+    }
+
+    /// Copies a file to the operator's folder.
+    pub(crate) fn copy(&self, file: &Path, name: &str) {
+        fs::copy(file, self.fabric.folder().join(name)).unwrap();
+    }
+
+    /// Runs the commands in the block with this mark, and returns their messages. Each must succeed.
+    pub(crate) async fn follow(&mut self, mark: &str) -> String {
+        self.follow_at(mark, "eu-1").await
+    }
+
+    /// Runs a block like [`Self::follow`], through this gateway unless a comment names another.
+    pub(crate) async fn follow_at(&mut self, mark: &str, usual: &str) -> String {
+        let block = blocks("regions.md", &[mark]).replace("\\\n", " ");
+        let (mut comment, mut commands, mut messages) = ("", 0, String::new());
+        for line in block.lines() {
+            if line.starts_with('#') {
+                comment = line;
+            } else if line.contains("config new") {
+                self.install(line).await;
+                if comment.contains("each gateway") {
+                    self.install(&line.replace("ap-1", "ap-2")).await;
+                }
+            } else {
+                let at = match comment {
+                    "# on the old gateway:" => self.old,
+                    "# on a gateway of us:" => "us-1",
+                    _ => usual,
+                };
+                messages += &self.succeed(at, &self.with_addresses(line)).await;
+                commands += 1;
+            }
+        }
+        assert!((1..=COMMANDS_MAX).contains(&commands), "{mark}: {commands} commands");
+        messages
+    }
+
+    /// Adds the local addresses of the gateways that a command describes.
+    fn with_addresses(&self, line: &str) -> String {
+        let mut line = line.to_owned();
+        for (host, port) in &self.ports {
+            let (public, local) = (format!("{host}.example.net:7440"), format!("127.0.0.1:{port}"));
+            let option = format!("--certificate {host}.pem");
+            line = if line.contains(&public) {
+                line.replace(&public, &local)
+            } else {
+                line.replace(&option, &format!("{option} --gateway {host}={local}"))
+            };
+        }
+        line
+    }
+
+    /// Runs a line with `config new --install`.
+    async fn install(&mut self, line: &str) {
+        let host = *HOSTS.iter().find(|host| line.contains(&format!("{host}.pem"))).unwrap();
+        let region = self.fabric.lab.region(&host[..2]).unwrap();
+        let (url, monitor) =
+            (region.broker().urls().remove(0), region.broker().monitors().remove(0));
+        let broker = format!("{} --monitor {monitor}", url.replace("nats://", ""));
+        let line = line.replace(&format!("broker.{}.example.net", region.name()), &broker);
+        self.succeed("", &line.replace("--install", &format!("{host}.toml"))).await;
+        let folder = self.fabric.folder();
+        let config = folder.join(format!("{host}.toml"));
+        // The command chooses /run/antiphon where it may, which other tests would share.
+        let mut file: toml::Table = fs::read_to_string(&config).unwrap().parse().unwrap();
+        let admin = format!("unix:{}/{host}.sock", folder.display());
+        file["admin"]["listen"] = admin.clone().into();
+        fs::write(&config, file.to_string()).unwrap();
+        let http = file["http"]["listen"].as_str().unwrap().parse().unwrap();
+        let arguments =
+            vec!["gateway".into(), "run".into(), "--config".into(), config.clone().into()];
+        let process = Process::new(host, &program(), arguments, &config.with_extension("log"));
+        // The previous process of this machine must have ended first.
+        self.gateways.remove(host);
+        let mut process = process.with_variable("STATE_DIRECTORY", folder);
+        process.start().unwrap();
+        self.gateways.insert(host.to_owned(), Gateway { process, config, admin, http });
+    }
+
+    /// Runs a line of shell, in which commands ask the gateway of this machine.
+    pub(crate) async fn shell(&self, at: &str, line: &str) -> Output {
+        let (folder, program) = (self.fabric.folder(), program());
+        let path =
+            format!("{}:{}", program.parent().unwrap().display(), std::env::var("PATH").unwrap());
+        let mut bash = Command::new("bash");
+        bash.args(["-c", line])
+            .current_dir(folder)
+            .env("PATH", path)
+            .env("XDG_CONFIG_HOME", folder);
+        bash.env("ANTIPHON_ADMIN", self.gateways.get(at).map_or("", |gateway| &gateway.admin));
+        bash.env("ANTIPHON_OPERATOR_KEY", folder.join("operator.key"));
+        bash.stdin(Stdio::null()).kill_on_drop(true).output().await.unwrap()
+    }
+
+    /// Runs a line that must succeed, and returns all that it prints.
+    pub(crate) async fn succeed(&self, at: &str, line: &str) -> String {
+        let output = self.shell(at, line).await;
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.success(), "{line}: {}\n{printed}", output.status);
+        printed
+    }
+
+    /// Returns the gateways with which one has a link that is up, or `None` if it does not answer.
+    pub(crate) async fn links(&self, at: &str) -> Option<BTreeSet<String>> {
+        let output = self.shell(at, "antiphon links -o json").await;
+        let value: Value = serde_json::from_slice(&output.stdout).ok()?;
+        let up = value["links"].as_array()?.iter().filter(|link| link["state"] == "up");
+        Some(up.map(|link| link["gateway"].as_str().unwrap().to_owned()).collect())
+    }
+
+    /// Returns true if a gateway takes messages from its broker.
+    pub(crate) async fn is_ready(&self, at: &str) -> bool {
+        let answer = http::get(self.gateways[at].http, "/readyz").await;
+        answer.is_some_and(|answer| answer.status == 200)
+    }
+
+    /// Waits until these gateways are ready, and have links with each other and with no others.
+    pub(crate) async fn until_linked(&self, all: &[&str]) {
+        for at in all {
+            let others = all.iter().filter(|other| *other != at).map(|other| (*other).to_owned());
+            let others = Some(others.collect());
+            let linked =
+                async || (self.is_ready(at).await && self.links(at).await == others).then_some(());
+            let linked = wait::until(PATIENCE, linked).await;
+            let log = fs::read_to_string(self.gateways[*at].process.log()).unwrap();
+            assert!(linked.is_some(), "{at}: {:?}\n{log}", self.links(at).await);
+        }
+    }
+
+    pub(crate) fn nodes(&self, regions: &[&str]) -> BTreeSet<String> {
+        regions.iter().flat_map(|region| self.fabric.nodes_of(region)).collect()
+    }
+
+    /// Sends one ping, and returns the nodes that answer until `expected` have, or for two seconds.
+    pub(crate) async fn ping(
+        &self,
+        region: &str,
+        caller: &Caller,
+        expected: usize,
+    ) -> BTreeSet<String> {
+        let (request, reply_to) = caller.ping(NEXT.fetch_add(1, Ordering::Relaxed));
+        let mut client = Peer::connect(&self.fabric.lab, region).await;
+        client.subscribe(&reply_to).await;
+        client.publish(BROADCAST, request).await;
+        let answers = client.answers(expected, Duration::from_secs(2)).await;
+        assert!(answers.values().all(|count| *count == 1), "{answers:?}");
+        answers.into_keys().collect()
+    }
+
+    /// Waits until exactly these nodes answer the user of a region.
+    pub(crate) async fn until_answered(&self, region: &str, nodes: &BTreeSet<String>) {
+        let alice = Caller::of(&self.fabric.lab, region);
+        let ping = async || self.ping(region, &alice, nodes.len()).await;
+        let answered = wait::until(PATIENCE, async || (ping().await == *nodes).then_some(())).await;
+        assert!(answered.is_some(), "{region}: expected {nodes:?}, found {:?}", ping().await);
+    }
+
+    /// Starts a load in `eu` that the nodes of these regions must answer, and waits until it runs.
+    pub(crate) async fn load(&self, regions: &[&str]) -> Load {
+        let load = Load::for_nodes(&self.fabric, "eu", RATE, self.nodes(regions)).await;
+        self.under_load().await;
+        load
+    }
+
+    /// Waits for the next fifty requests of the load.
+    pub(crate) async fn under_load(&self) {
+        let mut node = Peer::connect(&self.fabric.lab, "eu").await;
+        node.subscribe(BROADCAST).await;
+        let deadline = tokio::time::Instant::now() + PATIENCE;
+        for _ in 0..50 {
+            node.message(deadline).await.expect("the load runs");
+        }
+    }
+
+    /// Ends a load, of which no answer may be lost or doubled.
+    pub(crate) async fn finish(&self, tasks: &str, load: Load) {
+        self.under_load().await;
+        let answered = load.end().await;
+        println!("{tasks}: {answered}");
+        let drops = self.succeed("eu-1", "antiphon drops --all-gateways || true").await;
+        assert!(answered.lost().is_empty() && answered.doubled() == 0, "{answered}\n{drops}");
+    }
+}
