@@ -45,6 +45,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "stored_journal", run: stored::journal, seeds: stored::journal_seeds },
     Target { name: "stored_audit_log", run: stored::audit_log, seeds: stored::audit_log_seeds },
     Target { name: "stored_node_list", run: stored::node_list, seeds: stored::node_list_seeds },
+    Target { name: "stored_state", run: stored::state, seeds: stored::state_seeds },
     Target { name: "stored_report", run: stored::report, seeds: stored::report_seeds },
 ];
 

@@ -1,13 +1,13 @@
 //! Targets for the content of stored files, after gzip where they use it.
 
-use std::sync::LazyLock;
+use std::{sync::LazyLock, time::Duration};
 
 use antiphon_admin::{
     Report,
     audit::{AuditEvent, AuditLine, add},
     nodes::NodesView,
 };
-use antiphon_core::AuditedRequest;
+use antiphon_core::{AuditedRequest, Config, Event, Gateway, Incarnation, Now};
 use antiphon_gateway::record::Replay;
 use antiphon_playbook::{Playbook, Setup, Trial, Trouble};
 
@@ -98,6 +98,30 @@ pub(crate) fn node_list(bytes: &[u8], meter: Meter) -> bool {
 pub(crate) fn node_list_seeds() -> Vec<Vec<u8>> {
     let page = r#"{"read_secs":9,"version":2,"more":false,"nodes":[{"name":"n1.example.net","state":"silent","collectives":["mcollective"],"server":"eu1","since_secs":1,"seen_secs":8,"changed_ms":9000}]}"#;
     vec![page.into()]
+}
+
+/// Starts a gateway with stored halts or expected regions, and sets its clock back.
+pub(crate) fn state(bytes: &[u8], meter: Meter) -> bool {
+    let at = |unix| Now { mono: Duration::from_secs(1), unix: Duration::from_secs(unix) };
+    let [fabric, region] = ["acme", "eu"].map(|name| name.parse().unwrap());
+    let config = Config::new(fabric, region, "eu-1".parse().unwrap(), Incarnation(1));
+    meter.measure(bytes.len(), || {
+        let orders = serde_json::from_slice(bytes).map(|orders| Event::OrdersRestored { orders });
+        let regions =
+            serde_json::from_slice(bytes).map(|regions| Event::RegionsRestored { regions });
+        let Ok(restored) = orders.or(regions) else { return false };
+        let mut gateway = Gateway::new(config.clone(), 1, at(1_900_000_000));
+        gateway.handle(restored, at(1_900_000_000));
+        gateway.handle(Event::Tick, at(1_700_000_000));
+        !gateway.stored_orders().is_empty() || !gateway.expected_regions().is_empty()
+    })
+}
+
+pub(crate) fn state_seeds() -> Vec<Vec<u8>> {
+    let file = source("crates/gateway/src/shell/orders/v1.orders");
+    let orders = file.split(|byte| *byte == b'\n').nth(1).unwrap();
+    let regions = r#"[{"region":"us","gateways":["us-1"],"offer":{"collectives":["mcollective"]},"native":["ap"],"hours":72}]"#;
+    vec![orders.into(), regions.into()]
 }
 
 /// Reads the report of a gateway, as it is in an archive, and looks for faults in it.
