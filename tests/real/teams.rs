@@ -109,7 +109,10 @@ async fn halts_stay_with_their_region(fabric: &Fabric) {
 
 async fn requests_and_nodes_are_hidden(fabric: &Fabric) {
     // The request for the node of `us` may have gone to `ap` too, so this one is kept from there.
-    let file = policy(fabric, "[[export]]\nto = ['ap']\nagents = ['package']\neffect = 'deny'\n");
+    let file = policy(
+        fabric,
+        "[[export]]\nname = 'x'\nto = ['ap']\nagents = ['package']\neffect = 'deny'\n",
+    );
     assert_eq!(at(fabric, "eu-1", &format!("policy apply {file}")).await.0, 0);
     let lab = fabric.lab.dir().display();
     let request = "req package status package=x -I n1.us.example.net --region eu";
@@ -136,6 +139,8 @@ async fn a_shut_out_region_is_not_missing(fabric: &Fabric) {
         // On a busy machine, the node of `eu` may miss the timeout.
         assert!(wait::until(PATIENCE, is_whole).await.is_some(), "{line}");
     }
+    let (code, out, _) = at(fabric, "eu-1", "check --no-ping -o short").await;
+    assert!(code == 0 && out.contains("the policy shuts out regions ap, us"), "{out}");
     let (code, _, messages) = at(fabric, "ap-1", "status --gateway eu-1").await;
     assert_eq!(code, 3, "{messages}");
 }

@@ -213,6 +213,12 @@ impl Evidence {
         own.is_some_and(|core| core.spokes.separates(&core.region, region))
     }
 
+    /// Returns true if the gateway that the command asked shuts this region out.
+    pub(super) fn shuts_out(&self, region: &str) -> bool {
+        let own = self.reports().take(1).flat_map(|report| &report.core.policy.policy.shut_out);
+        own.map(RegionId::as_str).any(|name| name == region)
+    }
+
     /// Returns the spokes.
     pub(crate) fn spokes(&self) -> Spokes<'_> {
         let regions = self.region_names().into_iter().filter(|region| self.is_spoke(region));

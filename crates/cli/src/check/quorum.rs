@@ -157,11 +157,15 @@ fn single(evidence: &Evidence) -> Outcome {
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {
-    let findings = with_working(evidence, 0)
-        .into_iter()
+    // There is no route to a region that is shut out, however well its gateways work.
+    let (shut_out, none): (Vec<&str>, Vec<&str>) =
+        with_working(evidence, 0).into_iter().partition(|region| evidence.shuts_out(region));
+    let findings = none
+        .iter()
         .map(|region| Finding::problem(format!("region {region} has no working gateway")));
-    Outcome::of(findings, human::count(evidence.region_names().len() as u64, "region"))
-        .independent()
+    let judged = human::count((evidence.region_names().len() - shut_out.len()) as u64, "region");
+    let shut_out = coverage::regions(shut_out).map(|names| format!("the policy shuts out {names}"));
+    Outcome::of(findings, judged).lacking(shut_out).independent()
 }
 
 fn same_view(evidence: &Evidence) -> Outcome {
@@ -234,10 +238,12 @@ fn silent(evidence: &Evidence) -> Outcome {
         return Outcome::inapplicable("a single gateway was asked");
     }
     let members = evidence.members();
-    let left = members.values().filter(|member| member.state == Some(GatewayState::Left));
-    let left: BTreeSet<&str> = left.map(|member| member.gateway.as_str()).collect();
+    let excused = members.values().filter(|member| {
+        member.state == Some(GatewayState::Left) || evidence.shuts_out(member.region.as_str())
+    });
+    let excused: BTreeSet<&str> = excused.map(|member| member.gateway.as_str()).collect();
     let findings =
-        evidence.silent.iter().filter(|(gateway, _)| !left.contains(gateway.as_str())).map(
+        evidence.silent.iter().filter(|(gateway, _)| !excused.contains(gateway.as_str())).map(
             |(gateway, reason)| {
                 Finding::warning(format!("{gateway} did not answer this command: {reason}"))
             },

@@ -55,8 +55,9 @@ fn a_region_that_is_lost_for_ten_minutes_is_still_named() {
         // Commands that ask all gateways take them from this list.
         ("gateways", ["za-1", "za"], json!({"gateway": "za-1"})),
         ("topology", ["za", "za"], json!({"region": "za"})),
-        ("status", ["za", "no route"], json!({"verdict": "problem"})),
+        ("status", ["za", "no route"], json!({"text": "no route to region za"})),
         ("check", ["za", "problem"], json!({"verdict": "problem"})),
+        ("requests", ["za", "lost"], json!({"region": "za", "dropped": {"no-route": 1}})),
         ("drops", ["za", "no-route"], json!({"to": "za", "reason": "no-route"})),
     ] {
         let text = antiphon(&[command, "--archive", path]);
