@@ -210,7 +210,7 @@ groups:
       - alert: AntiphonIdentityRefused
         expr: |-
           sum by (fabric, region, gateway, place, kind) (
-            (rate(antiphon_identity_refusals_total{kind!~".*-timeout"}[5m]) > 0)
+            (rate(antiphon_identity_refusals_total{kind!~".*-timeout|removed"}[5m]) > 0)
             * on (instance, job) group_left (fabric, region, gateway) antiphon_info
           )
         for: 10m

@@ -521,6 +521,8 @@ tests:
         values: '1+0x90'
       - series: 'antiphon_identity_refusals_total{instance="eu-1:7442", job="antiphon", place="link", kind="untrusted"}'
         values: '0+0x5 0+6x80'
+      - series: 'antiphon_identity_refusals_total{instance="eu-1:7442", job="antiphon", place="link", kind="removed"}'
+        values: '0+6x90'
       - series: 'antiphon_identity_refusals_total{instance="eu-1:7442", job="antiphon", place="advert", kind="expired"}'
         values: '0+0x90'
     alert_rule_test:

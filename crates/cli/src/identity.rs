@@ -82,7 +82,11 @@ impl InspectedFile {
     fn look_at_names(&mut self, rules: &Rules) {
         let Some(names) = rules.names.clone().or_else(|| self.own_names()) else { return };
         let Some(first) = self.certificates.first() else { return };
-        match names.identify_leaf(&first.leaf) {
+        let identity = match &rules.trust {
+            Some(trust) => trust.identify(&names, &first.certificate),
+            None => names.identify_leaf(&first.leaf),
+        };
+        match identity {
             Err(error) => self.refusals.push(error.to_string()),
             Ok(identity) => {
                 let wrong = [
@@ -132,6 +136,10 @@ impl InspectedFile {
 /// names, and those over the Common Name: see [`Names`].
 fn rule(names: &Names, certificate: &Inspected) -> Rule {
     let mut leaf = certificate.leaf.clone();
+    // Only a pattern identifies it then.
+    if names.identify_leaf(&leaf).is_err() && !leaf.dns_names.is_empty() {
+        return Rule::DnsName;
+    }
     leaf.common_names.clear();
     if names.identify_leaf(&leaf).is_err() {
         return Rule::CommonName;

@@ -46,10 +46,6 @@ fn list_file_of_the_first_format_is_read() {
         list.merge([sealed(&list, region, change).unwrap()], Source::Untrusted);
     }
     assert_eq!(ListFile::parse(&ListFile::of(&list).to_text()).unwrap().list(), list);
-    std::fs::write(
-        concat!(env!("CARGO_MANIFEST_DIR"), "/src/regions/v1.regions"),
-        ListFile::of(&list).to_text(),
-    )
     assert_eq!(ListFile::parse(V1).unwrap().list(), list);
     let newer = ListFile::parse(&V1.replace("regions.v1", "regions.v2")).unwrap_err();
     assert!(matches!(newer, ListError::Format { .. }), "{newer}");

@@ -261,7 +261,11 @@ fn refused(daemon: &Daemon) -> Option<Cell> {
     });
     let words: Vec<String> = words.collect();
     let text = format!("{} since the start", words.join(", "));
-    (!words.is_empty()).then(|| Cell::from(text).tone(Tone::Warning))
+    // A removed region may keep dialling.
+    let mut kinds = daemon.refusals.values().flat_map(|kinds| kinds.keys());
+    let is_expected = kinds.all(|kind| kind == antiphon_identity::IdentityError::REMOVED);
+    let cell = Cell::from(text);
+    (!words.is_empty()).then(|| if is_expected { cell } else { cell.tone(Tone::Warning) })
 }
 
 /// Returns `good`, or one line for each finding, the most severe first.
