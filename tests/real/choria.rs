@@ -11,7 +11,10 @@ use std::{
 use antiphon_lab::{pki::Profile, process::Process, wait};
 use antiphon_tests::{Fabric, Load, Peer, vector};
 
-use crate::real::{events, regions::Operator};
+use crate::real::{
+    events,
+    regions::{Operator, rate},
+};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The region with Choria's tools.
@@ -238,6 +241,6 @@ async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
     all.insert(NODE.to_owned());
     operator.until_answered("us", &all).await;
     operator.finish("add a region", stay).await;
-    let load = Load::for_nodes(&operator.fabric, "eu", 100, all).await;
+    let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
     operator.finish("with Choria's node", load).await;
 }

@@ -7,8 +7,8 @@ use std::{collections::BTreeMap, fs};
 use antiphon_lab::{pki::Profile, wait};
 use antiphon_tests::{Caller, Peer, run};
 
-pub(crate) use self::operator::Operator;
 use self::operator::{BROADCAST, PATIENCE};
+pub(crate) use self::operator::{Operator, rate};
 
 const STAYING: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
 const ALL: [&str; 6] = ["eu-1", "eu-2", "us-1", "us-2", "ap-1", "ap-2"];

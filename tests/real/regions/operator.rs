@@ -24,8 +24,6 @@ use crate::real::guide::{blocks, links_and_http};
 
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const BROADCAST: &str = "mcollective.broadcast.agent.discovery";
-/// The number of requests a second.
-const RATE: u32 = 100;
 /// The most commands for a task, besides one for each new gateway.
 const COMMANDS_MAX: usize = 4;
 /// The machines that have a certificate.
@@ -33,6 +31,11 @@ const HOSTS: [&str; 8] = ["eu-1", "eu-2", "us-1", "us-2", "us-3", "us-4", "ap-1"
 
 /// The number of the next single ping.
 static NEXT: AtomicU64 = AtomicU64::new(1);
+
+/// Returns the number of requests a second: 100, or `$RATE` on a machine that cannot sign so many.
+pub(crate) fn rate() -> u32 {
+    std::env::var("RATE").map_or(100, |rate| rate.parse().expect("RATE is a number"))
+}
 
 pub(crate) struct Operator {
     /// The gateways, by the name of their machine.
@@ -225,7 +228,8 @@ impl Operator {
         regions.iter().flat_map(|region| self.fabric.nodes_of(region)).collect()
     }
 
-    /// Sends one ping, and returns the nodes that answer until `expected` have, or for two seconds.
+    /// Sends one ping, and returns the nodes that answer until `expected` have, or for two seconds
+    /// after the first.
     pub(crate) async fn ping(
         &self,
         region: &str,
@@ -236,7 +240,12 @@ impl Operator {
         let mut client = Peer::connect(&self.fabric.lab, region).await;
         client.subscribe(&reply_to).await;
         client.publish(BROADCAST, request).await;
-        let answers = client.answers(expected, Duration::from_secs(2)).await;
+        // The caller's own region always answers, however busy the machine is.
+        let mut answers = client.answers(1, PATIENCE).await;
+        let rest = expected.saturating_sub(answers.len());
+        for (node, count) in client.answers(rest, Duration::from_secs(2)).await {
+            *answers.entry(node).or_default() += count;
+        }
         assert!(answers.values().all(|count| *count == 1), "{answers:?}");
         answers.into_keys().collect()
     }
@@ -251,7 +260,7 @@ impl Operator {
 
     /// Starts a load in `eu` that the nodes of these regions must answer, and waits until it runs.
     pub(crate) async fn load(&self, regions: &[&str]) -> Load {
-        let load = Load::for_nodes(&self.fabric, "eu", RATE, self.nodes(regions)).await;
+        let load = Load::for_nodes(&self.fabric, "eu", rate(), self.nodes(regions)).await;
         self.under_load().await;
         load
     }

@@ -23,7 +23,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon lab up --dir /tmp/lab --regions 2 --nodes 3", "a small one"),
     ("antiphon lab add --dir /tmp/lab", "one more region joins"),
     ("antiphon lab remove sa --dir /tmp/lab", "and is removed"),
-    ("antiphon lab demo", "needs no folder, leaves nothing behind"),
+    ("antiphon lab demo", "leaves nothing behind"),
     ("antiphon lab status --dir /tmp/lab", "which processes run"),
     ("antiphon lab down --dir /tmp/lab", "stops them"),
     ("antiphon config new", "asks for missing values"),
