@@ -24,7 +24,7 @@ pub(crate) struct List<'a> {
 /// The output of a command.
 struct Printed {
     output: String,
-    /// The last line of its messages.
+    /// The message on how many gateways have confirmed a change, if there is one.
     conclusion: String,
 }
 
@@ -99,7 +99,7 @@ impl<'a> List<'a> {
         Ok(name)
     }
 
-    /// Admits the region of a request. Returns the last message of the command.
+    /// Admits the region of a request. Returns the conclusion of the command.
     pub(super) async fn add(&self, request: &str, at: &GatewayEntry) -> Result<String, UpError> {
         let added =
             self.run(&["region", "add", request, "--key", KEY, "--admin", &at.admin]).await?;
@@ -107,7 +107,7 @@ impl<'a> List<'a> {
         Ok(added.conclusion)
     }
 
-    /// Removes a region from the list, and leaves `lab.json` as it is. Returns the last message of
+    /// Removes a region from the list, and leaves `lab.json` as it is. Returns the conclusion of
     /// the command.
     pub(super) async fn expel(&self, region: &str, at: &GatewayEntry) -> Result<String, UpError> {
         let remove = ["region", "remove", region, "--key", KEY, "--admin", &at.admin];
@@ -115,7 +115,7 @@ impl<'a> List<'a> {
     }
 
     /// Removes a region from the list and from `lab.json`. Its processes keep running. Returns the
-    /// last message of the command.
+    /// conclusion of the command.
     pub(crate) async fn remove(&self, region: &str) -> Result<String, UpError> {
         let before = Manifest::read(self.dir)?;
         let refused = |reason| UpError::Region { name: region.to_owned(), reason };
@@ -138,9 +138,10 @@ impl<'a> List<'a> {
         if !output.status.success() {
             return Err(failed(messages.trim().to_owned()));
         }
+        let conclusion = messages.lines().find(|line| line.starts_with("confirmed"));
         Ok(Printed {
             output: String::from_utf8_lossy(&output.stdout).into_owned(),
-            conclusion: messages.lines().last().unwrap_or_default().to_owned(),
+            conclusion: conclusion.unwrap_or_default().to_owned(),
         })
     }
 }

@@ -132,7 +132,7 @@ pub(super) fn update(args: &UpdateArgs) -> Result<Exit, Failure> {
 pub(super) fn remove(args: &RemoveArgs) -> Result<Exit, Failure> {
     let changed = args.change.make(&args.region, |list| {
         if !args.unlisted && !list.is_removed(&args.region) {
-            described(list, &args.region)?;
+            described(list, &args.region).map_err(advise_unlisted)?;
         }
         Ok(vec![Change::Remove])
     })?;
@@ -150,6 +150,11 @@ pub(super) fn described<'a>(
 pub(super) fn unknown_region(list: &RegionList, region: &RegionId) -> Failure {
     let hint = did_you_mean(region.as_str(), list.regions().map(RegionId::as_str));
     Failure::usage(anyhow!("the list does not describe region {region}{hint}"))
+}
+
+/// Adds the option that overrides this error.
+pub(super) fn advise_unlisted(failure: Failure) -> Failure {
+    Failure::usage(anyhow!("{failure} (if it is no mistake, add --unlisted)"))
 }
 
 /// Fails if a description does not contain a gateway.

@@ -72,11 +72,16 @@ fn describe(
         ..Description::default()
     };
     for member in members.iter().filter(|member| member.region == *region) {
-        let address = member.endpoint.parse::<Endpoint>().ok();
+        // A gateway reports no address for itself.
+        let (address, reach) = if member.gateway == config.gateway {
+            (Some(config.link.advertise.clone()), config.reach)
+        } else {
+            (member.endpoint.parse::<Endpoint>().ok(), member.reach)
+        };
         let host = address.as_ref().map(|address| address.host().to_ascii_lowercase());
         let listed = ListedGateway {
             host: host.and_then(|host| description.names.take(&host)),
-            address: address.filter(|_| member.reach.is_all()),
+            address: address.filter(|_| reach.is_all()),
         };
         description.gateways.insert(member.gateway.clone(), listed);
     }

@@ -8,7 +8,7 @@ use antiphon_errors::with_sources;
 use anyhow::anyhow;
 
 use super::{
-    change::{ChangeArgs, described, require_gateway},
+    change::{ChangeArgs, advise_unlisted, described, require_gateway},
     files::{self, invalid},
 };
 use crate::{Exit, Failure, output::screen::message};
@@ -23,7 +23,8 @@ const REMAINING: [&str; 4] = [
     "the privileged key of [vouch], which commands every node of the region: give the other \
      gateways a certificate with a new name, and let only that name match \
      plugin.choria.security.privileged_users at all nodes",
-    "its certificate: revoke it at its CA, and the machine's login at Vault if it has one",
+    "its certificate: revoke it at its CA, and the machine's login at Vault if it has one. If other \
+     gateways share the certificate, give them a new key, and revoke the old one with --certificate",
     "its orders: look at antiphon halt list for halts that it gave or lifted",
 ];
 
@@ -89,7 +90,8 @@ impl Args {
     /// Returns the revocation of the gateways and certificates that the options name.
     fn named(&self, list: &RegionList) -> Result<Revoked, Failure> {
         if !self.unlisted {
-            self.require_listed(described(list, &self.region)?)?;
+            let listed = described(list, &self.region).and_then(|it| self.require_listed(it));
+            listed.map_err(advise_unlisted)?;
         }
         let description = list.description(&self.region);
         let mut revoked = Revoked::default();

@@ -65,7 +65,9 @@ pub(super) fn save(path: &Path, file: &ListFile) -> Result<(), Failure> {
         }
         None => {
             let next = CommandLine::new("antiphon region apply").value(&name);
-            message(format_args!("No gateway knows of this yet. Next: {next}"));
+            message(format_args!(
+                "It has enough signatures. To give it to a running fabric: {next}"
+            ));
         }
     }
     Ok(())

@@ -15,7 +15,7 @@ use crate::pki::UserCredentials;
 use crate::progress::Progress;
 
 /// Starts a region with the next free name, admits it to the lab in [`Options::dir`], and adds it to
-/// `lab.json`. It has its own CA if the other regions do. Returns the region, and the last message
+/// `lab.json`. It has its own CA if the other regions do. Returns the region, and the conclusion
 /// of `antiphon region add`.
 pub(crate) async fn add_region(
     mut options: Options,
