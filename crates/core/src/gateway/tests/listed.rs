@@ -213,7 +213,7 @@ fn gateway_carries_nothing_until_a_sibling_has_supplied_the_whole_list() {
     assert!(closes(&link_up(&mut bench, "us", "us-1")));
     submit(&mut bench, "ap", Change::Add(described("ca")));
     bench.link("eu-2", "eu");
-    let actions = bench.wait(60);
+    let actions = bench.wait(1);
     bench.pass(&actions);
     assert_eq!(
         (bench.gateway.exclusion(), bench.gateway.is_ready()),

@@ -16,7 +16,7 @@ key = "eu.privileged.mcollective-key.pem"
 ca = "ca.pem"
 [[vouch.callers]]
 from = "listed"
-callers = ["*"]
+callers = ["choria=*"]
 as = "choria={name}.{region}"
 "#;
 
@@ -61,7 +61,7 @@ fn revocation_in_the_list_applies_to_listed_and_to_named_regions() {
 #[test]
 fn region_whose_callers_would_pass_for_others_is_refused() {
     let fabric = Fabric::new();
-    let named = "[[vouch.callers]]\nfrom = ['us']\nca = '{us}/ca.pem'\ncallers = ['*']\n\
+    let named = "[[vouch.callers]]\nfrom = ['us']\nca = '{us}/ca.pem'\ncallers = ['choria=*']\n\
                  as = 'choria={name}.amer'";
     let list = ["ap", "amer", "mcollective", "us"].map(|name| (name, callers_of(&fabric.us)));
     let settings = LISTED.replace("{name}.{region}", "{name}.via.{region}");
