@@ -182,9 +182,13 @@ test-regions: ## test: Follow docs/regions.md under load: add, change and remove
 
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
-test-choria: build ## test: Test events and a new region with Choria's own server and tools, which it builds with Go
+test-choria: build ## test: Test events, buckets and a new region with Choria's own server and tools, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
 	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored real::choria:: --nocapture
+
+.PHONY: test-buckets
+test-buckets: build ## test: Copy large key-value buckets through faults, simulated and real, and print the figures
+	$(WITH_NATS) && $(CARGO) test --locked --workspace --test sim --test workspace -- --ignored buckets:: --nocapture --test-threads 1
 
 .PHONY: fuzz
 # Not part of .ci/run: it compiles with instrumentation, and each target takes FUZZ_SECONDS.

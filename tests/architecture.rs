@@ -19,6 +19,8 @@ mod rooms;
 const ARROWS: &[(&str, &[&str])] = &[
     ("wire", &[]),
     ("core", &["wire"]),
+    ("buckets", &["core"]),
+    ("jetstream", &["broker", "buckets", "core"]),
     ("text", &[]),
     ("filter", &["wire"]),
     ("playbook", &["text"]),
@@ -29,13 +31,23 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("output", &[]),
     ("broker", &["errors", "https", "text"]),
     ("identity", &["errors", "https", "text", "wire"]),
-    ("admin", &["core", "https", "identity", "proto"]),
+    ("admin", &["buckets", "core", "https", "identity", "proto"]),
     ("config", &["broker", "text"]),
     ("ddl", &[]),
     (
         "gateway",
         &[
-            "admin", "broker", "config", "core", "errors", "https", "identity", "proto", "text",
+            "admin",
+            "broker",
+            "buckets",
+            "config",
+            "core",
+            "errors",
+            "https",
+            "identity",
+            "jetstream",
+            "proto",
+            "text",
             "wire",
         ],
     ),
@@ -76,7 +88,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Crates whose results depend only on their input.
-const PURE: &[&str] = &["wire", "core", "playbook", "sim"];
+const PURE: &[&str] = &["wire", "core", "buckets", "playbook", "sim"];
 
 /// Crates that read clocks, randomness, files or sockets, or run tasks in the background.
 const IMPURE: &[&str] = &[

@@ -4,6 +4,7 @@
 #![allow(clippy::print_stdout, reason = "tests may print counts")]
 
 mod audit;
+mod buckets;
 mod burst;
 mod choria;
 mod doctor;

@@ -1,8 +1,9 @@
-// Some of Choria's commands, for the test in tests/real/choria.rs:
+// Some of Choria's commands, for the tests in tests/real/choria.rs:
 //
 //	choria CONFIG tool event
 //	choria CONFIG scout watch
 //	choria CONFIG server run
+//	choria CONFIG kv changed
 //
 // They call the same functions as the commands of the whole program, which needs more modules.
 package main
@@ -17,6 +18,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/choria-io/go-choria/aagent/watchers/execwatcher"
 	"github.com/choria-io/go-choria/aagent/watchers/timerwatcher"
 	"github.com/choria-io/go-choria/choria"
 	"github.com/choria-io/go-choria/config"
@@ -56,6 +58,8 @@ func run(ctx context.Context, args []string) error {
 		return watch(ctx, fw)
 	case "server run":
 		return serve(ctx, fw)
+	case "kv changed":
+		return changed(ctx, fw, args[0]+".revision")
 	default:
 		return fmt.Errorf("unknown command %q", command)
 	}
@@ -75,9 +79,30 @@ func watch(ctx context.Context, fw *choria.Framework) error {
 	return view.Run(ctx, &wg)
 }
 
-// Runs a node until the process is told to stop. Its autonomous agents can use timers.
+// Fails unless the key "version" of the bucket CONFIG has another revision than at the last call.
+// This stands in for Choria's kv watcher with on_matching_update, which needs more modules.
+func changed(ctx context.Context, fw *choria.Framework, file string) error {
+	bucket, err := fw.KV(ctx, nil, "CONFIG", false)
+	if err != nil {
+		return err
+	}
+	entry, err := bucket.Get("version")
+	if err != nil {
+		return err
+	}
+	revision := fmt.Sprint(entry.Revision())
+	if last, _ := os.ReadFile(file); string(last) == revision {
+		return errors.New("unchanged")
+	}
+	return os.WriteFile(file, []byte(revision), 0o600)
+}
+
+// Runs a node until the process is told to stop. Its autonomous agents can use timers and commands.
 func serve(ctx context.Context, fw *choria.Framework) error {
 	if err := plugin.Register("timer_watcher", timerwatcher.ChoriaPlugin()); err != nil {
+		return err
+	}
+	if err := plugin.Register("exec_watcher", execwatcher.ChoriaPlugin()); err != nil {
 		return err
 	}
 	instance, err := server.NewInstance(fw)

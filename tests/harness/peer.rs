@@ -77,6 +77,12 @@ impl Peer {
         peer
     }
 
+    /// Returns the JetStream of its broker.
+    #[must_use]
+    pub fn jetstream(&self) -> async_nats::jetstream::Context {
+        async_nats::jetstream::new(self.client.clone())
+    }
+
     /// Subscribes, and waits until the broker has processed that.
     ///
     /// # Panics

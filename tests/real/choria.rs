@@ -1,4 +1,5 @@
-//! Tests with Choria's own server and tools: events of all regions, and a region that joins.
+//! Tests with Choria's own server and tools: events of all regions, a region that joins, and agents
+//! that read a bucket.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,9 +11,10 @@ use std::{
 
 use antiphon_lab::{pki::Profile, process::Process, wait};
 use antiphon_tests::{Fabric, Load, Peer, vector};
+use tokio::time::Instant;
 
 use crate::real::{
-    events,
+    buckets, events,
     regions::{Operator, rate},
 };
 
@@ -38,6 +40,29 @@ watchers:
     properties: { timer: 1s }
 ";
 
+/// An autonomous agent that has a new state whenever the key `version` is put, even with its old
+/// value.
+const DEPLOYER: &str = "
+name: steps
+version: 1.0.0
+initial_state: even
+transitions:
+  - { name: deploy, from: [even], destination: odd }
+  - { name: done, from: [odd], destination: even }
+watchers:
+  - name: version
+    type: exec
+    interval: 1s
+    state_match: [even]
+    success_transition: deploy
+    properties: { command: COMMAND kv changed }
+  - name: work
+    type: timer
+    state_match: [odd]
+    fail_transition: done
+    properties: { timer: 1s }
+";
+
 /// Returns the arguments for one of Choria's commands, which connects to a region's broker.
 fn arguments(fabric: &Fabric, region: &str, name: &str, command: [&str; 2]) -> Vec<String> {
     let region = fabric.lab.region(region).unwrap();
@@ -45,8 +70,10 @@ fn arguments(fabric: &Fabric, region: &str, name: &str, command: [&str; 2]) -> V
     let files = region.pki().files(name);
     let agents = fabric.folder().join(name);
     fs::create_dir_all(agents.join("steps")).unwrap();
-    fs::write(agents.join("steps/machine.yaml"), AGENT).unwrap();
     let config = fabric.folder().join(format!("{name}.conf"));
+    let agent = if name.starts_with("deployer") { DEPLOYER } else { AGENT };
+    let own = format!("{} {}", env::var("CHORIA").unwrap(), config.display());
+    fs::write(agents.join("steps/machine.yaml"), agent.replace("COMMAND", &own)).unwrap();
     let content = format!(
         "identity = {name}\n\
          collectives = mcollective\n\
@@ -243,4 +270,46 @@ async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
     operator.finish("add a region", stay).await;
     let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
     operator.finish("with Choria's node", load).await;
+}
+
+/// Waits for a transition of each node's agent. Returns when the last one happened.
+async fn transitions(nodes: &mut [Peer], name: &str) -> Instant {
+    for node in nodes {
+        let message = node.message(Instant::now() + PATIENCE).await.expect("a transition");
+        let event: serde_json::Value = serde_json::from_slice(&message.payload).unwrap();
+        assert_eq!(event["data"]["transition"], name, "{event}");
+    }
+    Instant::now()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Choria's commands: make test-choria"]
+async fn choria_starts_an_agent_once_for_each_value_of_another_region() {
+    let program = PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
+    let fabric = Fabric::up(buckets::with_jetstream).await;
+    let home = buckets::copy_config(&fabric).await;
+    let (mut servers, mut nodes) = (Vec::new(), Vec::new());
+    for region in OTHERS {
+        let mut peer = Peer::connect(&fabric.lab, region).await;
+        peer.subscribe("choria.machine.transition").await;
+        nodes.push(peer);
+        let name = format!("deployer.{region}.example.net");
+        servers.push(start(&program, &fabric, region, &name, ["server", "run"]));
+    }
+    // The first time includes the start of the servers.
+    for value in ["1", "2", "2", "3"] {
+        let put = Instant::now();
+        home.put("version", value.into()).await.unwrap();
+        let started = transitions(&mut nodes, "deploy").await;
+        println!(
+            "version {value} started both agents after {:?}; they poll every second",
+            started - put
+        );
+        transitions(&mut nodes, "done").await;
+    }
+    for (region, node) in OTHERS.iter().zip(&mut nodes) {
+        let more = node.message(Instant::now() + Duration::from_secs(3)).await;
+        assert!(more.is_none(), "{region}: {more:?}");
+        assert_eq!(fabric.metric(region, "antiphon_bucket_writes_total", &[]).await, 4);
+    }
 }

@@ -86,6 +86,7 @@ impl Side {
         let (broker, channel) = Channel::open();
         let links = LinkSource::Sockets(listener);
         let environment = Environment {
+            jetstream: None,
             clock: Clock::system(),
             seed: listen.into(),
             broker,

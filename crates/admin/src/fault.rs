@@ -9,13 +9,13 @@ mod line;
 
 use std::time::Duration;
 
-use antiphon_core::{Alarm, GatewayId, GatewayState, LinkView, RegionId, RegionView};
+use antiphon_core::{Alarm, BucketName, GatewayId, GatewayState, LinkView, RegionId, RegionView};
 use antiphon_identity::ExpiryStage;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::{find::usable_gateways, line::LineFault};
-use crate::{CaInUse, ListFault, UnappliedConfig, Use};
+use crate::{BucketStatus, CaInUse, ListFault, UnappliedConfig, Use};
 
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,6 +62,12 @@ pub enum Fault<'a> {
     DuplicateNodes(u64),
     /// The audit log is full, so lines of this age were deleted before their time.
     AuditDisplaced(Duration),
+    /// A bucket has not been copied for a while.
+    BucketStalled(&'a BucketName, &'a BucketStatus),
+    /// Some keys of a bucket are not copied.
+    BucketDiffers(&'a BucketName, &'a BucketStatus),
+    /// A client of the region has recently written to this key of a copy.
+    BucketWrittenLocally(&'a BucketName, &'a str),
     /// The gateway knows no other region.
     NoOtherRegion,
     /// There is no route to this region, or only one over a suspect link.
@@ -127,6 +133,9 @@ impl Fault<'_> {
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
             | Self::DuplicateNodes(_)
+            | Self::BucketStalled(..)
+            | Self::BucketDiffers(..)
+            | Self::BucketWrittenLocally(..)
             | Self::NoOtherRegion
             | Self::NoRoute(_)
             | Self::GatewaysMissing { .. } => None,
@@ -145,6 +154,7 @@ impl Fault<'_> {
             | Self::NotJoined
             | Self::NoRoute(_)
             | Self::List(ListFault::Excluded(_) | ListFault::OwnRejection(_))
+            | Self::BucketStalled(..)
             | Self::Alarm(
                 Alarm::NativelyJoined { .. }
                 | Alarm::TwoClusters { .. }
@@ -171,6 +181,8 @@ impl Fault<'_> {
             | Self::NotAudited { .. }
             | Self::DuplicateNodes(_)
             | Self::AuditDisplaced(_)
+            | Self::BucketDiffers(..)
+            | Self::BucketWrittenLocally(..)
             | Self::NoOtherRegion
             | Self::GatewaysMissing { .. }
             | Self::Alarm(

@@ -22,6 +22,7 @@ pub mod servers;
 mod topic;
 
 pub use answer::{Answer, Reply};
+pub use antiphon_buckets::{State as BucketState, Status as BucketStatus};
 pub use client::{Address, AddressError, AdminError, Client};
 pub use fault::{Fault, LineFault, Severity, usable_gateways};
 pub use reload::{KeyChange, ReloadOutcome, ReloadQuery};

@@ -116,6 +116,13 @@ pub struct Daemon {
     /// The list of regions; `None`: the gateway uses none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions: Option<RegionsFacts>,
+    /// The key-value buckets that it sends and receives.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub buckets: BTreeMap<antiphon_core::BucketName, crate::BucketStatus>,
+    /// The buckets and governors of the region, by the names of their streams. `None`: the gateway
+    /// could not read them all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub streams: Option<std::collections::BTreeSet<String>>,
 }
 
 /// Counters of the broker connection.

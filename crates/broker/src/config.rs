@@ -78,6 +78,8 @@ pub struct BrokerConfig {
     /// The interval at which a second log-in reads the server's limits, because a server does not
     /// notify connected clients when it reloads them. Off by default.
     pub limits_interval: Option<Duration>,
+    /// If true, the server answers a request that has no subscriber.
+    pub no_responders: bool,
 }
 
 impl BrokerConfig {
@@ -101,6 +103,7 @@ impl BrokerConfig {
             reconnect_max: RECONNECT_MAX_DEFAULT,
             discover: true,
             limits_interval: None,
+            no_responders: false,
         }
     }
 

@@ -75,6 +75,7 @@ pub mod monitor;
 pub mod port;
 mod port_end;
 pub mod protocol;
+mod relay;
 pub mod servers;
 pub mod srv;
 mod state;
@@ -94,6 +95,7 @@ pub use port::{
     BarrierId, BrokerCommand, BrokerEvent, Delivery, Operation, Publication, RefusedPublish,
     ServerInfo, SubscriptionId,
 };
+pub use relay::{Relay, Relays};
 pub use servers::{ServerUrl, ServerUrlError};
 pub use srv::{Srv, SrvError};
 pub use stats::Stats;

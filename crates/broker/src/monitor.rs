@@ -43,7 +43,7 @@ use tokio::{sync::Semaphore, time::timeout};
 use self::{
     account::OwnAccount,
     connections::{Listing, PageSize, read_closed, read_connections},
-    documents::{Gatewayz, Leaf, Subscription, Subsz},
+    documents::{Gatewayz, Jsz, Leaf, Subscription, Subsz},
     http::Client,
     leaves::read_leaves,
 };
@@ -310,6 +310,25 @@ impl Monitors {
             }
         }
         problem
+    }
+
+    /// Returns the names of the JetStream streams in the caller's account, or `None` if a server
+    /// does not answer. Each server lists only the streams that it stores.
+    pub async fn streams(&self) -> Option<BTreeSet<String>> {
+        let mut names = BTreeSet::new();
+        for url in &self.servers {
+            let mut client = Client::connect(url, self.tls.as_ref()).await.ok()?;
+            let page: Jsz = client.get("/jsz?accounts=true&streams=true").await.ok()?;
+            if page.account_details.is_empty() {
+                continue;
+            }
+            self.own.look_up(&self.servers, self.tls.as_ref()).await;
+            let own = self.own.on(&client.get("/varz").await.ok()?);
+            let accounts = page.account_details.into_iter();
+            let ours = accounts.filter(|it| account::is_ours(&it.id, own.as_deref()));
+            names.extend(ours.flat_map(|account| account.stream_detail).map(|stream| stream.name));
+        }
+        Some(names)
     }
 
     /// Returns the queue groups and accounts of all subscriptions to exactly this subject. Asks all

@@ -42,6 +42,7 @@ mod runtime;
 mod selectors;
 mod shared_roots;
 pub mod show;
+mod streams;
 mod teams;
 mod versions;
 
@@ -116,6 +117,7 @@ pub const CATEGORIES: &[Category] = &[
             teams::CHECKS,
         ],
     },
+    Category { name: "streams", checks: &[streams::CHECKS] },
     Category { name: "runtime", checks: &[runtime::CHECKS, files::CHECKS] },
     Category { name: "versions", checks: &[versions::CHECKS] },
     Category { name: "end to end", checks: &[end_to_end::CHECKS] },

@@ -25,7 +25,8 @@ use antiphon_admin::{
     AuditFacts, AuditProblem,
     audit::{AuditEvent, AuditLine, AuditPage, AuditQuery, FORMAT, SignedCaller, timestamp},
 };
-use antiphon_core::{AuditedRequest, GatewayId, OrderView, RegionId};
+use antiphon_buckets::Changes;
+use antiphon_core::{AuditedRequest, BucketName, GatewayId, OrderView, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_wire::Transport;
 use bytes::Bytes;
@@ -205,6 +206,26 @@ impl AuditLog {
             detail: cut(&format!("{}{joint}{}", order.stop, order.reason)),
             given: timestamp(order.made),
         });
+    }
+
+    /// Logs the changes of the copy of a bucket.
+    pub(crate) fn copied(&self, from: RegionId, bucket: BucketName, changes: Changes) {
+        let Changes { written, removed, local_writes, revision, .. } = changes;
+        tracing::info!(
+            target: TARGET,
+            %bucket,
+            %from,
+            written,
+            removed,
+            local_writes,
+            revision,
+            "the copy of a bucket has changed"
+        );
+        let (limits, now) = (self.shared.limits(), self.author.clock.now().mono);
+        let bytes = 300 + changes.keys.iter().map(String::len).sum::<usize>();
+        if locked(&self.shared.shares).admit_bucket(bytes, limits, now) {
+            self.write(AuditEvent::Bucket { from, bucket, changes });
+        }
     }
 
     /// Notes that a gateway is linked. A search needs the logs of all gateways of our region.

@@ -5,6 +5,7 @@
 //! each with file, line and key. With any such problem the gateway does not start.
 
 mod admin;
+mod buckets;
 mod certificates;
 mod core_keys;
 mod files;
@@ -103,6 +104,9 @@ pub struct Config {
     pub drain_grace: Duration,
     /// Limit for messages from the broker that are held in memory, in bytes.
     pub intake_bytes: u64,
+    /// For copies of buckets, the creation time of the home bucket that may overwrite anything, in
+    /// seconds since 1970-01-01 UTC.
+    pub replace: BTreeMap<antiphon_core::BucketName, u64>,
     /// Settings for the file of the audit log; `None`: there is no file.
     pub audit: Option<AuditFile>,
     /// Settings for recording the events and decisions of the gateway; `None`: nothing is recorded.

@@ -4,7 +4,7 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
-use antiphon_broker::{Broker, ConfigError, MonitorUrl, Monitors, TlsOptions};
+use antiphon_broker::{Broker, BrokerConfig, ConfigError, MonitorUrl, Monitors, TlsOptions};
 use antiphon_config::BrokerSection;
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
@@ -52,6 +52,8 @@ pub struct Environment {
     /// publish window ([`antiphon_core::Limits::publish_messages_max`]), so that no command is
     /// refused.
     pub broker: Broker,
+    /// The settings for a second connection, which only buckets need; `None`: there is no JetStream.
+    pub jetstream: Option<Box<BrokerConfig>>,
     /// The monitoring ports of the broker's servers; `None`: the gateway does not know which nodes
     /// listen.
     pub monitors: Option<Monitors>,
@@ -119,11 +121,13 @@ pub(crate) async fn real(config: &Config) -> Result<Environment, EnvironmentErro
     let tls = monitor_tls(config, &own)?;
     let monitors = config.broker.monitors.clone();
     let monitors = (!monitors.is_empty()).then(|| Monitors::new(monitors, tls));
+    // Without echo. Otherwise our own subscriptions would receive each request that we publish.
+    let options = broker_options(config, &own, false)?;
     Ok(Environment {
         clock: Clock::system(),
         seed: seed()?,
-        // Without echo. Otherwise our own subscriptions would receive each request that we publish.
-        broker: broker(config, &own, false)?,
+        broker: antiphon_broker::connect(options.clone(), CancellationToken::new())?,
+        jetstream: Some(Box::new(options)),
         monitors,
         links: LinkSource::Sockets(listener),
         enrolment,
@@ -169,6 +173,14 @@ pub(crate) fn broker(
     own: &OwnCertificates,
     echo: bool,
 ) -> Result<Broker, EnvironmentError> {
+    Ok(antiphon_broker::connect(broker_options(config, own, echo)?, CancellationToken::new())?)
+}
+
+fn broker_options(
+    config: &Config,
+    own: &OwnCertificates,
+    echo: bool,
+) -> Result<BrokerConfig, EnvironmentError> {
     let name = format!("antiphon {} {}", config.region, config.gateway);
     let tls = config
         .broker
@@ -183,7 +195,7 @@ pub(crate) fn broker(
     options.memory_bytes_max = usize::try_from(config.intake_bytes).unwrap_or(usize::MAX);
     let orders = config.limits.publish_messages_max + FURTHER_COMMANDS_MAX;
     options.queue_len_max = usize::try_from(orders).unwrap_or(usize::MAX);
-    Ok(antiphon_broker::connect(options, CancellationToken::new())?)
+    Ok(options)
 }
 
 /// Returns TLS settings for the broker, and watches the certificate files. The adapter reconnects

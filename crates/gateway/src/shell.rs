@@ -7,6 +7,7 @@
 mod answers;
 mod beacons;
 mod broker;
+mod buckets;
 mod copies;
 mod expected;
 mod expiry;
@@ -70,6 +71,7 @@ use crate::{
 pub(crate) use answers::{Answers, answers};
 use broker::not_permitted;
 pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
+pub(crate) use buckets::Buckets;
 pub(crate) use copies::copy_nodes;
 pub(crate) use expected::ExpectedFile;
 pub(crate) use inputs::Inputs;
@@ -127,6 +129,7 @@ pub(crate) struct Shell {
     pub(crate) interest: Option<InterestOut>,
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) verifiers: VerifierPool,
+    pub(crate) buckets: Buckets,
     pub(crate) answers: Answers,
     pub(crate) audit: AuditLog,
     pub(crate) orders: OrderStorage,
@@ -353,7 +356,7 @@ impl Shell {
             Action::Answer { asked, topic, body } => return self.answer(asked, &topic, &body),
             Action::Traced { asked, trace } => return Some(self.answers.traced(asked, &trace)),
             Action::Answered { ticket, answer } => self.answers.end(ticket, answer),
-            Action::AboutBucket { .. } => {}
+            Action::AboutBucket { from, message } => self.buckets.deliver(from, message),
             Action::Stop => self.state.stopping = true,
         }
         None

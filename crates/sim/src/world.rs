@@ -438,11 +438,11 @@ impl World {
             }
             Action::Dropped(dropped) => self.watch.dropped(self.now, &dropped),
             Action::StaysLocal(request) => self.watch.stays_local(self.now, &request),
+            Action::AboutBucket { .. } => self.watch.about_bucket(self.region_of(slot)),
             Action::Ready { ready } => self.rolled(slot, ready),
             Action::ListChanged { regions } => self.on_list_changed(slot, &regions),
             // The simulation sends no questions and keeps no logs.
             Action::Answer { .. }
-            | Action::AboutBucket { .. }
             | Action::Answered { .. }
             | Action::Traced { .. }
             | Action::Suspect { .. }

@@ -1,6 +1,6 @@
 //! Changes of nodes, read from their events and described for operators.
 
-use crate::fault::{DecodeError, Layer};
+use crate::fault::Layer;
 use crate::id::Identity;
 use crate::json::Scanner;
 use crate::lifecycle::lifecycle_identity;
@@ -18,46 +18,63 @@ pub struct NodeChange {
     pub text: String,
     /// True if a program has stopped.
     pub is_stop: bool,
+    /// True for a new state of an agent or a slot of a governor. A node may have many of these.
+    pub is_state: bool,
 }
 
 impl NodeChange {
-    /// Reads an event. Returns `None` for events that are repeated while nothing changes, for those
-    /// about the slots of governors, and for those without a valid identity.
+    /// Reads an event. Returns `None` for events that are repeated while nothing changes, and for
+    /// those without a valid identity.
     pub fn read(subject: &EventSubject, payload: &[u8]) -> Option<Self> {
         let mut tokens = subject.as_str().split('.').skip(1);
         let (text, is_stop) = match (tokens.next()?, tokens.next()?) {
             ("lifecycle", "event") => match (tokens.next()?, tokens.next()?) {
-                ("alive" | "governor", _) => return None,
+                ("alive", _) => return None,
+                ("governor", _) => (governor(payload)?, false),
                 ("startup", program) => (format!("{} started", cut(program)), false),
                 ("shutdown", program) => (format!("{} stopped", cut(program)), true),
                 (other, program) => (format!("{}: {}", cut(program), cut(other)), false),
             },
-            ("machine", "transition") => (transition(payload).ok()??, false),
+            ("machine", "transition") => (transition(payload)?, false),
             _ => return None,
         };
         // Events of autonomous agents name their node in the same way.
-        Some(Self { node: lifecycle_identity(payload)?, text, is_stop })
+        let is_state = !subject.as_str().starts_with("choria.lifecycle.")
+            || subject.as_str().starts_with("choria.lifecycle.event.governor.");
+        Some(Self { node: lifecycle_identity(payload)?, text, is_stop, is_state })
     }
 }
 
 /// Returns the new state of an autonomous agent (go-choria `aagent/machine/notifications.go`).
-fn transition(payload: &[u8]) -> Result<Option<String>, DecodeError> {
-    let (mut agent, mut from, mut to) = (None, None, None);
-    let Ok(text) = std::str::from_utf8(payload) else { return Ok(None) };
-    Scanner::new(Layer::Body, text).object(&["data"], |_, data| {
-        data.object(&["machine", "from_state", "to_state"], |key, value| {
-            let word = value.text(key)?.map(|word| cut(&word.into_string()));
-            match key {
-                "machine" => agent = word,
-                "from_state" => from = word,
-                _ => to = word,
+fn transition(payload: &[u8]) -> Option<String> {
+    let [agent, from, to] = words(payload, &["machine", "from_state", "to_state"])?;
+    Some(format!("{}: {} → {}", agent?, from?, to?))
+}
+
+/// Returns what a node did with a slot of a governor (go-choria `lifecycle/governor.go`).
+fn governor(payload: &[u8]) -> Option<String> {
+    let [name, stage] = words(payload, &["governor", "event_type"])?;
+    Some(format!("governor {} of its region: {}", name?, stage?))
+}
+
+/// Returns the texts of these keys in the data of an event.
+fn words<const N: usize>(
+    payload: &[u8],
+    keys: &'static [&'static str; N],
+) -> Option<[Option<String>; N]> {
+    let mut words = [const { None }; N];
+    let mut scanner = Scanner::new(Layer::Body, std::str::from_utf8(payload).ok()?);
+    let read = scanner.object(&["data"], |_, data| {
+        data.object(keys, |key, value| {
+            let text = value.text(key)?.map(|word| cut(&word.into_string()));
+            if let Some((_, word)) = keys.iter().zip(&mut words).find(|(name, _)| **name == key) {
+                *word = text;
             }
             Ok(())
         })?;
         Ok(())
-    })?;
-    let (Some(agent), Some(from), Some(to)) = (agent, from, to) else { return Ok(None) };
-    Ok(Some(format!("{agent}: {from} → {to}")))
+    });
+    read.ok().map(|_| words)
 }
 
 fn cut(word: &str) -> String {
@@ -82,6 +99,11 @@ mod tests {
             ("choria.lifecycle.event.shutdown.server", node, "server stopped"),
             ("choria.lifecycle.event.upgraded.server", node, "server: upgraded"),
             ("choria.machine.transition", moved, "backup: idle → running"),
+            (
+                "choria.lifecycle.event.governor.backup",
+                r#"{"data":{"identity":"n1","governor":"backup","sequence":3,"event_type":"enter"}}"#,
+                "governor backup of its region: enter",
+            ),
         ] {
             assert_eq!(text(subject, payload).as_deref(), Some(expected), "{subject}");
         }

@@ -128,6 +128,17 @@ pub enum AuditEvent {
         #[schemars(extend("$comment" = "since 0.2.0"))]
         by_ms: i64,
     },
+    /// The copy of a key-value bucket has changed since the last such event.
+    Bucket {
+        /// The region of the caller.
+        from: RegionId,
+        /// The name of the bucket. `from` is its home region.
+        #[schemars(extend("$comment" = "since 0.2.0"))]
+        bucket: antiphon_core::BucketName,
+        /// The changes.
+        #[serde(flatten)]
+        changes: antiphon_buckets::Changes,
+    },
     /// An event of a later release.
     #[serde(other)]
     #[schemars(skip)]

@@ -71,6 +71,7 @@ impl AuditQuery {
             AuditEvent::Outcome(entry) => Match::of(is_unfiltered && entry.request.is_empty()),
             AuditEvent::SignatureRefused { .. }
             | AuditEvent::Overflow { .. }
+            | AuditEvent::Bucket { .. }
             | AuditEvent::Removed { .. } => Match::of(is_unfiltered),
             AuditEvent::Listening
             | AuditEvent::NotListening

@@ -51,6 +51,12 @@ impl Report {
         let duplicates = daemon.nodes.map_or(0, |nodes| nodes.duplicates);
         faults.extend((duplicates > 0).then_some(Fault::DuplicateNodes(duplicates)));
         faults.extend(region_faults(core));
+        for (name, status) in &daemon.buckets {
+            faults.extend(status.is_stalled().then_some(Fault::BucketStalled(name, status)));
+            faults.extend((status.differing > 0).then_some(Fault::BucketDiffers(name, status)));
+            let written = status.local_write.as_deref();
+            faults.extend(written.map(|key| Fault::BucketWrittenLocally(name, key)));
+        }
         let expired = self.rejects_beacons();
         let is_explained = |alarm: &&Alarm| expired && matches!(alarm, Alarm::TwoClusters { .. });
         faults.extend(self.alarms().filter(|alarm| !is_explained(alarm)).map(Fault::Alarm));

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{Config, GatewayId, NodeEventsConfig, Reach, RegionId};
+use antiphon_core::{Config, CopiedBuckets, GatewayId, NodeEventsConfig, Reach, RegionId};
 use serde::{Deserialize, Serialize};
 
 /// The settings on which gateways have to agree, and the limits for values that `antiphon check`
@@ -62,6 +62,9 @@ pub struct Settings {
     /// report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub events: Option<NodeEventsConfig>,
+    /// The key-value buckets that the gateway copies.
+    #[serde(skip_serializing_if = "CopiedBuckets::is_empty")]
+    pub buckets: CopiedBuckets,
     /// Limit for the data that waits for one region, in bytes.
     pub queue_bytes_max: u64,
     /// Limit for the data that one session retains until it is acknowledged, in bytes.
@@ -93,6 +96,7 @@ impl From<Config> for Settings {
             transit_trust: config.transit_trust,
             joined: Some(joined(config.joinable.as_ref())),
             events: Some(config.events),
+            buckets: config.buckets,
             queue_bytes_max: config.limits.queue_bytes_max,
             retention_bytes_max: config.limits.retention_bytes_max,
             publish_messages_max: config.limits.publish_messages_max,

@@ -274,7 +274,7 @@ fn introduction<'a>(
         protocol: 1,
         echo: config.echo,
         headers: true,
-        no_responders: false,
+        no_responders: config.no_responders,
         user: login.user.as_deref(),
         pass: login.pass.as_deref(),
         auth_token: login.auth_token.as_deref(),

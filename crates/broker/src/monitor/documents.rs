@@ -235,6 +235,22 @@ fn since_1970(text: &str) -> Option<Duration> {
     if zone.starts_with('-') { local.checked_add(offset) } else { local.checked_sub(offset) }
 }
 
+/// `/jsz`: the accounts that use JetStream, with their streams.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Jsz {
+    pub(super) account_details: Vec<JszEntry>,
+}
+
+/// An account or a stream in [`Jsz`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct JszEntry {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) stream_detail: Vec<JszEntry>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -29,8 +29,7 @@ pub struct Connect<'a> {
     pub echo: bool,
     /// True if we support HMSG.
     pub headers: bool,
-    /// If true, the server answers requests that have no subscribers. Not needed, because we
-    /// publish without a reply subject.
+    /// If true, the server answers requests that have no subscribers.
     pub no_responders: bool,
     /// The user.
     #[serde(skip_serializing_if = "Option::is_none")]

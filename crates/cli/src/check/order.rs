@@ -38,6 +38,7 @@ const CAUSES_FIRST: &[&str] = &[
     "ROUTE",
     "VERS",
     "E2E",
+    "STRM",
     "RUNT",
     // Events that may be over.
     "IDENT-006",

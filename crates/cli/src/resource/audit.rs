@@ -167,6 +167,16 @@ impl Row {
                 what: Some(format!("{command} {detail}")),
                 ..Self::default()
             },
+            AuditEvent::Bucket { from, bucket, changes } => Self {
+                caller: Some(format!("region {from}")),
+                what: Some(format!(
+                    "bucket {bucket}: {} written, {} removed, {}",
+                    changes.written,
+                    changes.removed,
+                    human::count(changes.local_writes, "local write")
+                )),
+                ..Self::default()
+            },
             AuditEvent::Overflow { lines, callers } => Self {
                 caller: callers.iter().max_by_key(|(_, lines)| **lines).map(|most| most.0.clone()),
                 what: Some(format!("{} in the overflow", human::count(*lines, "line"))),

@@ -152,6 +152,18 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::AuditDisplaced(age) => {
             format!("the audit log is full: it deleted lines that were {} old", span(age))
         }
+        Fault::BucketStalled(name, status) => {
+            let reason = status.trouble.as_deref().unwrap_or("changes arrive too slowly");
+            format!("bucket {name} is not up to date for {}: {reason}", span(status.lag))
+        }
+        Fault::BucketDiffers(name, status) => {
+            let example = status.difference.as_deref().unwrap_or_default();
+            format!("bucket {name} differs in {}: {example}", count(status.differing, "key"))
+        }
+        Fault::BucketWrittenLocally(name, key) => format!(
+            "a client wrote {key} in the copy of bucket {name}: such writes are undone, so write \
+             in the home region"
+        ),
         Fault::NoOtherRegion => "knows no other region".to_owned(),
         Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
         Fault::NoRoute(view) => format!("no route to region {}", view.region),

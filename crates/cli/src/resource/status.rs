@@ -1,5 +1,6 @@
 //! `antiphon status`: the state of one gateway in about ten lines, and a verdict.
 
+mod buckets;
 mod document;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -52,6 +53,7 @@ pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
     ];
     pairs.extend(daemon.regions.as_ref().map(|list| ("list", list_line(list).into())));
     pairs.extend(observe::summary(report).map(|summary| ("observed", summary.into())));
+    pairs.extend(buckets::of(report).map(|bucket| ("bucket", bucket.line().into())));
     let certificates = certificates::lines(report).into_iter();
     pairs.extend(certificates.map(|line| ("certificate", Cell::from(line))));
     pairs.extend(certificates::ca_lines(report).into_iter().map(|line| ("CA", Cell::from(line))));

@@ -4,7 +4,7 @@
 //! to the main files. All sources share a pool of bytes, and a source gets more only while it has
 //! used less than the pool has left. The pool refills so slowly that the main files never need more
 //! than three quarters of the space for the time `keep`. Requests whose signature proves their caller
-//! have a small second pool.
+//! have a small second pool, and the changes of buckets a third.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -39,6 +39,7 @@ pub(super) type Source = (Option<RegionId>, String);
 pub(super) struct Shares {
     claimed: Pool,
     proved: Pool,
+    buckets: Pool,
     requests: BTreeMap<String, Source>,
     /// The keys of `requests`, the oldest first.
     order: VecDeque<String>,
@@ -105,6 +106,13 @@ impl Shares {
         }
     }
 
+    /// Counts a line about a bucket. Returns false if it must be left out: in the overflow, it would
+    /// displace requests.
+    pub(super) fn admit_bucket(&mut self, bytes: usize, limits: Limits, now: Duration) -> bool {
+        self.buckets.age(limits.keep, now);
+        self.buckets.charge(&Source::default(), bytes, limits.bytes_max / 64)
+    }
+
     /// Returns the summary of the lines that went to the overflow, if it is due by this time.
     pub(super) fn take_summary(&mut self, due_by: Duration) -> Option<AuditEvent> {
         let Summary { lines, callers, covers, due } =
@@ -137,6 +145,7 @@ impl Shares {
             AuditEvent::SignatureRefused { from, .. } => Some((Some(from.clone()), String::new())),
             AuditEvent::Order { from, .. } => Some((Some(from.clone()), "operators".to_owned())),
             AuditEvent::Command { .. }
+            | AuditEvent::Bucket { .. }
             | AuditEvent::Listening
             | AuditEvent::NotListening
             | AuditEvent::Ended { .. }

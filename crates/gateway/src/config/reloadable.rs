@@ -21,6 +21,7 @@ const RELOADABLE: &[&str] = &[
     "audit.keep",
     "broker.joined",
     "broker.reply_subject",
+    "buckets",
     "drain.grace",
     "events.bytes_per_second",
     "events.receive",

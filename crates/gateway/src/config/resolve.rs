@@ -80,6 +80,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     core.hints.monitors = !broker.monitors.is_empty();
     core_keys::read(&root, teams, &mut core);
     regions::read(&root, &mut core);
+    let replace = super::buckets::read(&root.section("buckets"), &mut core);
     let config = Config {
         file: path.into(),
         text: String::new(),
@@ -95,6 +96,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         http,
         drain_grace,
         intake_bytes,
+        replace,
         audit,
         record,
         log,

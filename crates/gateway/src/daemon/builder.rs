@@ -32,8 +32,8 @@ use crate::{
     },
     record::{Begin, Recorder},
     shell::{
-        BrokerOut, ExpectedFile, Inputs, OrderStorage, Regions, Reloadable, Reloads, Shell,
-        ShellError, ShellHandle, State, TaskSlot, TrustUsers, answers, copy_nodes, interest,
+        BrokerOut, Buckets, ExpectedFile, Inputs, OrderStorage, Regions, Reloadable, Reloads,
+        Shell, ShellError, ShellHandle, State, TaskSlot, TrustUsers, answers, copy_nodes, interest,
         verifier_pool,
     },
 };
@@ -107,6 +107,7 @@ impl Builder {
         let (mut shell, handle) = self.shell(environment, restored, reloadable, &metrics);
         shell.watch_link_files(&self.loaded);
         shell.start_verifying();
+        shell.configure_buckets();
         let links = shell.links.clone();
         self.spawn_fallible(SHELL, shell.run());
         let policies = Policies::new(self.config.policy.clone(), handle.clone());
@@ -154,6 +155,8 @@ impl Builder {
         let Environment { seed, broker, monitors, links, enrolment, certificates, state, .. } =
             environment;
         let (handle, queries) = ShellHandle::new();
+        let buckets =
+            Buckets::new(environment.jetstream.map(|it| *it), handle.clone(), self.audit.clone());
         let (transport, handshakes) = self.transport(links);
         let trust_users = TrustUsers {
             configured: self.loaded.credentials.clone(),
@@ -216,6 +219,7 @@ impl Builder {
             interest,
             nodes,
             verifiers,
+            buckets,
             answers,
             audit: self.audit.clone(),
             orders: restored.orders,

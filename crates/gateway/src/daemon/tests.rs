@@ -78,6 +78,7 @@ impl Fabric {
             PeerIdentity { region: region.to_owned(), gateway: Some(gateway.to_owned()) };
         let place = self.network.add_gateway(endpoint(gateway), identity, NEXT_YEAR);
         let environment = Environment {
+            jetstream: None,
             clock: self.clock,
             seed: 7,
             broker: self.bus(region).connect(gateway),
@@ -102,6 +103,7 @@ impl Fabric {
             file: "gateway.toml".into(),
             text: String::new(),
             always_observes: false,
+            replace: Default::default(),
             core: antiphon_core::Config {
                 seeds: seeds.into_iter().map(endpoint).collect(),
                 export: ["mcollective".parse().unwrap()].into(),

@@ -5,6 +5,7 @@
 //! the export list, reasons and kinds by closed lists.
 
 mod alarms;
+mod buckets;
 mod certificates;
 mod page;
 mod regions;
@@ -63,6 +64,7 @@ impl Metrics {
         units(&mut page, report);
         drops(&mut page, report);
         gossip(&mut page, report);
+        buckets::show(&mut page, report);
         certificates::show(&mut page, report);
         alarms::show(&mut page, report);
         resources::show(&mut page, report);

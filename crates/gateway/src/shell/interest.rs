@@ -14,7 +14,11 @@ use antiphon_core::{
     CollectiveInterest, Event, IdentityHash, Interest, InterestAnswer, InterestRead, QuestionId,
 };
 use antiphon_wire::{Agent, Collective, Identity, Subject};
-use tokio::{sync::mpsc, task::JoinSet, time::Instant};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinSet,
+    time::Instant,
+};
 
 use self::events::Confirmations;
 use crate::nodes::{FoundNode, Nodes};
@@ -35,6 +39,7 @@ pub(crate) struct InterestOut {
     monitors: Arc<Monitors>,
     reads: mpsc::Sender<WantedSubscriptions>,
     questions: mpsc::Sender<(QuestionId, String)>,
+    streams: watch::Receiver<Option<BTreeSet<String>>>,
 }
 
 /// The subscriptions that a read has to find.
@@ -55,6 +60,7 @@ pub(crate) struct Reader {
     reads: mpsc::Receiver<WantedSubscriptions>,
     questions: mpsc::Receiver<(QuestionId, String)>,
     facts: mpsc::Sender<Event>,
+    streams: watch::Sender<Option<BTreeSet<String>>>,
 }
 
 /// Creates the shell's handle, the task, and the channel of the results.
@@ -66,14 +72,16 @@ pub(crate) fn interest(
     let (questions, question_orders) = mpsc::channel(QUESTIONS_MAX);
     let (facts, events) = mpsc::channel(QUESTIONS_MAX);
     let monitors = Arc::new(monitors);
+    let (found_streams, streams) = watch::channel(None);
     let reader = Reader {
         monitors: Arc::clone(&monitors),
         nodes,
         reads: read_orders,
         questions: question_orders,
+        streams: found_streams,
         facts,
     };
-    (InterestOut { monitors, reads, questions }, reader, events)
+    (InterestOut { monitors, reads, questions, streams }, reader, events)
 }
 
 impl InterestOut {
@@ -84,6 +92,11 @@ impl InterestOut {
 
     pub(crate) fn monitors(&self) -> Arc<Monitors> {
         Arc::clone(&self.monitors)
+    }
+
+    /// Returns the streams of the region's buckets and governors, as of the last read.
+    pub(crate) fn streams(&self) -> Option<BTreeSet<String>> {
+        self.streams.borrow().clone()
     }
 
     pub(crate) fn read(&self, wanted: WantedSubscriptions) {
@@ -104,7 +117,7 @@ impl InterestOut {
 impl Reader {
     /// Runs until the shell has ended.
     pub(crate) async fn run(self) {
-        let Self { monitors, nodes, mut reads, mut questions, facts } = self;
+        let Self { monitors, nodes, mut reads, mut questions, facts, streams } = self;
         let reading = async {
             let mut confirmations = Confirmations::new(nodes.announcements());
             let Some(mut wanted) = reads.recv().await else { return };
@@ -153,7 +166,24 @@ impl Reader {
                 });
             }
         };
-        tokio::join!(reading, asking);
+        tokio::select! {
+            ((), ()) = futures_util::future::join(reading, asking) => {}
+            () = follow_streams(&monitors, &streams) => {}
+        }
+    }
+}
+
+/// Reads the streams of buckets and governors again and again. Too many count as unknown.
+async fn follow_streams(monitors: &Monitors, streams: &watch::Sender<Option<BTreeSet<String>>>) {
+    const STREAMS_MAX: usize = 1024;
+    loop {
+        let mut found = monitors.streams().await;
+        if let Some(found) = &mut found {
+            found.retain(|name| name.starts_with("KV_") || name.starts_with("GOVERNOR_"));
+        }
+        let pause = Duration::from_secs(if found.is_some() { 20 } else { 2 });
+        streams.send_replace(found.filter(|found| found.len() <= STREAMS_MAX));
+        tokio::time::sleep(pause).await;
     }
 }
 

@@ -63,6 +63,7 @@ impl Shell {
         self.config = Arc::clone(&config);
         self.answers.configure(&config);
         self.start_verifying();
+        self.configure_buckets();
         self.state.policy.file = self.policy_file();
         if let Some(policy) = policy {
             self.on_policy_order(policy);

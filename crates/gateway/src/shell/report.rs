@@ -144,6 +144,8 @@ impl Shell {
             record: self.recorder.as_ref().map(Recorder::facts),
             nodes: self.nodes.counts(),
             regions: self.regions_facts(),
+            buckets: self.buckets.statuses(),
+            streams: self.interest.as_ref().and_then(super::InterestOut::streams),
         }
     }
 

@@ -103,6 +103,11 @@ impl Watch {
         }
     }
 
+    /// Counts a message about a bucket that a gateway of this region hands to its driver.
+    pub(crate) fn about_bucket(&mut self, region: RegionId) {
+        *self.published.entry((region, UnitKind::Event)).or_default() += 1;
+    }
+
     /// Checks a message that a gateway publishes on its broker.
     pub(crate) fn published(
         &mut self,

@@ -59,6 +59,10 @@ pub struct Document<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("$comment" = "since 0.2.0"))]
     region_list: Option<List<'a>>,
+    /// The key-value buckets that it sends and receives. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.2.0"))]
+    buckets: Vec<super::buckets::Bucket<'a>>,
     /// The messages of all collectives and regions.
     messages: Account,
     /// Messages that this gateway dropped.
@@ -258,6 +262,7 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
             checksum: &list.digest,
         }),
         cas: report.cas_in_use().into_iter().map(|used| ca(used, report)).collect(),
+        buckets: super::buckets::of(report).collect(),
         messages: Account::of(core),
         drops: Drops {
             last_minute: drops::recent(report).count,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_admin::{
-    AuditFacts, AuditProblem, AuthorityFacts, CallerFacts, DialFacts, EnrolmentFacts,
+    AuditFacts, AuditProblem, AuthorityFacts, BucketStatus, CallerFacts, DialFacts, EnrolmentFacts,
     EnrolmentTrouble, OwnCertificate, RefusalFacts, Report, Use, VouchedFacts,
 };
 use antiphon_cli::check::{
@@ -637,6 +637,31 @@ fn policy() -> Vec<(&'static str, Break)> {
                 let core = &mut of(evidence, gateway).core;
                 core.orders.push(lifted.clone());
                 core.observed.push(observed());
+            }
+        }),
+        ("STRM-001", |evidence| {
+            let trouble = Some("a halt applies between the two regions".to_owned());
+            let status =
+                BucketStatus { lag: Duration::from_secs(90), trouble, ..Default::default() };
+            first(evidence).daemon.buckets.insert("CONFIG".parse().unwrap(), status);
+        }),
+        ("STRM-002", |evidence| {
+            let status = BucketStatus { local_write: Some("version".into()), ..Default::default() };
+            first(evidence).daemon.buckets.insert("CONFIG".parse().unwrap(), status);
+        }),
+        ("STRM-003", |evidence| {
+            for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+                let streams = ["KV_CHORIA_LEADER_ELECTION", "KV_CONFIG"];
+                report.daemon.streams = Some(streams.map(str::to_owned).into());
+                if report.core.region.as_str() == "us" {
+                    let copy = [("CONFIG".parse().unwrap(), "eu".parse().unwrap())];
+                    report.daemon.settings.buckets.receive = copy.into();
+                }
+            }
+        }),
+        ("STRM-004", |evidence| {
+            for gateway in ["eu-1", "us-2"] {
+                of(evidence, gateway).daemon.streams = Some(["GOVERNOR_backup".to_owned()].into());
             }
         }),
         ("POLI-023", |evidence| {

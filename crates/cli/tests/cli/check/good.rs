@@ -124,7 +124,7 @@ fn daemon(us: &str) -> Value {
             "not_after": span(AT + 90 * DAY), "not_after_date": "2027-02-24T00:00:00Z",
             "fingerprint": "22bb",
         },
-        "refusals": {}, "denied": [],
+        "refusals": {}, "denied": [], "streams": ["KV_CHORIA_LEADER_ELECTION"],
         "broker": {
             "connects": 1, "received": 0, "received_bytes": 0, "published": 0,
             "published_bytes": 0, "intake_bytes": 0, "intake_stops": 0, "connect_failures": 0,

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use antiphon_wire::{EventKind, Identity, NodeChange};
+use antiphon_wire::{Identity, NodeChange};
 
 use crate::{Gateway, NodeChangeView, NodeChangesQuery, NodeChangesView, Now};
 
@@ -27,7 +27,7 @@ pub(crate) struct NodeChanges {
 
 impl NodeChanges {
     /// Keeps a change that happened at this time, since 1970-01-01 UTC.
-    pub(crate) fn note(&mut self, change: NodeChange, kind: EventKind, at: Duration) {
+    pub(crate) fn note(&mut self, change: NodeChange, at: Duration) {
         // No two changes have the same time, so that the next query can start after one of them.
         let at = at.max(self.last + Duration::from_micros(1));
         self.last = at;
@@ -44,8 +44,7 @@ impl NodeChanges {
             };
             displaced.pop_front();
         }
-        let NodeChange { node, text, is_stop } = change;
-        let is_state = kind == EventKind::Machine;
+        let NodeChange { node, text, is_stop, is_state } = change;
         let changes = if is_state { &mut self.states } else { &mut self.programs };
         changes.push_back(NodeChangeView { at, node, text, is_stop, is_state });
     }
@@ -83,12 +82,15 @@ fn includes(name: Option<&Identity>, node: &Identity) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use antiphon_wire::EventKind;
+
     use super::*;
 
     fn note(changes: &mut NodeChanges, number: usize, kind: EventKind, second: u64) {
         let node = format!("n{number}").parse().unwrap();
-        let change = NodeChange { node, text: "changed".to_owned(), is_stop: false };
-        changes.note(change, kind, Duration::from_secs(second));
+        let is_state = kind == EventKind::Machine;
+        let change = NodeChange { node, text: "changed".to_owned(), is_stop: false, is_state };
+        changes.note(change, Duration::from_secs(second));
     }
 
     #[test]

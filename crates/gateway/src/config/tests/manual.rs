@@ -37,7 +37,8 @@ callers = { ca = "ca.pem" }
 
 /// The tables of a configuration whose keys are only read if the table is present.
 const OPTIONAL_TABLES: &str = "[broker.tls]\n[broker.choria]\n[link.tls]\n[admin.tls]\n\
-    [identity.vault]\n[policy.callers]\n[vouch.signer]\n[[vouch.callers]]\n[[regions.signers]]\n";
+    [identity.vault]\n[policy.callers]\n[vouch.signer]\n[[vouch.callers]]\n[[regions.signers]]\n\
+    [[buckets.receive]]\n";
 
 fn below(table: &str, key: &str) -> String {
     if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") }

@@ -82,6 +82,7 @@ impl Listed {
     async fn start(&mut self, gateway: &str) -> Result<(), StartError> {
         let listener = TcpListener::from_std(self.sockets[gateway].try_clone().unwrap()).unwrap();
         let environment = Environment {
+            jetstream: None,
             clock: Clock::system(),
             seed: 7,
             broker: self.fabric.bus(region_of(gateway)).connect(gateway),

@@ -68,6 +68,7 @@ impl Secured {
         config.link.advertise = endpoint.clone();
         config.seeds = self.endpoints.values().take(1).cloned().collect();
         let environment = Environment {
+            jetstream: None,
             clock: self.fabric.clock,
             seed: 7,
             broker: self.fabric.bus(region_of(gateway)).connect(gateway),

@@ -1,0 +1,102 @@
+//! Checks of Choria Streams: copies of key-value buckets, and what stays in its region.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use antiphon_admin::Fault;
+
+use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, neighbours::differences};
+use crate::output::human;
+
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        code: "STRM-001",
+        title: "Copies of buckets are up to date",
+        meaning: "A gateway cannot update the copy of a key-value bucket, or cannot read a bucket \
+                  that it sends. Nodes keep reading the values that their region has.",
+        next: Advice::hint("look up the reason in docs/buckets.md"),
+        test: Test::Running(current),
+    },
+    Check {
+        code: "STRM-002",
+        title: "Copies of buckets equal their home",
+        meaning: "Some keys of a copy differ from the home bucket, a client has written to a copy \
+                  in the last hour, or the gateways of one region have different [buckets].",
+        next: Advice::hint("look up the reason in docs/buckets.md"),
+        test: Test::Running(equal),
+    },
+    Check {
+        code: "STRM-003",
+        title: "A bucket in several regions is copied",
+        meaning: "Several regions have a key-value bucket of the same name, and none is a copy of \
+                  the other. A value that is put in one region does not reach the nodes of the others.",
+        next: Advice::hint("choose a home region and set [buckets], or rename the buckets"),
+        test: Test::Running(buckets),
+    },
+    Check {
+        code: "STRM-004",
+        title: "No governor is in several regions",
+        meaning: "Several regions have a governor of the same name. Each has its own slots, so more \
+                  nodes may run at once than one of them allows.",
+        next: Advice::hint(
+            "divide the slots between the regions, and give each governor its own name",
+        ),
+        test: Test::Running(governors),
+    },
+];
+
+fn current(evidence: &Evidence) -> Outcome {
+    let findings = evidence.findings(|fault| matches!(fault, Fault::BucketStalled(..)));
+    Outcome::of(findings, "no gateway reports a delay")
+}
+
+fn equal(evidence: &Evidence) -> Outcome {
+    let keys = evidence.findings(|fault| {
+        matches!(fault, Fault::BucketDiffers(..) | Fault::BucketWrittenLocally(..))
+    });
+    let settings = differences(evidence, "[buckets]", |settings| {
+        let sent = settings.buckets.send.iter().map(ToString::to_string);
+        let received =
+            settings.buckets.receive.iter().map(|(name, from)| format!("{name} from {from}"));
+        Some(coverage::names(sent.chain(received)).unwrap_or_else(|| "none".to_owned()))
+    });
+    Outcome::of(keys.chain(settings), "no gateway reports a difference")
+}
+
+fn buckets(evidence: &Evidence) -> Outcome {
+    in_several_regions(evidence, "KV_", "bucket", "each with its own values")
+}
+
+fn governors(evidence: &Evidence) -> Outcome {
+    in_several_regions(evidence, "GOVERNOR_", "governor", "each with its own slots")
+}
+
+/// Finds the streams with this prefix that several regions have. Copies do not count, nor does the
+/// bucket for elections that each of Choria's brokers creates.
+fn in_several_regions(evidence: &Evidence, prefix: &str, noun: &str, effect: &str) -> Outcome {
+    let (mut regions_of, mut unread) = (BTreeMap::<&str, BTreeSet<_>>::new(), Vec::new());
+    for (region, reports) in evidence.by_region() {
+        let daemons = || reports.iter().map(|report| &report.daemon);
+        if daemons().all(|daemon| daemon.streams.is_none()) {
+            unread.push(region);
+        }
+        let is_copy =
+            |name: &str| daemons().any(|it| it.settings.buckets.receive.contains_key(name));
+        let streams = daemons().flat_map(|daemon| daemon.streams.iter().flatten());
+        let streams = streams.filter(|stream| {
+            *stream != "KV_CHORIA_LEADER_ELECTION"
+                && !stream.strip_prefix("KV_").is_some_and(is_copy)
+        });
+        for name in streams.filter_map(|stream| stream.strip_prefix(prefix)) {
+            regions_of.entry(name).or_default().insert(region);
+        }
+    }
+    let shared = regions_of.iter().filter(|(_, regions)| regions.len() > 1);
+    let findings = shared.map(|(name, regions)| {
+        let regions = coverage::regions(regions).unwrap_or_default();
+        Finding::warning(format!("{noun} {name} exists in {regions}, {effect}"))
+    });
+    let why = "where no gateway has read the streams from [broker] monitors";
+    Outcome::of(findings, human::count(regions_of.len() as u64, noun)).lacking(
+        coverage::regions(unread).map(|regions| format!("not checked in {regions}, {why}")),
+    )
+}
