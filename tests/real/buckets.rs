@@ -81,7 +81,7 @@ async fn messages(streams: &jetstream::Context) -> Option<Vec<(String, Option<By
         let header = |name| Some(message.headers.as_ref()?.get(name)?.to_string());
         let value = header("KV-Operation").is_none().then(|| message.payload.clone());
         let revision =
-            header("Antiphon-Copy").map(|it| it.rsplit(' ').next().unwrap().parse().unwrap());
+            header("Antiphon-Copy").map(|it| it.split(' ').nth(2).unwrap().parse().unwrap());
         (message.subject.to_string(), value, revision.unwrap_or_default())
     });
     timeout(Duration::from_secs(20), all.try_collect()).await.ok()?.ok()

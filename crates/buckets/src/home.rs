@@ -22,8 +22,6 @@ pub struct Home {
     index: Result<Index, Trouble>,
     /// When the bucket was last readable.
     readable: Duration,
-    /// The number of messages with invalid keys since the bucket was opened.
-    invalid: u64,
     /// The gateways that have pulled recently, by their verified region.
     replicas: BTreeMap<RegionId, BTreeMap<GatewayId, Subscriber>>,
     reading: Option<Reading>,
@@ -54,7 +52,7 @@ impl Home {
     #[expect(clippy::new_without_default, reason = "a machine is not a default value")]
     pub fn new() -> Self {
         let (index, replicas) = (Err(Trouble::Loading), BTreeMap::new());
-        Self { index, readable: Duration::ZERO, invalid: 0, replicas, reading: None }
+        Self { index, readable: Duration::ZERO, replicas, reading: None }
     }
 
     fn loaded(&self) -> Result<&Index, Trouble> {
@@ -152,12 +150,12 @@ impl Machine for Home {
         }
         let mut output = None;
         match (input, &mut self.index) {
-            (Input::Opened(opened), _) => (self.index, self.invalid) = (Ok(Index::new(opened)), 0),
+            (Input::Opened(opened), _) => self.index = Ok(Index::new(opened)),
             (Input::Closed(trouble), _) => self.index = Err(trouble),
             (Input::Loaded, Ok(index)) => index.on_loaded(),
             (Input::Stored(stored), Ok(index)) => {
-                let version = Version { created: index.opened.created, revision: stored.sequence };
-                self.invalid += u64::from(!is_key(&stored.key));
+                let created = index.opened.created;
+                let version = Version { created, revision: stored.sequence, time: stored.time };
                 index.on_stored(Stored { version: Some(version), ..stored });
             }
             (Input::Counted(count), Ok(index)) => {
@@ -189,6 +187,7 @@ impl Machine for Home {
 
     fn status(&self, now: Duration) -> Status {
         let index = self.loaded();
+        let differing = index.as_ref().map_or(0, |index| index.invalid.len() as u64);
         let invalid = "a key has invalid characters, or more than 255";
         Status {
             state: State::Home,
@@ -196,8 +195,8 @@ impl Machine for Home {
             revision: index.as_ref().map_or(0, |index| index.sequence),
             lag: if index.is_ok() { Duration::ZERO } else { now.saturating_sub(self.readable) },
             trouble: index.err().map(|trouble| trouble.to_string()),
-            differing: self.invalid,
-            difference: (self.invalid > 0).then(|| invalid.to_owned()),
+            differing,
+            difference: (differing > 0).then(|| invalid.to_owned()),
             ..Status::default()
         }
     }
@@ -217,7 +216,7 @@ fn list_differing(index: &Index, theirs: &[u64], page: &mut Page) {
     let mut parts: BTreeMap<u8, Vec<_>> = differing.map(|(part, _)| (part, Vec::new())).collect();
     for (key, slot) in index.keys.iter().filter(|(_, slot)| slot.has_value) {
         if let Some(keys) = parts.get_mut(&part(key)) {
-            keys.push((key, slot.sequence));
+            keys.push((key, slot.hash(key)));
         }
     }
     let mut bytes = 0;
@@ -227,9 +226,9 @@ fn list_differing(index: &Index, theirs: &[u64], page: &mut Page) {
         }
         page.parts.push(part);
         // No part has so many keys by chance. The limit keeps the message within its size.
-        for (key, revision) in keys.into_iter().take(2 * PAGE_KEYS_MAX) {
+        for (key, hash) in keys.into_iter().take(2 * PAGE_KEYS_MAX) {
             bytes += key.len() + 16;
-            page.listed.insert(key.clone(), revision);
+            page.listed.insert(key.clone(), hash);
         }
     }
 }

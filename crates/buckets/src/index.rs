@@ -1,6 +1,6 @@
 //! The keys of a bucket with their revisions, and digests of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Count, KEYS_MAX, Opened, Stored, Version};
 
@@ -21,6 +21,8 @@ pub(crate) struct Index {
     pub(crate) digests: Digests,
     /// The number of keys with a value.
     pub(crate) values: u64,
+    /// The hashes of the keys that are not copied, because they are invalid.
+    pub(crate) invalid: BTreeSet<u64>,
     /// `sequence` at the last count, and the bucket's last sequence number then.
     counted: Option<(u64, u64)>,
 }
@@ -56,9 +58,13 @@ impl Index {
     }
 
     pub(crate) fn insert(&mut self, stored: Stored) -> bool {
-        let Stored { key, sequence, has_value, version } = stored;
+        let Stored { key, sequence, has_value, version, .. } = stored;
         let is_known = self.keys.get(&key).is_some_and(|slot| slot.sequence >= sequence);
-        if is_known || !is_key(&key) || self.keys.len() > KEYS_MAX {
+        if is_known || self.keys.len() + self.invalid.len() > KEYS_MAX {
+            return false;
+        }
+        if !is_key(&key) {
+            self.invalid.insert(hash(&key, Version::default()));
             return false;
         }
         self.remove(&key);
@@ -92,7 +98,7 @@ impl Index {
         let is_stalled = before.is_some_and(|(sequence, last)| {
             sequence == self.sequence && (sequence < last || !self.is_loaded)
         });
-        let keys = self.keys.len();
+        let keys = self.keys.len() + self.invalid.len();
         is_stalled || keys as u64 > count.keys || keys > KEYS_MAX || count.last < self.sequence
     }
 
@@ -103,7 +109,7 @@ impl Index {
 }
 
 impl Slot {
-    fn hash(&self, key: &str) -> u64 {
+    pub(crate) fn hash(&self, key: &str) -> u64 {
         if self.has_value { hash(key, self.version.unwrap_or_default()) } else { 0 }
     }
 }
@@ -146,7 +152,7 @@ pub(crate) fn hash(key: &str, version: Version) -> u64 {
     let key = key.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
     });
-    [version.created, version.revision].into_iter().fold(key, |hash, number| {
+    [version.created, version.revision, version.time].into_iter().fold(key, |hash, number| {
         let hash = hash ^ number;
         let hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -66,8 +66,8 @@ pub(crate) struct Page {
     /// Some of the parts that differ.
     #[prost(bytes = "vec", tag = "6")]
     pub(crate) parts: Vec<u8>,
-    /// The keys with values in these parts, with their revisions.
-    #[prost(btree_map = "string, uint64", tag = "7")]
+    /// The keys with values in these parts, with their hashes.
+    #[prost(btree_map = "string, fixed64", tag = "7")]
     pub(crate) listed: std::collections::BTreeMap<String, u64>,
 }
 
@@ -94,6 +94,9 @@ pub struct Entry {
     pub kind: i32,
     #[prost(bytes = "bytes", tag = "4")]
     pub value: Bytes,
+    /// See [`crate::Version::time`].
+    #[prost(uint64, tag = "5")]
+    pub time: u64,
 }
 
 /// The kind of an entry. A kind of a later release is read as the first one.
@@ -109,21 +112,22 @@ pub enum Kind {
 }
 
 impl Entry {
-    /// Returns the entry of a key whose last message has this revision, and this value or none.
+    /// Returns the entry of a key whose last message has this revision and time, and this value.
     #[must_use]
-    pub fn found(key: String, revision: u64, value: Option<Bytes>) -> Self {
+    pub fn found(key: String, revision: u64, time: u64, value: Option<Bytes>) -> Self {
         let (kind, value) = match value {
             Some(value) if value.len() <= VALUE_BYTES_MAX => (Kind::Value, value),
             Some(_) => (Kind::Withheld, Bytes::new()),
             None => (Kind::Deleted, Bytes::new()),
         };
-        Self { key, revision, kind: kind.into(), value }
+        Self { key, revision, kind: kind.into(), value, time }
     }
 
-    /// Returns the entry of a key without a message.
+    /// Returns the entry of a key without a message. It may have expired at its own revision, so it
+    /// counts as later than that value.
     #[must_use]
     pub fn missing(key: String) -> Self {
-        Self { key, kind: Kind::Missing.into(), ..Self::default() }
+        Self { key, kind: Kind::Missing.into(), time: u64::MAX, ..Self::default() }
     }
 
     /// Returns its size in an answer, in bytes.

@@ -89,6 +89,8 @@ pub struct Count {
 pub struct Stored {
     pub key: String,
     pub sequence: u64,
+    /// When it was stored, in nanoseconds since 1970-01-01 UTC.
+    pub time: u64,
     /// False for the marker of a deleted key.
     pub has_value: bool,
     /// The version that a gateway has written with it.
@@ -101,6 +103,8 @@ pub struct Version {
     /// The creation time of the home bucket, in nanoseconds since 1970-01-01 UTC.
     pub created: u64,
     pub revision: u64,
+    /// When the value was stored. A broker that has lost messages gives their revisions to others.
+    pub time: u64,
 }
 
 /// A message for a copy.

@@ -151,11 +151,11 @@ impl Replica {
             self.adopted = Some(contents.index.opened.created);
         }
         if self.adopted.is_none() {
-            contents.position = Version { created: head.created, revision: head.revision };
+            contents.position = contents::version(&head, head.revision);
             self.fail(Trouble::Occupied(head.created));
             return None;
         }
-        let position = Version { created: head.created, revision: page.through };
+        let position = contents::version(&head, page.through);
         let writes = contents.plan(page, contents::Answer { head, seen, may_replace });
         if writes.is_empty() {
             (contents.position, self.failure) = (position, None);

@@ -26,8 +26,8 @@ fn gateway(region: &str) -> Creator {
 }
 
 fn stored(sequence: u64, revision: Option<u64>) -> Input {
-    let version = revision.map(|revision| Version { created: CREATED, revision });
-    Input::Stored(Stored { key: "k".to_owned(), sequence, has_value: true, version })
+    let version = revision.map(|revision| Version { created: CREATED, revision, time: 9 });
+    Input::Stored(Stored { key: "k".to_owned(), sequence, time: 9, has_value: true, version })
 }
 
 fn sent(outputs: Vec<Output>) -> Option<Bytes> {
@@ -56,7 +56,7 @@ impl Pair {
         let pull = Input::Message { from: gateway("us"), payload: self.pull.clone() };
         let mut outputs = self.home.handle(pull, self.now);
         if let [Output::Read(_)] = outputs.as_slice() {
-            let entry = Entry::found("k".to_owned(), 5, Some("v".into()));
+            let entry = Entry::found("k".to_owned(), 5, 9, Some("v".into()));
             outputs = self.home.handle(Input::Read(Ok(vec![entry])), self.now);
         }
         sent(outputs).unwrap()
@@ -89,6 +89,16 @@ fn a_late_answer_overwrites_only_what_is_known_to_be_older() {
         assert_eq!(written.len(), writes, "{meanwhile:?}");
         assert!(written.iter().all(|write| write.expected == 2));
     }
+}
+
+#[test]
+fn a_revision_that_the_home_has_used_again_is_written() {
+    let mut pair = Pair::new();
+    let version = Some(Version { created: CREATED, revision: 5, time: 8 });
+    let lost = Stored { key: "k".to_owned(), sequence: 1, time: 0, has_value: true, version };
+    pair.replica.handle(Input::Stored(lost), pair.now);
+    let page = pair.page();
+    assert_eq!(pair.writes(page).len(), 1);
 }
 
 #[test]
@@ -127,7 +137,7 @@ fn messages_keep_their_form() {
     let hex = |bytes: &Bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     assert_eq!(
         [hex(&pair.pull), hex(&pair.page())],
-        ["0a020801", "121f0801120d08071005195703f4a4a33c842c220a0a016b100518012201762805"]
+        ["0a020801", "12210801120d0807100519e3a2bc0ad481a57b220c0a016b1005180122017628092805"]
     );
 }
 

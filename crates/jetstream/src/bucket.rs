@@ -21,7 +21,7 @@ use futures_util::{StreamExt as _, stream};
 
 use crate::connection::{Connection, Session};
 
-/// The header of a copied value: the format, the home bucket's creation time, and the revision.
+/// The header of a copied value: the format, and the fields of its [`Version`].
 const VERSION: &str = "Antiphon-Copy";
 const FORMAT: &str = "1";
 const OPERATION: &str = "KV-Operation";
@@ -29,6 +29,8 @@ const OPERATION: &str = "KV-Operation";
 const MARK: &str = "A copy that Antiphon updates. Write to the bucket of its home region";
 /// The number of values that are read at the same time.
 const READS_AT_ONCE: usize = 16;
+/// The same for writes. async-nats allows 5,000 for all buckets together.
+const WRITES_AT_ONCE: usize = 64;
 const LOST: &str = "the connection to the broker was lost";
 
 pub(crate) struct Bucket {
@@ -69,6 +71,7 @@ impl Bucket {
         Input::Stored(Stored {
             key: subject.strip_prefix(&self.prefix).unwrap_or_default().to_owned(),
             sequence: info.stream_sequence,
+            time: nanoseconds(info.published),
             has_value: headers.is_none_or(has_value),
             version: headers.and_then(version),
         })
@@ -98,7 +101,7 @@ impl Bucket {
         };
         let Info { config, created, state, .. } = open.stream.cached_info();
         Input::Opened(Opened {
-            created: u64::try_from(created.unix_timestamp_nanos()).unwrap_or_default(),
+            created: nanoseconds(*created),
             last: state.last_sequence,
             is_marked: config.description.as_deref() == Some(MARK),
             expires: !config.max_age.is_zero(),
@@ -164,7 +167,7 @@ impl Bucket {
             match stream.get_last_raw_message_by_subject(&format!("{prefix}{key}")).await {
                 Ok(last) => {
                     let value = has_value(&last.headers).then_some(last.payload);
-                    Ok(Entry::found(key, last.sequence, value))
+                    Ok(Entry::found(key, last.sequence, nanoseconds(last.time), value))
                 }
                 Err(error) if error.kind() == LastRawMessageErrorKind::NoMessageFound => {
                     Ok(Entry::missing(key))
@@ -189,21 +192,25 @@ impl Bucket {
         let Some(session) = self.open.as_ref().map(|open| Arc::clone(&open.session)) else {
             return vec![Err(WriteError::Failed(LOST.to_owned())); writes.len()];
         };
-        let (mut acknowledgements, name) = (Vec::new(), self.name.as_str());
-        for Write { key, value, version: Version { created, revision }, expected } in writes {
-            let mut headers = HeaderMap::new();
-            headers.insert(VERSION, format!("{FORMAT} {created} {revision}"));
+        let (session, prefix, name) = (&session, &self.prefix, self.name.as_str());
+        let write = |Write { key, value, version, expected }| async move {
+            let (mut headers, Version { created, revision, time }) = (HeaderMap::new(), version);
+            headers.insert(VERSION, format!("{FORMAT} {created} {revision} {time}"));
             headers.insert(header::NATS_EXPECTED_LAST_SUBJECT_SEQUENCE, expected.to_string());
             if value.is_none() {
                 headers.insert(OPERATION, "PURGE");
                 headers.insert("Nats-Rollup", "sub");
             }
-            let (subject, value) = (format!("{}{key}", self.prefix), value.unwrap_or_default());
-            let sent = session.jetstream.publish_with_headers(subject, headers, value).await;
-            acknowledgements.push(async { Ok(sent?.await?.sequence) });
-        }
-        let results = futures_util::future::join_all(acknowledgements).await.into_iter();
-        results.map(|it| it.map_err(|error| write_error(&error, &session, name))).collect()
+            let (subject, value) = (format!("{prefix}{key}"), value.unwrap_or_default());
+            Ok(session
+                .jetstream
+                .publish_with_headers(subject, headers, value)
+                .await?
+                .await?
+                .sequence)
+        };
+        let results = stream::iter(writes).map(write).buffered(WRITES_AT_ONCE);
+        results.map(|it| it.map_err(|error| write_error(&error, session, name))).collect().await
     }
 }
 
@@ -222,13 +229,20 @@ fn write_error(error: &PublishError, session: &Session, bucket: &str) -> WriteEr
         [ErrorCode::STREAM_WRONG_LAST_SEQUENCE, ErrorCode::STREAM_WRONG_LAST_SEQUENCE_CONSTANT];
     match answer {
         Some(answer) if conflicts.contains(&answer.error_code()) => WriteError::Conflict,
-        Some(answer) if answer.code() == 400 => WriteError::Refused(answer.to_string()),
+        // A full bucket answers with 503. Later removals may make room.
+        Some(answer) if answer.code() == 400 || answer.to_string().contains("maximum") => {
+            WriteError::Refused(answer.to_string())
+        }
         None if error.kind() == PublishErrorKind::MaxPayloadExceeded => {
             WriteError::Refused(error.to_string())
         }
         Some(answer) => WriteError::Failed(answer.to_string()),
         None => WriteError::Failed(session.explain(error, bucket)),
     }
+}
+
+fn nanoseconds(time: async_nats::datetime::DateTime) -> u64 {
+    u64::try_from(time.unix_timestamp_nanos()).unwrap_or_default()
 }
 
 /// Returns false for the marker of a deleted, purged or expired key.
@@ -240,7 +254,7 @@ fn has_value(headers: &HeaderMap) -> bool {
 
 fn version(headers: &HeaderMap) -> Option<Version> {
     let mut words = headers.get(VERSION)?.as_str().split(' ');
-    let (format, created, revision) = (words.next()?, words.next()?, words.next()?);
-    let version = Version { created: created.parse().ok()?, revision: revision.parse().ok()? };
-    (format == FORMAT).then_some(version)
+    words.next().filter(|format| *format == FORMAT)?;
+    let mut number = || words.next()?.parse().ok();
+    Some(Version { created: number()?, revision: number()?, time: number()? })
 }

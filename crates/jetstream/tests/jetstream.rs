@@ -146,6 +146,8 @@ async fn values_and_removals_arrive_once_also_after_restarts() {
     let (mut home, mut copy) = regions().await;
     let keys = [("a", "1"), ("deleted", "1"), ("purged", "1"), ("no.trace", "1")];
     let store = home.create(kv::Config { history: 5, ..Default::default() }, &keys).await;
+    // This key is not copied, and must not hide the purge of another.
+    home.jetstream.publish("$KV.CONFIG.in:valid", "1".into()).await.unwrap().await.unwrap();
     let mut copying = Copying::start(&home, &copy, None);
     copy.has(&keys).await;
     store.put("a", "1".into()).await.unwrap();

@@ -67,7 +67,7 @@ impl Contents {
         self.index.on_loaded();
         // Earlier changes may be missing. The digests then differ.
         let versions = self.index.keys.values().filter_map(|slot| slot.version);
-        self.position = versions.max().unwrap_or_default();
+        self.position = Version { time: 0, ..versions.max().unwrap_or_default() };
     }
 
     /// Returns true if a gateway has created the bucket or has written to it, or if it is empty.
@@ -93,7 +93,7 @@ impl Contents {
 
     pub(super) fn on_written(&mut self, write: Write, sequence: u64) {
         let (has_value, version) = (write.value.is_some(), Some(write.version));
-        self.index.insert(Stored { key: write.key, sequence, has_value, version });
+        self.index.insert(Stored { key: write.key, sequence, time: 0, has_value, version });
     }
 
     pub(super) fn on_refused(&mut self, write: &Write, reason: String) {
@@ -129,13 +129,13 @@ impl Contents {
 
     /// Returns the writes that follow from a page, and notes the keys to ask for.
     pub(super) fn plan(&mut self, page: Page, answer: Answer) -> Vec<Write> {
-        let latest = version(&answer.head, answer.head.revision);
+        let latest = Version { time: u64::MAX, ..version(&answer.head, answer.head.revision) };
         if latest.created != self.position.created {
             self.forget_differences(|_| true);
         }
         self.forget_differences(|reason| matches!(reason, Reason::Ahead(own) if *own <= latest));
         if !page.parts.is_empty() {
-            self.compare(&page, &answer.head);
+            self.compare(&page);
         }
         let entries = page.entries.into_iter().take(2 * PAGE_KEYS_MAX);
         let entries = entries.filter(|entry| is_key(&entry.key));
@@ -144,11 +144,11 @@ impl Contents {
 
     /// Notes the keys that differ from the home's list. A list never removes a key by itself,
     /// because the home's watch may be behind its bucket.
-    fn compare(&mut self, page: &Page, head: &Head) {
+    fn compare(&mut self, page: &Page) {
         let is_listed = |key: &&String| page.parts.contains(&part(key)) && is_key(key);
         let keys = self.index.keys.keys().chain(self.differing.keys()).chain(page.listed.keys());
         for key in keys.filter(is_listed) {
-            let at_home = page.listed.get(key).map_or(0, |at| hash(key, version(head, *at)));
+            let at_home = page.listed.get(key).copied().unwrap_or_default();
             let delta = self.differing.get(key).map_or(0, |difference| difference.delta);
             if self.index.hash_of(key) ^ delta != at_home && self.suspects.len() < KEYS_MAX {
                 self.suspects.insert(key.clone());
@@ -158,7 +158,8 @@ impl Contents {
 
     /// Returns the write that makes a key equal to the one at home, if it is needed and allowed.
     fn decide(&mut self, entry: Entry, answer: Answer) -> Option<Write> {
-        let (kind, version) = (entry.kind(), version(&answer.head, entry.revision));
+        let version = Version { time: entry.time, ..version(&answer.head, entry.revision) };
+        let kind = entry.kind();
         let Entry { key, value, .. } = entry;
         self.suspects.remove(&key);
         self.forget_difference(&key);
@@ -180,8 +181,7 @@ impl Contents {
             Some(Some(own)) if kind == Kind::Missing && own.created < version.created => {
                 Some(Reason::LeftOver)
             }
-            // A key that has expired is missing at its own revision.
-            Some(Some(own)) if own < version || (own == version && !has_value) => None,
+            Some(Some(own)) if own < version => None,
             Some(_) if !is_settled => return None,
             Some(Some(own)) if !has_value => Some(Reason::Ahead(own)),
             Some(_) => Some(Reason::Newer),
@@ -236,6 +236,6 @@ impl Contents {
     }
 }
 
-fn version(head: &Head, revision: u64) -> Version {
-    Version { created: head.created, revision }
+pub(super) fn version(head: &Head, revision: u64) -> Version {
+    Version { created: head.created, revision, time: 0 }
 }

@@ -17,8 +17,8 @@ use crate::audit::AuditLog;
 /// senders repeat them. A home gets one at a time from each copy.
 const PULLS_MAX: usize = 2048;
 const PAGES_MAX: usize = 16;
-/// Size above which a message is taken only while few wait, in bytes.
-const SMALL_BYTES_MAX: usize = 4096;
+/// A message is dropped if as many of its size as are waiting would exceed this, in bytes.
+const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// The running tasks, and what a new one needs.
 pub(crate) struct Buckets {
@@ -55,7 +55,7 @@ impl Buckets {
         let BucketMessage { bucket, payload, .. } = message;
         let Some(Task { messages, .. }) = self.tasks.get(&bucket) else { return };
         let waiting = messages.max_capacity() - messages.capacity();
-        let has_room = payload.len() <= SMALL_BYTES_MAX || waiting < PAGES_MAX;
+        let has_room = payload.len() * waiting <= WAITING_BYTES_MAX;
         if !has_room || messages.try_send((from, payload)).is_err() {
             tracing::debug!(%bucket, "dropped a message about a bucket: too many wait");
         }

@@ -197,7 +197,7 @@ impl Copying {
             Output::Read(_) if !self.has_broker => Input::Read(Err("down".into())),
             Output::Read(keys) => {
                 let entry = |key: String| match bucket.messages.get(&key) {
-                    Some((revision, value, _)) => Entry::found(key, *revision, value.clone()),
+                    Some((revision, value, _)) => Entry::found(key, *revision, 0, value.clone()),
                     None => Entry::missing(key),
                 };
                 Input::Read(Ok(keys.into_iter().take(500).map(entry).collect()))
@@ -234,6 +234,7 @@ impl Copying {
             self.inputs.push_back(Input::Stored(Stored {
                 key,
                 sequence,
+                time: 0,
                 has_value,
                 version: *version,
             }));
