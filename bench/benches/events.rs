@@ -198,6 +198,7 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
         grouped_replies: true,
         carriers: Default::default(),
         presence: None,
+        hub: false,
         adjacencies: [("eu-1".parse().unwrap(), 1)].into(),
         native: [].into(),
     };

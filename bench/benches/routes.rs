@@ -98,6 +98,7 @@ impl Fabric {
             grouped_replies: true,
             carriers: Default::default(),
             presence: None,
+            hub: false,
             adjacencies: linked.iter().map(|(to, cost)| (name(*to), *cost)).collect(),
             native: BTreeSet::new(),
         };

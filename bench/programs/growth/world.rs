@@ -257,6 +257,7 @@ fn topology(region: usize, regions: usize, cost: u32) -> AdvertContent {
         grouped_replies: true,
         carriers: Default::default(),
         presence: None,
+        hub: false,
         adjacencies: others.map(adjacency).collect(),
         native: [].into(),
     };

@@ -91,7 +91,7 @@ pub use model::snapshot::{
     LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView, QueueView, RegionView,
     Snapshot, TallyView,
 };
-pub use model::spokes::{SPOKE_PATTERNS_MAX, Spokes};
+pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, Spokes};
 pub use model::tally::{Tally, TallyKey, UnitKind};
 
 /// The NATS header that marks messages which come out of the fabric. Its value is

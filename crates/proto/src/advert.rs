@@ -13,7 +13,7 @@ use antiphon_core::{
 };
 
 use crate::{
-    ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem,
+    ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem, SPOKE_LINKS_MAX,
     field::{list, micros, name, state},
     hello::{endpoint, version},
     v1,
@@ -35,6 +35,9 @@ impl From<&AdvertDraft> for v1::Advert {
                 AdvertContent::Hints(hints) => v1::advert::Content::Hints((&**hints).into()),
                 AdvertContent::HintsPart(part) => v1::advert::Content::HintsPart((&**part).into()),
                 AdvertContent::Orders(orders) => v1::advert::Content::Orders(orders.into()),
+                AdvertContent::SpokeLinks(links) => {
+                    v1::advert::Content::SpokeLinks(v1::SpokeLinks { adjacencies: entries(links) })
+                }
             }),
         }
     }
@@ -67,6 +70,10 @@ impl TryFrom<v1::Advert> for AdvertDraft {
                 v1::advert::Content::Orders(orders) => AdvertContent::Orders(
                     orders.try_into().map_err(|error: FieldError| error.within("orders"))?,
                 ),
+                v1::advert::Content::SpokeLinks(links) => AdvertContent::SpokeLinks(Arc::new(
+                    adjacencies(links.adjacencies, SPOKE_LINKS_MAX)
+                        .map_err(|error| error.within("spoke_links"))?,
+                )),
             },
         })
     }
@@ -74,16 +81,13 @@ impl TryFrom<v1::Advert> for AdvertDraft {
 
 impl From<&Topology> for v1::Topology {
     fn from(topology: &Topology) -> Self {
-        let adjacency = |(gateway, cost): (&GatewayId, &u32)| v1::Adjacency {
-            gateway: gateway.to_string(),
-            cost: *cost,
-        };
         Self {
             state: v1::GatewayState::from(topology.state).into(),
             broker: topology.broker,
             transit: topology.transit,
             transit_ruled: topology.transit_ruled,
-            adjacencies: topology.adjacencies.iter().map(adjacency).collect(),
+            adjacencies: entries(&topology.adjacencies),
+            hub: topology.hub,
             silent: topology.silent.iter().map(ToString::to_string).collect(),
             native: topology.native.iter().map(ToString::to_string).collect(),
             origin_key: topology.origin_key.map(|key| key.0.to_vec().into()).unwrap_or_default(),
@@ -149,7 +153,8 @@ impl TryFrom<v1::Topology> for Topology {
             broker: topology.broker,
             transit: topology.transit,
             transit_ruled: topology.transit_ruled,
-            adjacencies: adjacencies(topology.adjacencies)?,
+            adjacencies: adjacencies(topology.adjacencies, ADJACENCIES_MAX)?,
+            hub: topology.hub,
             silent: set("silent", &topology.silent, ADJACENCIES_MAX)?,
             native: set("native", &topology.native, ADJACENCIES_MAX)?,
             grouped_replies: topology.grouped_replies,
@@ -192,9 +197,17 @@ impl TryFrom<v1::Offer> for Offer {
     }
 }
 
-fn adjacencies(entries: Vec<v1::Adjacency>) -> Result<BTreeMap<GatewayId, u32>, FieldError> {
+fn entries(adjacencies: &BTreeMap<GatewayId, u32>) -> Vec<v1::Adjacency> {
+    let all = adjacencies.iter();
+    all.map(|(gateway, cost)| v1::Adjacency { gateway: gateway.to_string(), cost: *cost }).collect()
+}
+
+fn adjacencies(
+    entries: Vec<v1::Adjacency>,
+    max: usize,
+) -> Result<BTreeMap<GatewayId, u32>, FieldError> {
     let mut adjacencies = BTreeMap::new();
-    for v1::Adjacency { gateway, cost } in list("adjacencies", entries, ADJACENCIES_MAX)? {
+    for v1::Adjacency { gateway, cost } in list("adjacencies", entries, max)? {
         if adjacencies.insert(name("adjacencies.gateway", &gateway)?, cost).is_some() {
             return Err(FieldError::new("adjacencies", Problem::Twice { key: gateway }));
         }

@@ -73,6 +73,8 @@ pub fn encode_control(message: &Control) -> v1::ControlMessage {
         Control::LastFrame { epoch, next } => {
             Body::LastFrame(v1::LastFrame { epoch: epoch.0, next: *next })
         }
+        Control::Spokes(notice) => Body::Spokes(notice.into()),
+        Control::Unheard(unheard) => Body::Unheard(*unheard),
         Control::Goodbye => Body::Goodbye(v1::Goodbye {}),
         Control::Undrain => Body::Undrain(v1::Undrain {}),
         Control::Registered(nodes) => {
@@ -130,6 +132,8 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
             Body::LastFrame(v1::LastFrame { epoch, next }) => {
                 Self::Message(Control::LastFrame { epoch: Epoch(epoch), next })
             }
+            Body::Spokes(notice) => Self::Message(Control::Spokes(notice.try_into()?)),
+            Body::Unheard(unheard) => Self::Message(Control::Unheard(unheard)),
             Body::Goodbye(v1::Goodbye {}) => Self::Message(Control::Goodbye),
             Body::Undrain(v1::Undrain {}) => Self::Message(Control::Undrain),
             Body::Registered(registered) => {
@@ -223,10 +227,15 @@ fn digest_entry(key: &AdvertKey, stamp: Stamp) -> v1::DigestEntry {
         AdvertKind::Hints => v1::AdvertKind::Hints,
         AdvertKind::HintsPart(_) => v1::AdvertKind::HintsPart,
         AdvertKind::Orders => v1::AdvertKind::Orders,
+        AdvertKind::SpokeLinks => v1::AdvertKind::SpokeLinks,
     };
     let part = match key.kind {
         AdvertKind::HintsPart(part) => part.into(),
-        AdvertKind::Topology | AdvertKind::Offer | AdvertKind::Hints | AdvertKind::Orders => 0,
+        AdvertKind::Topology
+        | AdvertKind::Offer
+        | AdvertKind::Hints
+        | AdvertKind::Orders
+        | AdvertKind::SpokeLinks => 0,
     };
     v1::DigestEntry {
         gateway: key.gateway.to_string(),
@@ -247,6 +256,7 @@ fn digest_entries(digest: v1::Digest) -> Result<Vec<(AdvertKey, Stamp)>, FieldEr
             v1::AdvertKind::Offer => AdvertKind::Offer,
             v1::AdvertKind::Hints => AdvertKind::Hints,
             v1::AdvertKind::Orders => AdvertKind::Orders,
+            v1::AdvertKind::SpokeLinks => AdvertKind::SpokeLinks,
             v1::AdvertKind::HintsPart => match u16::try_from(entry.part) {
                 Ok(part) => AdvertKind::HintsPart(part),
                 Err(_) => continue,

@@ -35,6 +35,7 @@ mod receipts;
 mod regions;
 mod relayed;
 mod single_connection;
+mod spokes;
 mod statement;
 
 pub use control::{ControlIn, encode_control};
@@ -85,6 +86,8 @@ pub const SUBJECT_BYTES_MAX: usize = 4096;
 pub const REQUEST_ID_BYTES_MAX: usize = 128;
 /// Most adjacencies, or regions with directly connected brokers, in one advert.
 pub const ADJACENCIES_MAX: usize = 1024;
+/// Limit on the links of a hub with its spokes.
+pub const SPOKE_LINKS_MAX: usize = 16_384;
 /// Most collectives in one advert.
 pub const COLLECTIVES_MAX: usize = 4096;
 /// Most filters in one advert.

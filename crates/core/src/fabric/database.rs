@@ -18,7 +18,8 @@ use crate::model::{
     id::{GatewayId, Incarnation, RegionId},
 };
 
-/// Kinds of advert kept here for each gateway. Hints are kept in another place.
+/// Kinds of advert kept here for each gateway. Hints are kept in another place. The few hubs
+/// have one more, but most regions have no orders.
 const KINDS: usize = 3;
 
 /// Limit on all adverts kept here, in signed bytes.
@@ -47,6 +48,8 @@ pub(crate) struct Database {
     /// The space that each region uses.
     regions: BTreeMap<RegionId, Share>,
     bytes: usize,
+    /// The gateways that advertise each key.
+    keys: BTreeMap<OriginKey, BTreeSet<GatewayId>>,
     /// Keys that gateways have replaced, with their regions. Limit: as many as gateways.
     old_keys: ExpiringMap<(OriginKey, RegionId), ()>,
     /// The regions whose gateways have advertised a key since this gateway started. Limit: as many
@@ -66,10 +69,11 @@ pub(crate) struct Database {
 }
 
 /// The space that one region uses.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 struct Share {
     entries: usize,
     bytes: usize,
+    gateways: BTreeSet<GatewayId>,
 }
 
 #[derive(Debug)]
@@ -123,6 +127,7 @@ impl Database {
             lost: LostRegions::new(gateways_max),
             regions: BTreeMap::new(),
             bytes: 0,
+            keys: BTreeMap::new(),
             old_keys: ExpiringMap::default(),
             signing: BTreeSet::new(),
             ungrouped: 0,
@@ -175,7 +180,9 @@ impl Database {
         }
         if let Some(replaced) = replaced {
             self.retire(replaced, &advert.draft.region, now);
+            self.remove_key(replaced, &key.gateway);
         }
+        self.add_key(advert);
         let Some(entry) = self.entries.get_mut(&key) else { return Taken::Full };
         self.bytes = self.bytes - before + after;
         if let Some(share) = self.regions.get_mut(&advert.draft.region) {
@@ -211,6 +218,20 @@ impl Database {
         }
     }
 
+    fn add_key(&mut self, advert: &Advert) {
+        if let Some(key) = key_of(advert) {
+            self.keys.entry(key).or_default().insert(advert.draft.gateway.clone());
+        }
+    }
+
+    fn remove_key(&mut self, key: OriginKey, gateway: &GatewayId) {
+        let Some(gateways) = self.keys.get_mut(&key) else { return };
+        gateways.remove(gateway);
+        if gateways.is_empty() {
+            self.keys.remove(&key);
+        }
+    }
+
     /// Keeps a key that a gateway of this region has replaced by another one.
     fn retire(&mut self, key: OriginKey, region: &RegionId, now: Duration) {
         self.old_keys.expire(now);
@@ -240,6 +261,8 @@ impl Database {
         let share = self.regions.entry(advert.draft.region.clone()).or_default();
         share.entries += 1;
         share.bytes += size;
+        share.gateways.insert(key.gateway.clone());
+        self.add_key(advert);
         self.ungrouped += usize::from(is_ungrouped(advert));
         self.deadlines.insert((now + self.expiry, key.clone()));
         self.entries.insert(key, Entry { advert: advert.clone(), refreshed: now });
@@ -265,8 +288,7 @@ impl Database {
         let Some((largest, share)) = others.max_by_key(|(_, share)| takes(share)) else {
             return false;
         };
-        let newcomer = self.regions.get(region).copied().unwrap_or_default();
-        if takes(&newcomer) + more + KINDS >= takes(share) {
+        if self.regions.get(region).map_or(0, takes) + more + KINDS >= takes(share) {
             return false;
         }
         let its = |(_, entry): &(&AdvertKey, &Entry)| entry.advert.draft.region == *largest;
@@ -360,7 +382,14 @@ impl Database {
         self.changes += 1;
         self.bytes -= size;
         self.ungrouped -= usize::from(is_ungrouped(&entry.advert));
+        if let Some(origin_key) = key_of(&entry.advert) {
+            self.remove_key(origin_key, &key.gateway);
+        }
+        let is_last = self.of_gateway(&key.gateway).next().is_none();
         if let Some(share) = self.regions.get_mut(region) {
+            if is_last {
+                share.gateways.remove(&key.gateway);
+            }
             share.entries -= 1;
             share.bytes -= size;
             if share.entries == 0 {
@@ -421,6 +450,26 @@ impl Database {
         self.entries.values().map(|entry| &entry.advert)
     }
 
+    pub(crate) fn adverts_by<'a>(
+        &'a self,
+        gateway: &'a GatewayId,
+    ) -> impl Iterator<Item = &'a Advert> {
+        self.of_gateway(gateway).map(|(_, entry)| &entry.advert)
+    }
+
+    /// Returns the regions that have adverts here.
+    pub(crate) fn regions(&self) -> impl Iterator<Item = &RegionId> {
+        self.regions.keys()
+    }
+
+    /// Returns the gateways of a region that have adverts here.
+    pub(crate) fn gateways_of<'a>(
+        &'a self,
+        region: &RegionId,
+    ) -> impl Iterator<Item = &'a GatewayId> + use<'a> {
+        self.regions.get(region).into_iter().flat_map(|share| &share.gateways)
+    }
+
     pub(crate) fn advert(&self, key: &AdvertKey) -> Option<&Advert> {
         self.entries.get(key).map(|entry| &entry.advert)
     }
@@ -444,7 +493,8 @@ impl Database {
             AdvertContent::Offer(_)
             | AdvertContent::Hints(_)
             | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_) => None,
+            | AdvertContent::Orders(_)
+            | AdvertContent::SpokeLinks(_) => None,
         })
     }
 
@@ -461,7 +511,8 @@ impl Database {
                 | AdvertContent::Topology(_)
                 | AdvertContent::Hints(_)
                 | AdvertContent::HintsPart(_)
-                | AdvertContent::Orders(_) => None,
+                | AdvertContent::Orders(_)
+                | AdvertContent::SpokeLinks(_) => None,
             });
         current.chain(lost)
     }
@@ -476,6 +527,23 @@ impl Database {
         self.offer(gateway).is_some_and(|offer| offer.buckets.is_some())
     }
 
+    /// Returns a hub's links with spokes, if they are from the same incarnation as its topology.
+    pub(crate) fn spoke_links(&self, hub: &GatewayId) -> Option<&crate::SpokeLinks> {
+        let draft = &self.get(hub, AdvertKind::SpokeLinks)?.advert.draft;
+        let AdvertContent::SpokeLinks(links) = &draft.content else { return None };
+        let topology = self.stamp(hub, AdvertKind::Topology)?;
+        (topology.incarnation == draft.stamp.incarnation).then_some(links)
+    }
+
+    /// Removes the chosen adverts. Their regions are not expected back. Returns true if there were
+    /// any.
+    pub(crate) fn forget_adverts(&mut self, chosen: impl Fn(&AdvertDraft) -> bool) -> bool {
+        let drafts = self.adverts().map(|advert| &advert.draft).filter(|draft| chosen(draft));
+        let keys: Vec<AdvertKey> = drafts.map(AdvertDraft::key).collect();
+        keys.iter().for_each(|key| drop(self.remove(key)));
+        !keys.is_empty()
+    }
+
     /// Returns the offer of a gateway.
     pub(crate) fn offer(&self, gateway: &GatewayId) -> Option<&Offer> {
         match &self.get(gateway, AdvertKind::Offer)?.advert.draft.content {
@@ -483,7 +551,8 @@ impl Database {
             AdvertContent::Topology(_)
             | AdvertContent::Hints(_)
             | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_) => None,
+            | AdvertContent::Orders(_)
+            | AdvertContent::SpokeLinks(_) => None,
         }
     }
 
@@ -506,7 +575,8 @@ impl Database {
             AdvertContent::Offer(_)
             | AdvertContent::Hints(_)
             | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_) => None,
+            | AdvertContent::Orders(_)
+            | AdvertContent::SpokeLinks(_) => None,
         }
     }
 
@@ -522,9 +592,9 @@ impl Database {
         key: OriginKey,
         now: Duration,
     ) -> impl Iterator<Item = &RegionId> {
-        let current = self.topologies().filter(move |(.., place)| place.origin_key == Some(key));
+        let current = self.keys.get(&key).into_iter().flatten().filter_map(|it| self.topology(it));
         let old = self.old_keys.valid(now).filter(move |((old, _), ())| *old == key);
-        current.map(|(_, region, _)| region).chain(old.map(|((_, region), ())| region))
+        current.map(|(region, _)| region).chain(old.map(|((_, region), ())| region))
     }
 
     /// Returns true if a gateway of this region has ever advertised a key.
@@ -564,7 +634,8 @@ fn is_ungrouped(advert: &Advert) -> bool {
         AdvertContent::Offer(_)
         | AdvertContent::Hints(_)
         | AdvertContent::HintsPart(_)
-        | AdvertContent::Orders(_) => false,
+        | AdvertContent::Orders(_)
+        | AdvertContent::SpokeLinks(_) => false,
     }
 }
 
@@ -575,7 +646,8 @@ fn key_of(advert: &Advert) -> Option<OriginKey> {
         AdvertContent::Offer(_)
         | AdvertContent::Hints(_)
         | AdvertContent::HintsPart(_)
-        | AdvertContent::Orders(_) => None,
+        | AdvertContent::Orders(_)
+        | AdvertContent::SpokeLinks(_) => None,
     }
 }
 

@@ -29,6 +29,9 @@ pub(crate) struct Dialer {
     members: BTreeMap<GatewayId, Attempts>,
     min: Duration,
     max: Duration,
+    /// The time over which attempts after a failure are spread, in addition to their pause. The
+    /// spokes of a hub lose their links together, and would return together.
+    spread: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -73,6 +76,7 @@ impl Dialer {
             members: BTreeMap::new(),
             min: config.periods.dial_backoff_min,
             max: config.periods.dial_backoff_max,
+            spread: Duration::ZERO,
         }
     }
 
@@ -97,6 +101,15 @@ impl Dialer {
 
     pub(crate) fn remove(&mut self, gateway: &GatewayId) {
         self.members.remove(gateway);
+    }
+
+    pub(crate) fn set_spread(&mut self, spread: Duration) {
+        self.spread = spread;
+    }
+
+    /// Returns the gateway that has last answered at each seed.
+    pub(crate) fn answered_seeds(&self) -> impl Iterator<Item = &GatewayId> {
+        self.seeds.values().filter_map(|seed| seed.answered.as_ref())
     }
 
     /// Returns true if no gateway has ever answered at one of the seeds.
@@ -238,7 +251,7 @@ impl Dialer {
         {
             seed.is_ours |= *failure == DialFailure::Ourselves;
         }
-        let (min, max) = (self.min, self.max);
+        let Self { min, max, spread, .. } = *self;
         let Some(attempts) = self.attempts(target) else { return };
         attempts.dialing = false;
         attempts.backoff = match failure {
@@ -248,6 +261,10 @@ impl Dialer {
             DialFailure::Ourselves | DialFailure::Refused { .. } => max,
         };
         attempts.until = now + jitter(attempts.backoff, rng);
+        // The jitter of a longer pause spreads the attempts enough.
+        if attempts.backoff < spread {
+            attempts.until += spread * (rng.next_u32() % 1024) / 1024;
+        }
     }
 
     fn attempts(&mut self, target: &DialTarget) -> Option<&mut Attempts> {
@@ -353,6 +370,20 @@ mod tests {
         }
         assert!(pauses[0] < Duration::from_millis(500), "{pauses:?}");
         assert!(pauses[8] > Duration::from_secs(10) && pauses[8] < Duration::from_secs(20));
+    }
+
+    #[test]
+    fn spokes_spread_their_second_attempts() {
+        let mut in_second = [0; 6];
+        for site in 0..1000 {
+            let mut dialer = dialer(&["s:1"]);
+            dialer.set_spread(Duration::from_secs(5));
+            let mut rng = ChaCha8Rng::seed_from_u64(site);
+            dialer.on_failed(&seed("s:1"), &unreachable(), Duration::ZERO, &mut rng);
+            let second = dialer.next_deadline(&BTreeSet::new()).unwrap().as_secs();
+            in_second[usize::try_from(second).unwrap()] += 1;
+        }
+        assert!(in_second.iter().all(|dials| *dials < 250), "{in_second:?}");
     }
 
     #[test]

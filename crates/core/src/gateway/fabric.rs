@@ -16,6 +16,8 @@ pub(crate) mod peer;
 pub(crate) mod peers;
 pub(crate) mod presence;
 pub(crate) mod relay;
+pub(crate) mod spoke_links;
+pub(crate) mod spokes;
 pub(crate) mod topology;
 
 use self::{
@@ -39,6 +41,7 @@ pub(crate) struct Fabric {
     pub(crate) renewals: Renewals,
     pub(crate) lists: ListExchanges,
     pub(crate) reserved_names: ReservedNames,
+    pub(crate) role: spokes::Role,
     pub(crate) routes: Routes,
     pub(crate) damping: Damping,
     /// Changes that the routes do not include yet.
@@ -55,6 +58,7 @@ impl Fabric {
             renewals: Renewals::default(),
             lists: ListExchanges::default(),
             reserved_names: ReservedNames::default(),
+            role: spokes::Role::new(),
             routes: Routes::default(),
             damping: Damping::new(limits, periods),
             stale: StaleTopology::at_start(),

@@ -29,6 +29,7 @@ impl Gateway {
         self.reconfigure_hints(&before);
         self.reconfigure_dialing();
         self.reconfigure_membership(&before);
+        self.reconfigure_spokes(&before.spokes);
         self.apply_limits();
         self.recheck_agreement();
         if self.config.periods != before.periods {

@@ -50,6 +50,7 @@ const STEPS: &[Step] = &[
     step(Gateway::expire_alarms, Due(|gateway| gateway.alarms.next_deadline())),
     step(Gateway::expire_reply_subjects, Due(|gateway| gateway.local.former_replies_until)),
     // Update rules, routes, queue groups and adverts, and send the batches that are due.
+    step(Gateway::update_role, When::Task(|gateway| &gateway.fabric.role.task)),
     step(Gateway::update_orders, Due(|gateway| gateway.rules.orders.next_deadline())),
     step(
         Gateway::send_due_request_batches,

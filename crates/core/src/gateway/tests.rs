@@ -56,6 +56,7 @@ mod request_batches;
 mod services;
 mod settling;
 mod siblings;
+mod spokes;
 mod teams;
 mod undrain;
 mod updated_routes;
@@ -255,6 +256,7 @@ fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
         grouped_replies: true,
         carriers: Default::default(),
         presence: None,
+        hub: false,
         adjacencies: [(adjacent.parse().unwrap(), 1)].into(),
         native: [].into(),
     };

@@ -21,6 +21,7 @@ use crate::model::{
     order::Orders,
     policy::Carriers,
     route::SUSPECT_COST,
+    spokes::SpokeLinks,
 };
 
 /// One advert: its decoded content, and the signed bytes, which are relayed verbatim.
@@ -75,6 +76,8 @@ pub enum AdvertContent {
     HintsPart(Arc<HintsPart>),
     /// The orders given by operators of its region.
     Orders(Orders),
+    /// Its links with spokes. Spokes do not get this advert.
+    SpokeLinks(Arc<SpokeLinks>),
 }
 
 /// The kind of an advert.
@@ -90,6 +93,8 @@ pub enum AdvertKind {
     HintsPart(u16),
     /// [`AdvertContent::Orders`].
     Orders,
+    /// [`AdvertContent::SpokeLinks`].
+    SpokeLinks,
 }
 
 /// A gateway's place in the topology.
@@ -129,6 +134,9 @@ pub struct Topology {
     /// `None` for a release that refreshes its adverts, and needs refreshes and gossip from others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub presence: Option<Presence>,
+    /// True if links with spokes may be missing here. [`AdvertContent::SpokeLinks`] has them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hub: bool,
 }
 
 /// The part of a topology that replaces refreshes and gossip. The adverts of a gateway that has it
@@ -259,6 +267,7 @@ impl AdvertContent {
             Self::Hints(_) => AdvertKind::Hints,
             Self::HintsPart(part) => AdvertKind::HintsPart(part.index),
             Self::Orders(_) => AdvertKind::Orders,
+            Self::SpokeLinks(_) => AdvertKind::SpokeLinks,
         }
     }
 }

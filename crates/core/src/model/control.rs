@@ -17,6 +17,7 @@ use crate::{
         probe::Probe,
         question::{Answer, Question},
         regions::ListMessage,
+        spokes::SpokeNotice,
     },
 };
 
@@ -89,6 +90,11 @@ pub enum Control {
     /// Receipts, a question, a roll call or one of their answers, signed because a third region
     /// carries it.
     Relayed(Relayed),
+    /// One end of the link is a spoke. It precedes the first digest, and follows each change.
+    Spokes(SpokeNotice),
+    /// True while a hub hears nothing on this link with a spoke. It replaces
+    /// [`Topology::silent`](crate::Topology::silent), which all spokes would get.
+    Unheard(bool),
 }
 
 /// The pace at which the two ends of a link check each other.

@@ -151,6 +151,9 @@ pub enum OrderError {
         "{0}: halted by region {1}: only its operators can lift that, or remove {1} from follow_halts"
     )]
     TheirHalt(Stop, RegionId),
+    /// Another region gave the halt, and a lift from this spoke would not reach the other spokes.
+    #[error("{0}: halted by region {1}: lift it there or at a hub, because this region is a spoke")]
+    AtSpoke(Stop, RegionId),
     /// The region does not export the collective.
     #[error("this region does not export the collective {0}")]
     NotExported(Collective),

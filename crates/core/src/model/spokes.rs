@@ -1,10 +1,16 @@
 //! Spokes: regions that are meant to reach their hubs, but not each other.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::{id::RegionId, policy::Pattern};
+use crate::model::{
+    id::{GatewayId, RegionId},
+    policy::Pattern,
+};
 
 /// Limit on the patterns in each list of [`Spokes`].
 pub const SPOKE_PATTERNS_MAX: usize = 256;
@@ -18,6 +24,19 @@ pub struct Spokes {
     /// The regions that are not spokes, although `regions` matches them.
     pub except: BTreeSet<Pattern>,
 }
+
+/// The spokes as they apply to one link. A hub sends this to its spokes, and a spoke to its other
+/// peers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpokeNotice {
+    /// The spokes. Empty if an earlier notice no longer applies.
+    pub spokes: Spokes,
+    /// The time over which spokes spread their dials while the hub does not answer.
+    pub spread: Duration,
+}
+
+/// The open links of a hub with the gateways of its spokes, and their costs.
+pub type SpokeLinks = BTreeMap<GatewayId, u32>;
 
 impl Spokes {
     /// Returns true if there are no patterns for spokes.

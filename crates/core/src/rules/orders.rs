@@ -34,6 +34,9 @@ const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
 /// expires.
 #[derive(Debug, Default)]
 pub(crate) struct OrderStore {
+    /// The spokes of this hub. Their lifts end only their own halts, because they do not know those
+    /// of the other spokes.
+    spokes: crate::Spokes,
     orders: ExpiringMap<Key, Order>,
     /// The orders that ended while the gateway was stopped, or by a jump of the clock. They hold
     /// again if the clock turns out to be wrong. Limit: [`STORE_MAX`].
@@ -126,6 +129,25 @@ impl OrderStore {
         self.orders.iter().filter(move |((_, known), _)| known == region).map(|(_, order)| order)
     }
 
+    pub(crate) fn set_spokes(&mut self, spokes: &crate::Spokes) {
+        self.spokes.clone_from(spokes);
+    }
+
+    /// Returns the other region whose halt about this matter no other region has lifted.
+    pub(crate) fn halted_by_other(
+        &self,
+        stop: &Stop,
+        me: &RegionId,
+        policy: &Policy,
+    ) -> Option<&RegionId> {
+        let about = self
+            .orders
+            .iter()
+            .filter(|(key, _)| key.0 == *stop && key.1 != *me && follows(me, policy, key));
+        let ((_, region), newest) = about.max_by_key(|(_, order)| order.made)?;
+        (stop.is_halt() && newest.is_stop).then_some(region)
+    }
+
     /// Returns true if a region has no room for an order about this matter, because each of its
     /// orders still has an effect.
     pub(crate) fn is_full(&self, region: &RegionId, stop: &Stop) -> bool {
@@ -209,7 +231,8 @@ impl OrderStore {
         let mut newest: BTreeMap<(&Stop, Option<&RegionId>), (&Key, &Order)> = BTreeMap::new();
         for (key, order) in self.orders.iter().filter(|(key, _)| follows(me, policy, key)) {
             // The orders of both ends of a link always count separately.
-            let is_shared = key.0.is_halt() && policy.halts == Halts::Shared;
+            let is_lift_of_spoke = !order.is_stop && self.spokes.contains(&key.1);
+            let is_shared = key.0.is_halt() && policy.halts == Halts::Shared && !is_lift_of_spoke;
             let end = (!is_shared).then_some(&key.1);
             let latest = newest.entry((&key.0, end)).or_insert((key, order));
             if order.made > latest.1.made {

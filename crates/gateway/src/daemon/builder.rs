@@ -262,6 +262,10 @@ impl Builder {
 
     fn links(&self, transport: Transport) -> Links {
         let mut config = LinkConfig::new(&self.config.limits, &self.config.periods);
+        if !self.config.core.spokes.is_empty() {
+            // Distant spokes that return together must not be closed to make room for each other.
+            config.setups_max = config.pending_max;
+        }
         config.dial = self.config.link.dial.clone();
         config.dial_only = self.config.link.dial_only.clone();
         config.proxy = self.config.link.proxy.clone();

@@ -352,6 +352,7 @@ fn not_taken(error: OrderError) -> Status {
         OrderError::Full(_)
         | OrderError::NothingHolds(_)
         | OrderError::TheirsToLift(..)
+        | OrderError::AtSpoke(..)
         | OrderError::TheirHalt(..) => Status::failed_precondition(error.to_string()),
     }
 }

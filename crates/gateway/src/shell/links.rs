@@ -60,6 +60,8 @@ impl Shell {
                     self.refused("advert", &kind, &format!("received on link {link}"));
                 }
             }
+            // An answer would name the other spokes. Without one, a spoke gets no records at all.
+            LinkEvent::Gossip { gateway, .. } if self.core.is_hub_of(&gateway) => {}
             LinkEvent::Gossip { gateway, message } => self.gossip.receive(gateway, message),
         }
     }

@@ -20,7 +20,7 @@ impl Reach {
             return;
         }
         let Some(regions) = core.reachable() else { return };
-        for region in self.regions.difference(&regions) {
+        for region in self.regions.difference(&regions).filter(|region| !core.is_apart(region)) {
             tracing::warn!(%region, "region lost: there is no working route to it");
         }
         for region in regions.difference(&self.regions) {

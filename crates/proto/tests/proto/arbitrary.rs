@@ -141,6 +141,8 @@ pub(crate) fn control() -> impl Strategy<Value = Control> {
         (micros(), micros())
             .prop_map(|(ping, timeout)| Control::Pace(antiphon_core::Pace { ping, timeout })),
         receipts().prop_map(Control::Receipts),
+        spoke_notice().prop_map(Control::Spokes),
+        any::<bool>().prop_map(Control::Unheard),
         Just(Control::DrainRequest),
         (epoch(), number()).prop_map(|(epoch, next)| Control::LastFrame { epoch, next }),
         Just(Control::Goodbye),
@@ -274,6 +276,7 @@ fn key() -> impl Strategy<Value = AdvertKey> {
                 AdvertKind::Offer,
                 AdvertKind::Hints,
                 AdvertKind::Orders,
+                AdvertKind::SpokeLinks,
             ]),
             any::<u16>().prop_map(AdvertKind::HintsPart),
         ],
@@ -382,9 +385,9 @@ fn topology() -> impl Strategy<Value = Topology> {
     let regions = || btree_set(region(), 0..3);
     let carriers = (proptest::option::of(regions()), regions());
     let presence = proptest::option::of(presence());
-    (state(), any::<[bool; 4]>(), key, adjacencies, silent, regions(), carriers, presence).prop_map(
+    (state(), any::<[bool; 5]>(), key, adjacencies, silent, regions(), carriers, presence).prop_map(
         |(state, said, origin_key, adjacencies, silent, native, (only, never), presence)| {
-            let [broker, transit, transit_ruled, grouped_replies] = said;
+            let [broker, transit, transit_ruled, grouped_replies, hub] = said;
             Topology {
                 state,
                 broker,
@@ -397,9 +400,17 @@ fn topology() -> impl Strategy<Value = Topology> {
                 native,
                 carriers: antiphon_core::policy::Carriers { only, never },
                 presence,
+                hub,
             }
         },
     )
+}
+
+fn spoke_notice() -> impl Strategy<Value = antiphon_core::SpokeNotice> {
+    let patterns = || btree_set("[a-z*-]{1,9}".prop_map(|text| text.parse().unwrap()), 0..3);
+    (patterns(), patterns(), micros()).prop_map(|(regions, except, spread)| {
+        antiphon_core::SpokeNotice { spokes: antiphon_core::Spokes { regions, except }, spread }
+    })
 }
 
 fn presence() -> impl Strategy<Value = antiphon_core::Presence> {

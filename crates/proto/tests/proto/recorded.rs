@@ -211,6 +211,12 @@ fn end(body: Body) -> EndToEnd {
     }
 }
 
+fn spoke_notice() -> antiphon_core::SpokeNotice {
+    let [regions, except] = ["shop-*", "shop-lab"].map(|text| [text.parse().unwrap()].into());
+    let spokes = antiphon_core::Spokes { regions, except };
+    antiphon_core::SpokeNotice { spokes, spread: Duration::from_millis(640) }
+}
+
 fn controls() -> Vec<(&'static str, Control)> {
     let offer = AdvertKey { gateway: "us-1".parse().unwrap(), kind: AdvertKind::Offer };
     let pace = Pace { ping: Duration::from_secs(15), timeout: Duration::from_secs(45) };
@@ -255,6 +261,8 @@ fn controls() -> Vec<(&'static str, Control)> {
         ("control-checksum", Control::Checksum(0x0102_0304_0506_0708)),
         ("control-renew", Control::Renew(vec![offer])),
         ("control-pace", Control::Pace(pace)),
+        ("control-spokes", Control::Spokes(spoke_notice())),
+        ("control-unheard", Control::Unheard(true)),
         ("control-question", Control::Question(question())),
         ("control-answer", Control::Answer(answer())),
     ]
@@ -299,12 +307,15 @@ fn statements() -> Vec<(&'static str, Statement)> {
         grouped_replies: false,
         carriers: Default::default(),
         presence: None,
+        hub: false,
         adjacencies: BTreeMap::from([("us-1".parse().unwrap(), 80)]),
         native: ["ap".parse().unwrap()].into(),
     };
     let contact = Contact { endpoint: member().endpoint, version: "0.2.0".into() };
     let unrouted = ["ap-1".parse().unwrap()].into();
     let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted });
+    let hub = Topology { hub: true, ..topology.clone() };
+    let spoke_links = AdvertContent::SpokeLinks(topology.adjacencies.clone().into());
     let present = Topology { presence, ..topology.clone() };
     let collectives = BTreeSet::from(["mcollective".parse().unwrap()]);
     let offer = Offer { collectives: collectives.clone(), ..Offer::default() };
@@ -343,6 +354,8 @@ fn statements() -> Vec<(&'static str, Statement)> {
     vec![
         ("statement-topology", statement(advert(AdvertContent::Topology(topology.into())))),
         ("statement-presence", statement(advert(AdvertContent::Topology(present.into())))),
+        ("statement-hub", statement(advert(AdvertContent::Topology(hub.into())))),
+        ("statement-spoke-links", statement(advert(spoke_links))),
         ("statement-offer", statement(advert(AdvertContent::Offer(offer)))),
         ("statement-offer-events", statement(advert(AdvertContent::Offer(wanting)))),
         ("statement-offer-buckets", statement(advert(AdvertContent::Offer(copying)))),

@@ -59,6 +59,8 @@ pub(crate) struct DuplicateFinder {
     denied_len: usize,
     found: BTreeMap<(RegionId, IdentityHash), DuplicateIdentity>,
     wake: Option<Duration>,
+    /// The version of the known gateways for which `compare` was last cleaned.
+    cleaned: Option<u64>,
 }
 
 /// A node of our region that another region may have too.
@@ -119,6 +121,7 @@ impl DuplicateFinder {
 
     /// Schedules a comparison, because another region's gateway has sent new filters.
     pub(crate) fn on_filters(&mut self, gateway: &GatewayId, now: Duration) {
+        self.cleaned = None;
         self.denied_len -= self.denied.remove(gateway).map_or(0, |denied| denied.len());
         let due = self.compare.entry(gateway.clone()).or_insert(now + FIRST);
         *due = (*due).min(now + SPACING);
@@ -350,8 +353,12 @@ impl DuplicateFinder {
         self.wake = duplicates.flatten().chain(compare).min().map(|due| due.max(now + PACE));
     }
 
-    /// Forgets the comparisons with gateways that are no longer known.
-    pub(crate) fn forget(&mut self, known: impl Fn(&GatewayId) -> bool) {
+    /// Forgets the comparisons with gateways that are no longer known. `version` changes with the
+    /// known gateways.
+    pub(crate) fn forget(&mut self, version: u64, known: impl Fn(&GatewayId) -> bool) {
+        if self.cleaned.replace(version) == Some(version) {
+            return;
+        }
         self.compare.retain(|gateway, _| known(gateway));
         self.denied.retain(|gateway, _| self.compare.contains_key(gateway));
         self.denied_len = self.denied.values().map(BTreeSet::len).sum();

@@ -163,6 +163,13 @@ impl HintStore {
         self.adverts_of(gateway).next().map(|(_, entry)| &entry.advert.draft.region)
     }
 
+    pub(crate) fn adverts_by<'a>(
+        &'a self,
+        gateway: &'a GatewayId,
+    ) -> impl Iterator<Item = &'a Advert> {
+        self.adverts_of(gateway).map(|(_, entry)| &entry.advert)
+    }
+
     /// Returns all adverts with hints of a gateway.
     fn adverts_of<'a>(
         &'a self,
@@ -273,7 +280,8 @@ impl HintStore {
             AdvertContent::Topology(_)
             | AdvertContent::Offer(_)
             | AdvertContent::Hints(_)
-            | AdvertContent::Orders(_) => None,
+            | AdvertContent::Orders(_)
+            | AdvertContent::SpokeLinks(_) => None,
         }
     }
 
@@ -287,7 +295,8 @@ impl HintStore {
                 AdvertContent::HintsPart(_)
                 | AdvertContent::Topology(_)
                 | AdvertContent::Offer(_)
-                | AdvertContent::Orders(_),
+                | AdvertContent::Orders(_)
+                | AdvertContent::SpokeLinks(_),
             )
             | None => 0,
         }
@@ -333,7 +342,8 @@ impl HintStore {
                 | AdvertContent::Topology(_)
                 | AdvertContent::Offer(_)
                 | AdvertContent::Hints(_)
-                | AdvertContent::Orders(_) => None,
+                | AdvertContent::Orders(_)
+                | AdvertContent::SpokeLinks(_) => None,
             }
         };
         let parts: Vec<&HintsPart> =
@@ -402,7 +412,10 @@ fn weight(advert: &Advert) -> u64 {
         AdvertContent::Hints(hints) => {
             advert.sealed.len() + hints.collectives.len() * COLLECTIVE_BYTES
         }
-        AdvertContent::Topology(_) | AdvertContent::Offer(_) | AdvertContent::Orders(_) => 0,
+        AdvertContent::Topology(_)
+        | AdvertContent::Offer(_)
+        | AdvertContent::Orders(_)
+        | AdvertContent::SpokeLinks(_) => 0,
     };
     (advert.sealed.len() + decoded) as u64
 }

@@ -95,11 +95,8 @@ impl Gateway {
         }
         let refresh = self.config.periods.advert_refresh;
         self.fabric.adverts.task.due = None;
-        let usual = [
-            AdvertContent::Topology(self.shown_topology().into()),
-            AdvertContent::Offer(self.offer()),
-        ];
-        for content in usual.into_iter().chain(self.orders_to_advertise()) {
+        let usual = self.topology_adverts().into_iter().chain([AdvertContent::Offer(self.offer())]);
+        for content in usual.chain(self.orders_to_advertise()) {
             let advertised = self.fabric.adverts.advertised.get(&content.kind());
             let due = match advertised {
                 None => self.now.mono,
@@ -162,7 +159,8 @@ impl Gateway {
             let stamp = advert.draft.stamp;
             let is_excluded =
                 self.rules.membership.excludes(&advert.draft.region, &advert.draft.gateway);
-            if is_excluded || advert.sealed.len() > ADVERT_BYTES_MAX {
+            if is_excluded || self.ignores(&advert.draft) || advert.sealed.len() > ADVERT_BYTES_MAX
+            {
                 continue;
             }
             if stamp.incarnation.0 > micros(self.now.unix.saturating_add(AHEAD_MAX)) {

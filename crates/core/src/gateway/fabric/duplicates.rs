@@ -69,7 +69,7 @@ impl Gateway {
     fn compare_some(&mut self) {
         let hinting = &mut self.hints;
         let known = |gateway: &GatewayId| self.fabric.database.topology(gateway).is_some();
-        hinting.duplicates.forget(known);
+        hinting.duplicates.forget(self.fabric.database.changes(), known);
         let collectives = || hinting.local.collectives().map(|(collective, _)| collective);
         let again = self.config.hints.poll;
         let Some(step) = hinting.duplicates.next_step(collectives(), self.now.mono, again) else {

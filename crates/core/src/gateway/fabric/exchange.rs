@@ -85,11 +85,6 @@ impl Exchange {
 }
 
 impl Gateway {
-    /// Returns true if this advert is exchanged with a peer.
-    pub(crate) fn shares(&self, _peer: &Peer, _draft: &AdvertDraft) -> bool {
-        true
-    }
-
     pub(crate) fn stored_advert(&self, key: &AdvertKey) -> Option<&Advert> {
         if key.kind.is_hint() {
             self.hints.store.advert(key)
@@ -215,7 +210,11 @@ impl Gateway {
     }
 
     fn shared_with<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a AdvertDraft> {
-        let all = self.fabric.database.adverts().chain(self.hints.store.adverts());
+        let all: Box<dyn Iterator<Item = &Advert>> = if self.is_our_spoke(peer) {
+            Box::new(self.adverts_for_spoke(peer))
+        } else {
+            Box::new(self.fabric.database.adverts().chain(self.hints.store.adverts()))
+        };
         all.map(|advert| &advert.draft).filter(move |draft| self.shares(peer, draft))
     }
 

@@ -15,6 +15,7 @@ use crate::{
         line::Segments,
         names::{NAME_TAKEN, NameUse},
         peer::{Link, Peer, Phase},
+        spokes::SpokeLink,
     },
 };
 
@@ -46,6 +47,7 @@ impl Gateway {
     /// Handles a new link: keeps it or the current one, and opens the session over it.
     pub(crate) fn on_link_up(&mut self, link: LinkId, hello: Hello, dialed: Option<DialTarget>) {
         self.members.dialing.wake();
+        self.fabric.role.task.wake();
         if let Some(rejection) = self.link_rejection(&hello) {
             self.on_rejected(&hello, dialed.as_ref(), rejection);
             return self.actions.push(close(link, rejection));
@@ -139,6 +141,7 @@ impl Gateway {
             phase,
             since: self.now.mono,
             health: Health::new(self.now.mono),
+            spokes: SpokeLink::default(),
             exchange: Exchange::new(self.now.mono + self.config.periods.advert_refresh),
         });
         let open = peer.outbox.open();
@@ -150,6 +153,7 @@ impl Gateway {
         self.fabric.stale.ours = true;
         self.actions.push(send(link, Control::Open(open)));
         self.request_pace(link);
+        self.send_spoke_notice(link);
         self.send_digest(link);
         self.begin_reports(link);
         self.begin_list_exchange(link);
@@ -202,6 +206,7 @@ impl Gateway {
         let lived = link.map_or(Duration::ZERO, |link| self.now.mono.saturating_sub(link.since));
         self.members.dialing.wake();
         self.members.dialer.on_lost(&gateway, lived, not_before);
+        self.fabric.role.task.wake();
         self.fabric.stale.ours = true;
         if let Some(peer) = self.peers.get_mut(&gateway) {
             if peer.is_adjacent() {
@@ -239,7 +244,12 @@ impl Gateway {
                     self.on_breach(link, gateway, breach);
                 }
             }
-            Control::Digest(digest) => self.on_digest(link, &digest),
+            Control::Digest(digest) => {
+                self.on_spokes_complete(link);
+                self.on_digest(link, &digest);
+            }
+            Control::Spokes(notice) => self.on_spoke_notice(link, notice),
+            Control::Unheard(unheard) => self.on_unheard(link, unheard),
             Control::Adverts { adverts, answered } => {
                 self.on_adverts(link, adverts, answered);
             }

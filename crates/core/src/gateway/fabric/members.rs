@@ -113,6 +113,7 @@ impl Gateway {
         self.members.dialing.wake();
         if member.gateway == self.me.gateway
             || self.rules.membership.excludes(&member.region, &member.gateway)
+            || self.is_apart(&member.region)
             || self.name_conflict(&member.gateway, &member.region, NameUse::Advert).is_some()
             || self.has_better_member(&member)
         {
@@ -293,11 +294,9 @@ impl Gateway {
     /// once.
     pub(crate) fn dial_delay(&self, gateway: &GatewayId, region: &RegionId) -> Duration {
         let dials_us = self.config.reach.is_all() || region == self.region();
-        if dials_us && *gateway < self.me.gateway {
-            self.config.periods.dial_courtesy
-        } else {
-            Duration::ZERO
-        }
+        let waits = dials_us && *gateway < self.me.gateway;
+        let courtesy = if waits { self.config.periods.dial_courtesy } else { Duration::ZERO };
+        courtesy + self.spoke_dial_delay(gateway, region)
     }
 
     /// Returns the region of a gateway that gossip reports or has reported. If several regions use

@@ -86,6 +86,7 @@ pub(crate) struct Link {
     pub(crate) phase: Phase,
     pub(crate) since: Duration,
     pub(crate) health: Health,
+    pub(crate) spokes: super::spokes::SpokeLink,
     pub(crate) exchange: Exchange,
 }
 

@@ -142,9 +142,11 @@ impl Gateway {
         }
     }
 
-    /// Searches at once if adverts have changed, because a peer waits for the result.
+    /// Searches at once if adverts have changed, because a peer waits for the result. A large fabric
+    /// does not, because all spokes of a hub may ask within seconds.
     pub(crate) fn hasten_presence(&mut self) {
-        if self.config.contact.is_some() && self.is_presence_stale() {
+        let is_paused = self.fabric.stale.is_paused(self.now.mono);
+        if self.config.contact.is_some() && self.is_presence_stale() && !is_paused {
             self.review_presence();
         }
     }
@@ -205,16 +207,23 @@ impl Gateway {
 
     /// Returns the peers with which a gateway advertises a working link.
     fn working_links(&self, gateway: &GatewayId) -> impl Iterator<Item = &GatewayId> {
-        self.fabric.database.topology(gateway).into_iter().flat_map(|(_, topology)| {
+        // The hub's links that a spoke knows lead only to gateways that it has links with itself.
+        let database = &self.fabric.database;
+        let spokes = database.spoke_links(gateway);
+        database.topology(gateway).into_iter().flat_map(move |(_, topology)| {
             let unrouted = topology.presence.iter().flat_map(|presence| &presence.unrouted);
-            topology.working_adjacencies().map(|(peer, _)| peer).chain(unrouted)
+            let spokes = spokes.filter(|_| topology.hub).into_iter().flatten();
+            let spokes = spokes.filter(|(_, cost)| **cost < SUSPECT_COST).map(|(peer, _)| peer);
+            topology.working_adjacencies().map(|(peer, _)| peer).chain(unrouted).chain(spokes)
         })
     }
 
     /// Returns true if a gateway advertises a working link with this peer.
     fn has_working_link(&self, gateway: &GatewayId, peer: &GatewayId) -> bool {
         self.fabric.database.topology(gateway).is_some_and(|(_, topology)| {
-            topology.adjacencies.get(peer).is_some_and(|cost| *cost < SUSPECT_COST)
+            let unlisted = || self.unlisted_links(gateway).get(peer).copied();
+            let cost = topology.adjacencies.get(peer).copied().or_else(unlisted);
+            cost.is_some_and(|cost| cost < SUSPECT_COST)
                 || topology.presence.as_ref().is_some_and(|it| it.unrouted.contains(peer))
         })
     }

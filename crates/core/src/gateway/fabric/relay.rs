@@ -215,6 +215,8 @@ impl Gateway {
             | Control::Arrived(_)
             | Control::ArrivedAck
             | Control::List(_)
+            | Control::Spokes(_)
+            | Control::Unheard(_)
             | Control::Relayed(_) => {}
         }
     }
@@ -324,6 +326,8 @@ impl Control {
             | Self::Arrived(_)
             | Self::ArrivedAck
             | Self::List(_)
+            | Self::Spokes(_)
+            | Self::Unheard(_)
             | Self::Relayed(_) => return None,
         };
         Some(Addressing { to, maker: Some(maker), said_by: None })

@@ -6,8 +6,8 @@ use std::{
 };
 
 use crate::{
-    AdvertContent, AdvertDraft, Gateway, GatewayId, GatewayState, SUSPECT_COST, Topology,
-    fabric::routes::Graph, gateway::fabric::peer::Peer,
+    AdvertContent, AdvertDraft, AdvertKind, Gateway, GatewayId, GatewayState, SUSPECT_COST,
+    Topology, fabric::routes::Graph, gateway::fabric::peer::Peer,
 };
 
 /// Extra cost of a flapping adjacency. Any other route is better, but this one is better than none.
@@ -43,6 +43,11 @@ impl StaleTopology {
         !self.ours && self.others.is_empty() && !self.all
     }
 
+    /// Returns true if the routes of a large fabric have just been updated.
+    pub(crate) fn is_paused(&self, now: Duration) -> bool {
+        self.paused_until.is_some_and(|until| now < until)
+    }
+
     /// Returns when changes that wait for the end of a pause are due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         self.paused_until.filter(|_| !self.is_empty())
@@ -57,7 +62,14 @@ impl Gateway {
             && let AdvertContent::Topology(topology) = &draft.content
         {
             self.fabric.stale.others.insert(draft.gateway.clone());
-            self.on_hearing_reported(&draft.gateway, topology.silent.contains(&self.me.gateway));
+            // A hub reports that on the link itself, if its topology leaves the link out.
+            if !topology.hub || topology.adjacencies.contains_key(&self.me.gateway) {
+                let unheard = topology.silent.contains(&self.me.gateway);
+                self.on_hearing_reported(&draft.gateway, unheard);
+            }
+        }
+        if draft.gateway != self.me.gateway && draft.content.kind() == AdvertKind::SpokeLinks {
+            self.fabric.stale.others.insert(draft.gateway.clone());
         }
         // What we advertise while we observe depends on whether a sibling forwards.
         self.fabric.stale.ours |= draft.region == self.me.region
@@ -79,7 +91,7 @@ impl Gateway {
     /// Updates the routes after changes in the topology.
     pub(crate) fn update_routes(&mut self) {
         let stale = &mut self.fabric.stale;
-        if stale.is_empty() || stale.paused_until.is_some_and(|until| self.now.mono < until) {
+        if stale.is_empty() || stale.is_paused(self.now.mono) {
             return;
         }
         let stale = std::mem::take(stale);
@@ -91,9 +103,7 @@ impl Gateway {
         self.review_native();
         self.review_joins();
         self.verify_waiting_frames();
-        let regions = self.fabric.database.topologies().map(|(_, region, _)| region);
-        let spokes = regions.filter(|region| self.config.spokes.contains(region));
-        self.fabric.routes.set_spokes(spokes.cloned().collect());
+        self.review_spoke_links();
         // A link that was lost and came back during a pause changes no route, but frames wait for it.
         if self.update_graph(&stale) || stale.paused_until.is_some() {
             let _ = self.fabric.routes.table(&self.me.gateway, &self.me.region);
@@ -108,35 +118,44 @@ impl Gateway {
     fn update_graph(&mut self, stale: &StaleTopology) -> bool {
         let (me, region) = (&self.me.gateway, &self.me.region);
         let topology = (stale.ours || stale.all).then(|| self.topology());
+        // The links of a hub also depend on other adverts than its topology.
+        let hubs = self.hub_topologies();
+        let place = |gateway| {
+            let (region, topology) = self.fabric.database.topology(gateway)?;
+            Some((gateway, region, hubs.get(gateway).unwrap_or(topology)))
+        };
         if !stale.all {
             let ours = topology.iter().map(|topology| (me, region, topology));
-            let theirs = stale.others.iter().filter_map(|gateway| {
-                let (region, topology) = self.fabric.database.topology(gateway)?;
-                Some((gateway, region, topology))
-            });
+            let theirs = stale.others.iter().chain(hubs.keys()).filter_map(place);
             if let Some(changed) = self.fabric.routes.change(ours.chain(theirs)) {
                 return changed;
             }
         }
         let topology = topology.unwrap_or_else(|| self.topology());
         let others = self.fabric.database.topologies().filter(|(gateway, ..)| *gateway != me);
+        let others = others.map(|(gateway, region, topology)| {
+            (gateway, region, hubs.get(gateway).unwrap_or(topology))
+        });
         let places: Vec<_> = std::iter::once((me, region, &topology)).chain(others).collect();
         self.fabric.routes.update(Graph::new(&places))
     }
 
-    pub(crate) fn topology(&self) -> Topology {
-        let used = |(_, peer): &(_, &Peer)| peer.is_adjacent() && !peer.disabled;
-        let open = self.peers.iter().filter(used);
-        let cost = |gateway: &GatewayId, peer: &Peer| {
-            let extra = if peer.is_suspect() {
-                SUSPECT_COST
-            } else if self.fabric.damping.is_suppressed(gateway) {
-                SUPPRESSED_COST
-            } else {
-                0
-            };
-            peer.line.cost() + extra
+    /// Returns the cost of the link with a peer, or `None` if routes must not use it.
+    pub(crate) fn adjacency_cost(&self, peer: &Peer) -> Option<u32> {
+        let extra = if peer.is_suspect() {
+            SUSPECT_COST
+        } else if self.fabric.damping.is_suppressed(&peer.hello.gateway) {
+            SUPPRESSED_COST
+        } else {
+            0
         };
+        (peer.is_adjacent() && !peer.disabled).then(|| peer.line.cost() + extra)
+    }
+
+    /// Returns our place in the topology, with all links.
+    pub(crate) fn topology(&self) -> Topology {
+        let adjacency =
+            |(name, peer): (&GatewayId, _)| Some((name.clone(), self.adjacency_cost(peer)?));
         let silent = self
             .peers
             .iter()
@@ -148,11 +167,12 @@ impl Gateway {
             transit_ruled: self.rules_transit(),
             origin_key: self.config.origin_key,
             grouped_replies: self.config.grouped_replies,
-            adjacencies: open.map(|(name, peer)| (name.clone(), cost(name, peer))).collect(),
+            adjacencies: self.peers.iter().filter_map(adjacency).collect(),
             silent: silent.map(|(name, _)| name.clone()).collect(),
             native: self.native_regions(),
             carriers: self.carriers(),
             presence: self.presence(),
+            hub: false,
         }
     }
 

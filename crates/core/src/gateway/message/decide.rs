@@ -268,6 +268,8 @@ impl Gateway {
         // One gateway that offers the collective is enough, so such a gateway is sorted first.
         regions.sort_unstable_by_key(|(region, holds)| (*region, !holds));
         regions.dedup_by_key(|(region, _)| *region);
+        // `explain` at a hub may be asked about a spoke, which does not know the other spokes.
+        regions.retain(|(region, _)| !self.config.spokes.separates(asked.origin, region));
         let candidate = |(region, holds): (&RegionId, bool)| {
             let verdict = if region == asked.origin {
                 Verdict::Rejected(Rejection::OwnRegion)

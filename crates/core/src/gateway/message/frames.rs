@@ -91,7 +91,10 @@ impl Gateway {
         let is_ours = end.to == self.me.region || self.is_created_here(&credit.peer, &queued.frame);
         let ruled = if is_ours {
             Ok(())
-        } else if self.config.transit && !self.carries_nothing() {
+        } else if self.config.transit
+            && !self.carries_nothing()
+            && !self.config.spokes.separates(&end.creator.region, &end.to)
+        {
             self.check_transit(end)
         } else {
             Err(DropReason::TransitRefused)

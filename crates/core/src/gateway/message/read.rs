@@ -165,8 +165,8 @@ impl Gateway {
             // Clients of our own region get replies from our nodes directly, not through a gateway.
             return Err(reject(DropReason::ReturnAddressInvalid));
         }
-        if !home
-            && !self.fabric.database.topologies().any(|(_, region, _)| *region == address.region)
+        let database = &self.fabric.database;
+        if !home && database.gateways_of(&address.region).all(|it| database.topology(it).is_none())
         {
             return Err(reject(DropReason::OriginUnknown));
         }

@@ -38,7 +38,7 @@ impl Gateway {
             links: self.link_views(now),
             gateways: self.member_views(now),
             regions: self.region_views(),
-            spokes: self.config.spokes.clone(),
+            spokes: self.spokes().clone(),
             queues: self
                 .traffic
                 .queues
@@ -274,7 +274,7 @@ impl Gateway {
             advert: self.fabric.database.stamp(gateway, AdvertKind::Topology),
             adjacencies: advertised
                 .map(|(_, topology)| {
-                    topology
+                    self.whole_topology(gateway, topology)
                         .working_adjacencies()
                         .map(|(peer, cost)| (peer.clone(), cost))
                         .collect()
@@ -310,8 +310,11 @@ impl Gateway {
         }
         let linked = self.peers.get(gateway).is_some_and(|peer| peer.link.is_some());
         let mut others = self.fabric.database.topologies();
-        let is_there =
-            linked || others.any(|(_, _, other)| other.adjacencies.contains_key(gateway));
+        let is_there = linked
+            || others.any(|(name, _, other)| {
+                other.adjacencies.contains_key(gateway)
+                    || other.hub && self.unlisted_links(name).contains_key(gateway)
+            });
         if is_there { topology.state } else { GatewayState::Left }
     }
 
@@ -366,7 +369,7 @@ impl Gateway {
             suspect: route.is_some_and(Route::is_suspect),
             native: *region != self.me.region && self.is_native(region),
             transit: self.fabric.routes.graph().allows_transit(region),
-            spoke: self.config.spokes.contains(region),
+            spoke: self.is_known_spoke(region),
         }
     }
 }

@@ -85,6 +85,11 @@ impl Beacons {
         regions.filter(|region| *region != ours).cloned().collect()
     }
 
+    /// Returns the siblings that take messages and can send them to another region.
+    pub(crate) fn forwarding_siblings(&self, ours: &RegionId) -> impl Iterator<Item = &GatewayId> {
+        self.siblings(ours).filter(|beacon| forwards(beacon)).map(|beacon| &beacon.gateway)
+    }
+
     pub(crate) fn siblings(&self, ours: &RegionId) -> impl Iterator<Item = &Beacon> {
         self.heard.values().map(|(beacon, _)| beacon).filter(move |beacon| beacon.region == *ours)
     }

@@ -61,7 +61,7 @@ impl Gateway {
         if !waits || self.is_synchronised() {
             return None;
         }
-        let due = self.local.broker.since + self.config.periods.join_alone;
+        let due = self.local.broker.since + self.join_wait();
         // A gateway that stays out in favour of a sibling need not be woken.
         self.join_conditions(Now { mono: due, ..Now::default() }).should_be_in(false).then_some(due)
     }
@@ -175,10 +175,18 @@ impl Gateway {
             draining: self.drain.is_some() || self.exclusion().is_some(),
             synchronised: self.is_synchronised() && !is_listening,
             waited: now.mono.saturating_sub(self.local.broker.since),
-            join_alone: self.config.periods.join_alone,
+            join_alone: self.join_wait(),
             cut_off,
             sibling_connected: cut_off && self.sibling_is_connected(),
         }
+    }
+
+    /// Returns the longest time for which this gateway waits before it joins. A hub waits until each
+    /// spoke has had time to dial it again.
+    fn join_wait(&self) -> Duration {
+        let periods = &self.config.periods;
+        let spokes = if self.awaits_spokes() { periods.dial_backoff_max } else { Duration::ZERO };
+        periods.join_alone + spokes
     }
 
     /// Returns true if adverts have been exchanged with another region, or with a sibling if no
@@ -190,7 +198,9 @@ impl Gateway {
         let mut peers = self.peers.values().filter(|peer| peer.synchronised).peekable();
         let ours = self.region();
         let alone = || !self.fabric.database.topologies().any(|(_, region, _)| region != ours);
-        peers.peek().is_some() && (peers.any(|peer| peer.hello.region != *ours) || alone())
+        peers.peek().is_some()
+            && (peers.any(|peer| peer.hello.region != *ours) || alone())
+            && !self.awaits_spokes()
     }
 
     /// Returns the number of other regions that a request of our region could reach over links that

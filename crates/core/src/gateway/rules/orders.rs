@@ -99,6 +99,13 @@ impl Gateway {
         if given.is_stop {
             return Ok(());
         }
+        if self.is_spoke()
+            && self.policy().halts == Halts::Shared
+            && let Some(region) = store.halted_by_other(stop, me, self.policy())
+            && !self.is_apart(region)
+        {
+            return Err(OrderError::AtSpoke(stop.clone(), region.clone()));
+        }
         match store.holding(stop, me) {
             // The configuration may make the gateways observe, without an order to lift.
             None if matches!(stop, Stop::Forwarding { .. }) => Ok(()),
@@ -186,6 +193,7 @@ impl Gateway {
         let me = self.me.region.clone();
         let before = self.rules.orders.store.alarms(&me);
         let policy = &self.rules.policing.policy;
+        self.rules.orders.store.set_spokes(&self.config.spokes);
         let changed = self.rules.orders.store.review(&me, policy, unix);
         let ends = self.rules.orders.store.ends(&me);
         let left = ends.map(|ends| ends.saturating_sub(unix).min(REVIEW_MAX));

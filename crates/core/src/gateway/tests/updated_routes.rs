@@ -42,6 +42,7 @@ fn steps() -> impl Strategy<Value = Step> {
         grouped_replies: true,
         carriers: Default::default(),
         presence: None,
+        hub: false,
         adjacencies: links.into_iter().map(|(to, cost)| (name(to), cost)).collect(),
         native: [].into(),
     });

@@ -58,6 +58,14 @@ impl TryFrom<String> for Pattern {
     }
 }
 
+impl TryFrom<&str> for Pattern {
+    type Error = PatternError;
+
+    fn try_from(text: &str) -> Result<Self, Self::Error> {
+        text.parse()
+    }
+}
+
 impl FromStr for Pattern {
     type Err = PatternError;
 

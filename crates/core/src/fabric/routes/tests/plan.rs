@@ -54,6 +54,7 @@ impl Plan {
                 grouped_replies: true,
                 carriers: Default::default(),
                 presence: None,
+                hub: false,
                 adjacencies,
                 native: BTreeSet::new(),
             };

@@ -1,0 +1,173 @@
+//! The links of a hub with its spokes.
+//!
+//! Every spoke gets the hub's topology. If that listed the other spokes, each of their changes would
+//! send the whole list to all. So these links have an advert of their own, which spokes do not get.
+//! A spoke takes the hub's links with its region from its own end instead.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use crate::{
+    AdvertContent, Control, Gateway, GatewayId, GatewayState, LinkId, RegionId, SUSPECT_COST,
+    SpokeLinks, Topology, gateway::fabric::links::send,
+};
+
+impl Gateway {
+    /// Returns our topology for an advert, after our links with spokes if there are any. In this
+    /// order, no gateway lacks these links for a moment.
+    pub(crate) fn topology_adverts(&self) -> Vec<AdvertContent> {
+        let mut topology = self.shown_topology();
+        let mut links = topology.adjacencies.clone();
+        links.retain(|gateway, _| self.is_hub_of(gateway));
+        topology.hub =
+            (!links.is_empty() || !self.config.spokes.is_empty()) && !self.is_bystander();
+        if !topology.hub {
+            return vec![AdvertContent::Topology(topology.into())];
+        }
+        if let Some(listed) = self.listed_regions() {
+            let stays = |gateway: &GatewayId| {
+                let peer = self.peers.get(gateway).filter(|peer| self.is_our_spoke(peer));
+                peer.is_none_or(|peer| listed.contains(&peer.hello.region))
+            };
+            topology.adjacencies.retain(|gateway, _| stays(gateway));
+            topology.silent.retain(stays);
+        }
+        vec![AdvertContent::SpokeLinks(Arc::new(links)), AdvertContent::Topology(topology.into())]
+    }
+
+    /// Returns the regions whose links have to stay in our topology, or `None` if all do. A gateway
+    /// of an earlier release finds them only there.
+    fn listed_regions(&self) -> Option<BTreeSet<&RegionId>> {
+        let mut listed = BTreeSet::new();
+        for (_, region, topology) in self.fabric.database.topologies() {
+            if topology.presence.is_some() || topology.state == GatewayState::Left {
+                continue;
+            }
+            if !self.config.spokes.contains(region) {
+                return None;
+            }
+            listed.insert(region);
+        }
+        Some(listed)
+    }
+
+    /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.
+    pub(crate) fn is_known_spoke(&self, region: &RegionId) -> bool {
+        self.spokes().contains(region) || self.fabric.routes.is_spoke(region)
+    }
+
+    /// Returns the links of a gateway that its topology may leave out.
+    pub(crate) fn unlisted_links(&self, hub: &GatewayId) -> Cow<'_, SpokeLinks> {
+        let database = &self.fabric.database;
+        let Some((region, _)) = database.topology(hub).filter(|(_, topology)| topology.hub) else {
+            return Cow::default();
+        };
+        match database.spoke_links(hub) {
+            Some(links) => Cow::Borrowed(links),
+            None if region == self.region() => Cow::default(),
+            None => Cow::Owned(self.links_of_our_region(hub)),
+        }
+    }
+
+    /// Returns the links that the gateways of our region have with a hub. A sibling counts only
+    /// while its link with us works, because the advert of a dead one still has its links.
+    fn links_of_our_region(&self, hub: &GatewayId) -> SpokeLinks {
+        let ours = self.peers.get(hub).and_then(|peer| self.adjacency_cost(peer));
+        let siblings = self.peers.iter().filter(|(_, peer)| {
+            peer.hello.region == self.me.region && peer.is_adjacent() && !peer.is_suspect()
+        });
+        let theirs = siblings.filter_map(|(sibling, _)| {
+            let (_, topology) = self.fabric.database.topology(sibling)?;
+            Some((sibling.clone(), *topology.adjacencies.get(hub)?))
+        });
+        theirs.chain(ours.map(|cost| (self.me.gateway.clone(), cost))).collect()
+    }
+
+    /// Returns the advertised topology of a gateway with all its known links.
+    pub(crate) fn whole_topology<'a>(
+        &self,
+        gateway: &GatewayId,
+        topology: &'a Topology,
+    ) -> Cow<'a, Topology> {
+        if !topology.hub {
+            return Cow::Borrowed(topology);
+        }
+        let mut adjacencies = self.unlisted_links(gateway).into_owned();
+        adjacencies.extend(topology.adjacencies.clone());
+        Cow::Owned(Topology { adjacencies, ..topology.clone() })
+    }
+
+    /// Returns the whole topologies of the other gateways that are hubs.
+    pub(crate) fn hub_topologies(&self) -> BTreeMap<GatewayId, Topology> {
+        let all = self.fabric.database.topologies();
+        let hubs =
+            all.filter(|(gateway, _, topology)| topology.hub && **gateway != self.me.gateway);
+        let whole = |hub, topology| self.whole_topology(hub, topology).into_owned();
+        hubs.map(|(hub, _, topology)| (hub.clone(), whole(hub, topology))).collect()
+    }
+
+    /// Finds the other regions that are spokes, and reports to ours whether their links are silent.
+    pub(crate) fn review_spoke_links(&mut self) {
+        let database = &self.fabric.database;
+        let hubs = database.topologies().filter(|(.., topology)| topology.hub);
+        let links: Vec<_> =
+            hubs.filter_map(|(hub, ..)| Some((hub, database.spoke_links(hub)?))).collect();
+        let spokes = database.topologies().filter(|(gateway, region, topology)| {
+            let is_linked = |(hub, links): &(&GatewayId, &SpokeLinks)| {
+                links.contains_key(*gateway) && topology.adjacencies.contains_key(*hub)
+            };
+            *region != self.region()
+                && (self.config.spokes.contains(region) || links.iter().any(is_linked))
+        });
+        let spokes: BTreeSet<RegionId> = spokes.map(|(_, region, _)| region.clone()).collect();
+        // Which links our topology lists depends on the topologies of the spokes.
+        if !spokes.is_empty() {
+            self.fabric.adverts.task.wake();
+        }
+        self.review_spread(spokes.len());
+        self.fabric.routes.set_spokes(spokes);
+        self.report_silent_spokes();
+    }
+
+    fn report_silent_spokes(&mut self) {
+        let changed = self.peers.values().filter_map(|peer| {
+            let link = peer.link.as_ref()?;
+            let is_silent = link.health.is_silent();
+            let is_news = link.spokes.unheard != Some(is_silent) && self.is_our_spoke(peer);
+            is_news.then_some((link.id, is_silent))
+        });
+        for (link, is_silent) in changed.collect::<Vec<_>>() {
+            if let Some(state) = self.spoke_link(link) {
+                state.unheard = Some(is_silent);
+            }
+            self.actions.push(send(link, Control::Unheard(is_silent)));
+        }
+    }
+
+    pub(crate) fn on_unheard(&mut self, link: LinkId, unheard: bool) {
+        if self.config.contact.is_some()
+            && let Some((hub, _)) = self.peers.of(link)
+        {
+            self.on_hearing_reported(&hub, unheard);
+        }
+    }
+
+    /// Returns true if a sibling forwards to spokes that have no link with this hub yet. A hub is
+    /// ready only after that, because its operator then restarts the sibling. Spokes alone cannot
+    /// tell it which other spokes exist.
+    pub(crate) fn awaits_spokes(&self) -> bool {
+        let mut siblings = self.local.beacons.forwarding_siblings(self.region());
+        let is_linked = |gateway: &GatewayId| {
+            self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.synchronised)
+        };
+        let is_ahead = |sibling: &GatewayId| {
+            let links = self.fabric.database.spoke_links(sibling).into_iter().flatten();
+            let mut working = links.filter(|(_, cost)| **cost < SUSPECT_COST);
+            !is_linked(sibling) || working.any(|(spoke, _)| !is_linked(spoke))
+        };
+        !self.config.spokes.is_empty() && siblings.any(is_ahead)
+    }
+}

@@ -1,0 +1,349 @@
+//! Spokes do not know each other: the adverts that a link leaves out, and what a spoke forgets.
+//!
+//! A hub's configuration names the spokes, and the hub passes on nothing of one spoke to another.
+//! It also sends them a notice. A spoke accepts that only from its seeds, and only if all of them
+//! agree, because otherwise any region could separate two others. It then neither dials other spokes
+//! nor expects them back. A link that another spoke opens is still accepted, since that spoke may
+//! be of an earlier release.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use crate::{
+    Advert, AdvertDraft, AdvertKind, Control, DialTarget, Gateway, GatewayId, LinkId, RegionId,
+    SpokeNotice, Spokes,
+    gateway::{
+        fabric::{
+            links::{close, send},
+            peer::Peer,
+        },
+        task::Task,
+    },
+    model::hash::fnv1a,
+};
+
+/// The time that a hub gets for the handshakes of one spoke.
+const SPREAD_PER_SPOKE: Duration = Duration::from_millis(5);
+/// Limit on the time over which spokes spread their dials. It leaves time to resume a session.
+const SPREAD_MAX: Duration = Duration::from_secs(5);
+
+/// The reason for closing a link with another spoke.
+const BOTH_SPOKES: &str = "both regions are spokes";
+
+/// This gateway's role among hubs and spokes.
+#[derive(Debug)]
+pub(crate) struct Role {
+    /// The last notice of each gateway of another region that has answered at a seed. Limit: seeds.
+    seeds: BTreeMap<GatewayId, SpokeNotice>,
+    /// The different spokes that these gateways name, if each names our region; otherwise empty.
+    accepted: Vec<Spokes>,
+    /// The time over which our own spokes spread their dials.
+    spread: Duration,
+    /// The task that follows the notices. Depends on them, on links and on the seeds.
+    pub(crate) task: Task,
+}
+
+/// The messages about spokes on one link.
+#[derive(Debug, Default)]
+pub(crate) struct SpokeLink {
+    /// The peer's notice; `None` before its first digest, unless it has sent one.
+    notice: Option<SpokeNotice>,
+    /// True if the peer has a notice of this gateway that names any spokes.
+    is_notified: bool,
+    /// The last [`Control::Unheard`] that this gateway has sent.
+    pub(super) unheard: Option<bool>,
+}
+
+impl Role {
+    pub(crate) fn new() -> Self {
+        let (seeds, accepted) = (BTreeMap::new(), Vec::new());
+        Self { seeds, accepted, spread: Duration::ZERO, task: Task::new() }
+    }
+}
+
+impl Peer {
+    /// Returns the spokes that the peer has named on its current link.
+    fn spokes(&self) -> Option<&Spokes> {
+        Some(&self.link.as_ref()?.spokes.notice.as_ref()?.spokes)
+    }
+}
+
+impl Gateway {
+    /// Returns true if this is another spoke, which this gateway is not meant to know.
+    #[must_use]
+    pub fn is_apart(&self, region: &RegionId) -> bool {
+        let is_linked = |peer: &Peer| peer.hello.region == *region && peer.link.is_some();
+        self.is_other_spoke(region) && !self.peers.values().any(is_linked)
+    }
+
+    /// Returns true if this gateway has a link with one of its spokes under this name.
+    #[must_use]
+    pub fn is_hub_of(&self, gateway: &GatewayId) -> bool {
+        self.peers.get(gateway).is_some_and(|peer| self.is_our_spoke(peer))
+    }
+
+    /// Returns true if our seeds agree that our region is a spoke.
+    pub(crate) fn is_spoke(&self) -> bool {
+        !self.fabric.role.accepted.is_empty()
+    }
+
+    /// Returns the patterns for spokes that apply here.
+    pub(crate) fn spokes(&self) -> &Spokes {
+        self.fabric.role.accepted.first().unwrap_or(&self.config.spokes)
+    }
+
+    fn is_other_spoke(&self, region: &RegionId) -> bool {
+        let mut accepted = self.fabric.role.accepted.iter();
+        self.is_spoke() && accepted.all(|spokes| spokes.separates(self.region(), region))
+    }
+
+    /// Returns true if this gateway is a hub for a peer: our configuration names the peer, or the
+    /// peer reports that it is a spoke.
+    pub(crate) fn is_our_spoke(&self, peer: &Peer) -> bool {
+        let region = &peer.hello.region;
+        let is_reported = || peer.spokes().is_some_and(|spokes| spokes.contains(region));
+        self.config.spokes.contains(region)
+            || (region != self.region() && !self.is_spoke() && is_reported())
+    }
+
+    /// Returns true if this advert is exchanged with a peer. Both ends get the same result.
+    pub(crate) fn shares(&self, peer: &Peer, draft: &AdvertDraft) -> bool {
+        let ends = [&peer.hello.region, self.region()];
+        let is_foreign =
+            |spokes: &Spokes| spokes.contains(&draft.region) && !ends.contains(&&draft.region);
+        let hides = |spokes: &Spokes| {
+            (draft.content.kind() == AdvertKind::SpokeLinks || is_foreign(spokes))
+                && ends.iter().any(|end| spokes.contains(end))
+        };
+        !hides(self.spokes()) && !peer.spokes().is_some_and(hides)
+    }
+
+    /// Returns the adverts that may be shared with one of our spokes. It visits no adverts of the
+    /// other spokes, because it runs for each checksum of each link.
+    pub(crate) fn adverts_for_spoke<'a>(
+        &'a self,
+        peer: &'a Peer,
+    ) -> impl Iterator<Item = &'a Advert> {
+        let (database, region) = (&self.fabric.database, &peer.hello.region);
+        let spokes = peer.spokes().filter(|_| !self.config.spokes.contains(region));
+        let spokes = spokes.unwrap_or(&self.config.spokes);
+        let is_seen = move |other: &RegionId| {
+            !spokes.contains(other) || other == region || other == self.region()
+        };
+        let regions = database.regions().filter(move |other| is_seen(other));
+        regions.flat_map(|other| database.gateways_of(other)).flat_map(|gateway| {
+            let hints = self.hints.store.adverts_by(gateway);
+            database.adverts_by(gateway).chain(hints)
+        })
+    }
+
+    /// Returns true if this spoke does not keep an advert.
+    pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
+        self.is_spoke()
+            && (draft.content.kind() == AdvertKind::SpokeLinks || self.is_apart(&draft.region))
+    }
+
+    /// Returns how long a hub leaves dialling to a spoke, so that it does not dial all of them at
+    /// once.
+    pub(crate) fn spoke_dial_delay(&self, gateway: &GatewayId, region: &RegionId) -> Duration {
+        if !self.config.spokes.contains(region) {
+            return Duration::ZERO;
+        }
+        let share = u32::try_from(fnv1a(gateway.as_str().as_bytes()) % 1024).unwrap_or_default();
+        self.fabric.role.spread * share / 1024
+    }
+
+    /// Sends a notice over a link if one end is a spoke, or was until now. Returns true if it did.
+    pub(crate) fn send_spoke_notice(&mut self, link: LinkId) -> bool {
+        let Some(peer) = self.peers.at(link) else { return false };
+        let Role { seeds, spread, .. } = &self.fabric.role;
+        let notice = if self.config.spokes.contains(&peer.hello.region) {
+            SpokeNotice { spokes: self.config.spokes.clone(), spread: *spread }
+        } else if self.is_spoke() && !seeds.contains_key(&peer.hello.gateway) {
+            SpokeNotice { spokes: self.spokes().clone(), spread: Duration::ZERO }
+        } else {
+            SpokeNotice::default()
+        };
+        let Some(state) = self.spoke_link(link) else { return false };
+        let is_needed = state.is_notified || !notice.spokes.is_empty();
+        state.is_notified = !notice.spokes.is_empty();
+        if is_needed {
+            self.actions.push(send(link, Control::Spokes(notice)));
+        }
+        is_needed
+    }
+
+    pub(crate) fn on_spoke_notice(&mut self, link: LinkId, notice: SpokeNotice) {
+        if self.config.contact.is_none() {
+            return;
+        }
+        let Some(state) = self.spoke_link(link) else { return };
+        let spokes = notice.spokes.clone();
+        let before = state.notice.replace(notice).map(|notice| notice.spokes);
+        self.fabric.role.task.wake();
+        if before.as_ref() == Some(&spokes) {
+            return;
+        }
+        self.fabric.stale.ours = true;
+        if spokes.contains(self.region()) && self.config.spokes.is_empty() {
+            // The peer sends no newer version, and this one would keep other spokes present for ever.
+            let hub = self.peers.at(link).map(|peer| &peer.hello.region);
+            self.fabric.stale.all |= self.fabric.database.forget_adverts(|draft| {
+                draft.content.kind() == AdvertKind::SpokeLinks && Some(&draft.region) == hub
+            });
+        }
+        if before.is_some() {
+            self.send_digest(link);
+        }
+    }
+
+    /// Notes that a peer has sent its digest. If it had a notice, that has arrived.
+    pub(crate) fn on_spokes_complete(&mut self, link: LinkId) {
+        if let Some(state) = self.spoke_link(link) {
+            state.notice.get_or_insert_default();
+            self.fabric.role.task.wake();
+        }
+    }
+
+    /// Applies the spokes of a new configuration.
+    pub(crate) fn reconfigure_spokes(&mut self, before: &Spokes) {
+        self.fabric.role.task.wake();
+        if self.config.spokes != *before {
+            self.rules.orders.stale = true;
+            self.announce_spokes();
+        }
+    }
+
+    /// Gives our spokes more time for their dials if their number has doubled. Each change costs a
+    /// message to all of them.
+    pub(crate) fn review_spread(&mut self, spokes: usize) {
+        if self.config.spokes.is_empty() {
+            return;
+        }
+        let count = spokes + self.fabric.database.lost().iter().count();
+        let count = u32::try_from(count.next_power_of_two()).unwrap_or(u32::MAX);
+        let spread = SPREAD_PER_SPOKE.saturating_mul(count).min(SPREAD_MAX);
+        if spread > self.fabric.role.spread {
+            self.fabric.role.spread = spread;
+            for link in self.current_links() {
+                self.send_spoke_notice(link);
+            }
+        }
+    }
+
+    /// Follows the notices of our seeds.
+    pub(crate) fn update_role(&mut self) {
+        if !self.fabric.role.task.begin(self.now.mono) {
+            return;
+        }
+        self.review_seed_notices();
+        let seeds = &self.fabric.role.seeds;
+        let names_us = |notice: &SpokeNotice| notice.spokes.contains(self.region());
+        let spreads = seeds.values().filter(|notice| names_us(notice)).map(|notice| notice.spread);
+        let spread = spreads.max().unwrap_or_default();
+        let is_spoke = self.config.spokes.is_empty()
+            && self.has_heard_all_seeds()
+            && seeds.values().all(names_us);
+        let notices = seeds.values().filter(|_| is_spoke);
+        let mut accepted: Vec<Spokes> = notices.map(|notice| notice.spokes.clone()).collect();
+        accepted.dedup();
+        self.members.dialer.set_spread(spread.min(SPREAD_MAX));
+        let before = std::mem::replace(&mut self.fabric.role.accepted, accepted);
+        if self.is_spoke() {
+            self.end_sessions_with_other_spokes();
+            self.forget_other_spokes();
+        }
+        if self.fabric.role.accepted != before {
+            self.fabric.stale.ours = true;
+            self.announce_spokes();
+            // Adverts that this gateway has ignored until now may have come from any peer.
+            let links = if before.is_empty() { Vec::new() } else { self.current_links() };
+            links.into_iter().for_each(|link| self.send_digest(link));
+        }
+    }
+
+    /// Returns true if each seed has answered, and has sent its notice if it has one. Otherwise the
+    /// fastest seed would decide alone.
+    fn has_heard_all_seeds(&self) -> bool {
+        let dialer = &self.members.dialer;
+        let is_heard = |seed| self.fabric.role.seeds.contains_key(seed) || self.is_sibling(seed);
+        !dialer.has_silent_seed() && dialer.answered_seeds().all(is_heard)
+    }
+
+    /// Keeps the notice of each seed. That of a seed without a link stays as it was.
+    fn review_seed_notices(&mut self) {
+        let answered: BTreeSet<&GatewayId> = self.members.dialer.answered_seeds().collect();
+        let seeds = &mut self.fabric.role.seeds;
+        seeds.retain(|gateway, _| answered.contains(gateway));
+        for peer in answered.into_iter().filter_map(|gateway| self.peers.get(gateway)) {
+            let notice = peer.link.as_ref().and_then(|link| link.spokes.notice.as_ref());
+            let Some(notice) = notice.filter(|_| peer.hello.region != self.me.region) else {
+                continue;
+            };
+            // A spoke only repeats what its own seeds have sent.
+            let is_hub = !notice.spokes.contains(&peer.hello.region);
+            let notice = if is_hub { notice.clone() } else { SpokeNotice::default() };
+            seeds.insert(peer.hello.gateway.clone(), notice);
+        }
+    }
+
+    /// Sends new notices. Other adverts may now be shared on their links, so digests follow.
+    fn announce_spokes(&mut self) {
+        for link in self.current_links() {
+            if self.send_spoke_notice(link) {
+                self.send_digest(link);
+            }
+        }
+    }
+
+    /// Closes the links that this gateway has dialled to other spokes, and awaits none of them back.
+    fn end_sessions_with_other_spokes(&mut self) {
+        let others = self.peers.iter().filter(|(_, peer)| self.is_other_spoke(&peer.hello.region));
+        let ended = others.filter_map(|(gateway, peer)| match &peer.link {
+            None => Some((gateway.clone(), None)),
+            Some(link) => matches!(link.dialed, Some(DialTarget::Member { .. }))
+                .then(|| (gateway.clone(), Some(link.id))),
+        });
+        for (gateway, link) in ended.collect::<Vec<_>>() {
+            if let Some(link) = link {
+                self.actions.push(close(link, BOTH_SPOKES));
+                self.on_link_down(link, BOTH_SPOKES.to_owned());
+            }
+            self.forget_peer(&gateway);
+        }
+    }
+
+    /// Forgets all about other spokes except for their halts, which a seed must not be able to end.
+    fn forget_other_spokes(&mut self) {
+        let adverts = self.fabric.database.adverts().chain(self.hints.store.adverts());
+        let advertised = adverts.map(|advert| (&advert.draft.gateway, &advert.draft.region));
+        let members = self.members.iter().map(|(gateway, known)| (gateway, &known.member.region));
+        let gateways = advertised.chain(members).filter(|(_, region)| self.is_apart(region));
+        let gateways: BTreeSet<(GatewayId, RegionId)> =
+            gateways.map(|(gateway, region)| (gateway.clone(), region.clone())).collect();
+        for (gateway, region) in &gateways {
+            self.members.forget_of_region(gateway, region);
+            if self.hints.store.region_of(gateway) == Some(region) {
+                self.hints.store.forget(gateway);
+            }
+        }
+        let lost = self.fabric.database.lost().iter().map(|(region, _)| region);
+        let known = lost.filter(|region| self.is_apart(region));
+        let regions: BTreeSet<RegionId> =
+            known.cloned().chain(gateways.into_iter().map(|(_, region)| region)).collect();
+        regions.iter().for_each(|region| self.fabric.database.lost_mut().remove(region));
+        self.fabric.stale.all |= self.fabric.database.forget_adverts(|draft| {
+            regions.contains(&draft.region) || draft.content.kind() == AdvertKind::SpokeLinks
+        });
+    }
+
+    pub(super) fn spoke_link(&mut self, link: LinkId) -> Option<&mut SpokeLink> {
+        Some(&mut self.peers.at_mut(link)?.link.as_mut()?.spokes)
+    }
+
+    fn current_links(&self) -> Vec<LinkId> {
+        self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id)).collect()
+    }
+}

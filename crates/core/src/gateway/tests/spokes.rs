@@ -1,0 +1,128 @@
+//! Spokes: whose notice a gateway accepts, and what a hub refuses and reports.
+
+use super::*;
+use crate::{Contact, Order, OrderError, OrderGiven, Orders, SpokeNotice, Spokes, Stop};
+
+const OTHER: LinkId = LinkId(2);
+
+fn spokes(patterns: &[&str]) -> Spokes {
+    let regions = patterns.iter().map(|text| text.parse().unwrap()).collect();
+    Spokes { regions, ..Spokes::default() }
+}
+
+fn current(mut config: Config) -> Config {
+    let endpoint = "eu-1:7440".parse().unwrap();
+    config.contact = Some(Contact { endpoint, version: "0.2.0".to_owned() });
+    config
+}
+
+fn receive(bench: &mut Bench, link: LinkId, message: Control) -> Vec<Action> {
+    bench.handle(Event::Link(LinkFact::FromPeer { link, message }))
+}
+
+fn notify(bench: &mut Bench, link: LinkId, patterns: &[&str]) {
+    let notice = SpokeNotice { spokes: spokes(patterns), ..SpokeNotice::default() };
+    receive(bench, link, Control::Spokes(notice));
+}
+
+/// Returns `eu-1`, which has links with its seeds `hub-1` and `dc-1`, and has heard of `ap`.
+fn site() -> Bench {
+    let mut config = current(config("eu", "eu-1"));
+    config.seeds = ["hub-1:7440", "dc-1:7440"].map(|seed| seed.parse().unwrap()).into();
+    let mut bench = Bench::unlinked(config.clone());
+    for ((link, region), endpoint) in [(LINK, "hub"), (OTHER, "dc")].into_iter().zip(config.seeds) {
+        let (peer, dialed) =
+            (hello(region, &format!("{region}-1"), 5), Some(DialTarget::Seed { endpoint }));
+        bench.handle(Event::LinkUp { link, peer, dialed });
+        receive(&mut bench, link, Control::Digest(Vec::new()));
+    }
+    let adverts = vec![topology_of("ap-1", "ap", "hub-1"), offer_of("ap-1", "ap")];
+    receive(&mut bench, LINK, Control::Adverts { adverts, answered: true });
+    bench
+}
+
+fn knows_ap(bench: &Bench) -> bool {
+    let regions = bench.gateway.snapshot(at(bench.seconds)).regions;
+    regions.iter().any(|view| view.region.as_str() == "ap")
+}
+
+#[test]
+fn spoke_forgets_another_only_if_all_seeds_agree() {
+    let mut bench = site();
+    notify(&mut bench, LINK, &["eu", "ap"]);
+    assert!(knows_ap(&bench), "one seed names no spokes");
+    notify(&mut bench, OTHER, &["eu"]);
+    assert!(knows_ap(&bench), "one seed does not name ap");
+    notify(&mut bench, OTHER, &["eu", "a*"]);
+    assert!(!knows_ap(&bench));
+    let actions = bench.handle(Event::MemberSeen(testing::member("ap", "ap-1")));
+    assert!(!knows_ap(&bench), "{actions:?}");
+}
+
+#[test]
+fn spoke_notice_of_another_peer_than_a_seed_is_not_followed() {
+    let mut bench = Bench::with(current(config("eu", "eu-1")));
+    notify(&mut bench, LINK, &["eu", "ap"]);
+    assert!(!bench.gateway.is_apart(&"ap".parse().unwrap()));
+}
+
+#[test]
+fn spoke_cannot_lift_the_halt_of_a_hub() {
+    let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
+    let (by, reason) = ("root".to_owned(), "leak".to_owned());
+    let lift = OrderGiven {
+        stop: stop.clone(),
+        is_stop: false,
+        by: by.clone(),
+        reason: reason.clone(),
+        lasts: None,
+    };
+    let order = Order { stop, is_stop: true, by, reason, made: at(0).unix, until: at(100).unix };
+    let adverts =
+        vec![advert("hub-1", "hub", AdvertContent::Orders(Orders { orders: vec![order] }))];
+    let mut bench = site();
+    receive(&mut bench, LINK, Control::Adverts { adverts, answered: false });
+    assert_eq!(bench.gateway.may_order(&lift), Ok(()));
+    [LINK, OTHER].into_iter().for_each(|link| notify(&mut bench, link, &["eu", "ap"]));
+    assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
+}
+
+#[test]
+fn hub_keeps_the_halt_of_a_spoke_that_another_one_lifts() {
+    let mut bench =
+        Bench::with(current(Config { spokes: spokes(&["us", "ap"]), ..config("eu", "eu-1") }));
+    for (region, is_stop, second) in [("ap", true, 0), ("us", false, 1)] {
+        let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
+        let (by, reason) = ("root".to_owned(), "leak".to_owned());
+        let order = Order { stop, is_stop, by, reason, made: at(second).unix, until: at(100).unix };
+        let orders = AdvertContent::Orders(Orders { orders: vec![order] });
+        let adverts = vec![advert(&format!("{region}-1"), region, orders)];
+        receive(&mut bench, LINK, Control::Adverts { adverts, answered: false });
+    }
+    let (subject, payload) = golden("v1-ping.json", 0);
+    assert_eq!(dropped(&bench.publish(&subject, payload)), [DropReason::Halted]);
+}
+
+#[test]
+fn hub_carries_nothing_between_spokes() {
+    for (patterns, drops) in
+        [(["us", "za"], vec![]), (["us", "ap"], vec![DropReason::TransitRefused])]
+    {
+        let hub = Config { transit: true, spokes: spokes(&patterns), ..config("eu", "eu-1") };
+        let mut bench = Bench::with(current(hub));
+        assert_eq!(dropped(&bench.frame(0, reply_frame("us", "ap", 1))), drops);
+    }
+}
+
+#[test]
+fn hub_reports_silence_on_the_link_itself() {
+    let mut bench =
+        Bench::with(current(Config { spokes: spokes(&["us"]), ..config("eu", "eu-1") }));
+    bench.seconds += 9;
+    let unheard = Action::Link(LinkOrder::Control { link: LINK, message: Control::Unheard(true) });
+    assert!(bench.handle(Event::Tick).contains(&unheard));
+
+    let mut bench = Bench::with(current(config("eu", "eu-1")));
+    receive(&mut bench, LINK, Control::Unheard(true));
+    assert!(bench.gateway.is_suspect(&"us-1".parse().unwrap()));
+}
