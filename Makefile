@@ -45,7 +45,7 @@ TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked \
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
-.PHONY: help build demo test test-quick check sim sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
+.PHONY: help build demo test test-quick check sim sim-spokes sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
 
 # Lists the targets whose line ends with "## GROUP: description".
 list = printf '$(2)\n'; sed -n 's/^\([a-z-]*\):.*\#\# $(1): /  \1\t/p' Makefile | expand -t 22
@@ -269,6 +269,9 @@ check: check-scripts ## start: Check format, lints, documentation and dependenci
 
 sim: ## simulate: Run the long simulations, which must find planted defects
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
+
+sim-spokes: ## measure: Simulate a hub with two gateways and 1,000 sites, and count their bytes
+	$(CARGO) test --locked --release -p antiphon-sim --test sim spokes:: -- --ignored --nocapture
 
 sim-speed: ## measure: Measure simulated seconds per real second: 30 gateways, all linked
 	$(CARGO) bench --locked -p antiphon-bench --bench speed

@@ -68,6 +68,8 @@ pub(crate) struct Process {
     /// The folded pings that the machine handles before its next event. At most those of one ping
     /// interval on each link.
     pub(crate) folded: Vec<FoldedPing>,
+    /// The bytes that were sent and received on links, by all processes of this host.
+    pub(crate) link_bytes: u64,
 }
 
 impl Process {
@@ -95,6 +97,7 @@ impl Process {
             full: false,
             ticks: (Duration::ZERO, 0),
             folded: Vec::new(),
+            link_bytes: 0,
         }
     }
 

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::Reach;
+use antiphon_core::{Reach, policy::Pattern};
 use antiphon_wire::EventKind;
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
@@ -81,7 +81,8 @@ pub struct RegionSpec {
     /// The number of gateways. They are named `<region>-1` and so on. Default: 2.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateways: Option<usize>,
-    /// True if the region carries traffic between other regions. Default: true.
+    /// True if the region carries traffic between other regions. Default: true, except for a
+    /// spoke.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transit: Option<bool>,
     /// True if its gateways only observe requests. Default: false.
@@ -93,6 +94,13 @@ pub struct RegionSpec {
     /// The gateways that can dial its own. Default: all.
     #[serde(skip_serializing_if = "Reach::is_all")]
     pub reach: Reach,
+    /// Patterns for the regions that are not meant to reach each other. They make this region a hub.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub spokes: BTreeSet<Pattern>,
+    /// The time between the pings of its gateways. Their timeout is three times as long. Default:
+    /// `1s`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ping: Option<Span>,
     /// The response time of its nodes. Default: `1ms..5ms`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<Between>,

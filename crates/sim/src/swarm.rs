@@ -2,7 +2,8 @@
 //!
 //! The seed determines the topology, the paths, the requests of clients, and the faults. All faults
 //! end some time before the end of the run. After that, all regions must reach each other, also over
-//! the distant, lossy or congested lines that every fifth scenario has.
+//! the distant, lossy or congested lines that every fifth scenario has. Every tenth has a hub
+//! with spokes, which must reach all regions but each other.
 
 mod draw;
 mod minimise;

@@ -168,6 +168,8 @@ pub struct Watch {
     policies: Policies,
     pub(crate) membership: Membership,
     pub(crate) routes: Routes,
+    /// The regions that must not reach each other.
+    pub(crate) spokes: antiphon_core::Spokes,
     /// The CAs of the regions, and the callers that their nodes accept.
     pub(crate) trust: Trust,
     /// The number of copies of requests to single nodes that were published in a region without the

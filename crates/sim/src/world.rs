@@ -2,6 +2,7 @@
 
 mod bad_node;
 mod brokers;
+mod bytes;
 mod deliveries;
 mod dials;
 mod folded_pings;
@@ -195,6 +196,9 @@ impl World {
     pub fn add_gateway(&mut self, name: &str, config: Config) -> Slot {
         let slot = Slot(self.processes.len());
         self.watch.add_place(slot, &config.region);
+        if !config.spokes.is_empty() {
+            self.watch.spokes = config.spokes.clone();
+        }
         self.processes.push(Process::new(name.to_owned(), config));
         slot
     }

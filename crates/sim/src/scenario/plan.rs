@@ -178,8 +178,11 @@ impl Plan {
         let configs = || self.topology.places.iter().map(|place| &place.config);
         let kind = EventKind::Lifecycle;
         let sends = |config: &Config| config.region == *from && config.events.send.contains(&kind);
-        let wants =
-            |config: &&Config| config.region != *from && config.events.receive.includes(kind, from);
+        let wants = |config: &&Config| {
+            config.region != *from
+                && config.events.receive.includes(kind, from)
+                && !self.topology.spokes.separates(from, &config.region)
+        };
         if !configs().any(sends) {
             return BTreeSet::new();
         }

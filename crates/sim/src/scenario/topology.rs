@@ -7,7 +7,7 @@ use std::{
 
 use antiphon_core::{
     Config, GatewayId, HintsConfig, Incarnation, Limits, NodeEventsConfig, OriginKey, Periods,
-    RegionId, WantedEvents,
+    RegionId, Spokes, WantedEvents,
 };
 
 use super::{GatewaySpec, RegionSpec, Scenario, error::Fault};
@@ -30,6 +30,8 @@ pub(crate) struct Topology {
     pub(crate) listed: Option<BTreeSet<RegionId>>,
     /// The regions that forge entries of the list.
     pub(crate) forgers: BTreeSet<RegionId>,
+    /// The spokes, which all hubs name alike.
+    pub(crate) spokes: Spokes,
 }
 
 impl Topology {
@@ -47,10 +49,25 @@ impl Topology {
         let uses_list = !with(|spec| spec.listed.is_some()).is_empty();
         let listed = uses_list.then(|| with(|spec| spec.listed != Some(false)));
         let forgers = with(|spec| spec.forges);
-        let mut topology = Self { places: Vec::new(), regions, listed, forgers };
+        let mut topology =
+            Self { places: Vec::new(), regions, listed, forgers, spokes: Spokes::default() };
+        topology.add_spokes(scenario)?;
         topology.add_regular(scenario)?;
         topology.add_places(scenario)?;
         Ok(topology)
+    }
+
+    fn add_spokes(&mut self, scenario: &Scenario) -> Result<(), Fault> {
+        let hubs = scenario.regions.iter().filter(|(_, spec)| !spec.get_ref().spokes.is_empty());
+        for (name, spec) in hubs {
+            let regions = &spec.get_ref().spokes;
+            if !self.spokes.is_empty() && self.spokes.regions != *regions {
+                return Err(fault(&spec.span(), "spokes: must be the same at all hubs".to_owned()));
+            }
+            let spokes = Spokes { regions: regions.clone(), except: self.spokes.except.clone() };
+            self.spokes = spokes.around(&self.region(name, "regions", &spec.span())?);
+        }
+        Ok(())
     }
 
     fn add_regular(&mut self, scenario: &Scenario) -> Result<(), Fault> {
@@ -105,8 +122,17 @@ impl Topology {
         let is_current = spec.grouped_replies.unwrap_or(true);
         let receive = WantedEvents { kinds: spec.receives, ..WantedEvents::default() };
         let events = NodeEventsConfig { send: spec.sends, receive, ..NodeEventsConfig::default() };
-        let seeds = self.seeds(scenario);
-        let (limits, periods) = bounds(&scenario.gateway);
+        let is_spoke = self.spokes.contains(&id);
+        let seeds = if is_spoke { hubs(scenario) } else { self.seeds(scenario) };
+        let (limits, mut periods) = bounds(&scenario.gateway);
+        if let Some(ping) = spec.ping {
+            if ping.0.is_zero() {
+                return Err(fault(span, "ping: must not be 0".to_owned()));
+            }
+            (periods.ping, periods.link_timeout) = (ping.0, ping.0.saturating_mul(3));
+        }
+        let reached = self.regions.iter().filter(|(_, other)| !self.spokes.separates(&id, other));
+        let federation = reached.map(|(name, other)| (name.clone(), other.clone())).collect();
         let name = |error| fault(span, format!("{gateway:?}: {error}"));
         let fabric = "acme".parse().expect("a plain token");
         let endpoint = format!("{gateway}:7440").parse().ok().filter(|_| is_current);
@@ -117,8 +143,9 @@ impl Topology {
         Ok(Config {
             observe: spec.observe.unwrap_or(false).then(|| export.clone()),
             export,
-            federation: self.regions.clone(),
-            transit: spec.transit.unwrap_or(true),
+            federation,
+            transit: spec.transit.unwrap_or(!is_spoke),
+            spokes: if spec.spokes.is_empty() { Spokes::default() } else { self.spokes.clone() },
             seeds,
             peers: peers.transpose()?,
             reach: spec.reach,
@@ -137,10 +164,12 @@ impl Topology {
     }
 
     /// Returns the addresses that gateways dial first: the first gateway of each region that others
-    /// can dial.
+    /// can dial, except for spokes.
     fn seeds(&self, scenario: &Scenario) -> Vec<antiphon_core::Endpoint> {
         let open = scenario.regions.iter().filter(|(_, spec)| spec.get_ref().reach.is_all());
-        let regions = open.map(|(region, _)| region);
+        let is_spoke =
+            |name: &&String| self.regions.get(*name).is_some_and(|id| self.spokes.contains(id));
+        let regions = open.map(|(region, _)| region).filter(|name| !is_spoke(name));
         regions.filter_map(|region| format!("{region}-1:7440").parse().ok()).collect()
     }
 
@@ -169,6 +198,16 @@ impl Topology {
         }
         Ok(slots)
     }
+}
+
+/// Returns the addresses of the gateways of all hubs, which are the seeds of spokes.
+fn hubs(scenario: &Scenario) -> Vec<antiphon_core::Endpoint> {
+    let hubs = scenario.regions.iter().filter(|(_, spec)| !spec.get_ref().spokes.is_empty());
+    let addresses = hubs.flat_map(|(name, spec)| {
+        (1..=spec.get_ref().gateways.unwrap_or(2))
+            .map(move |number| format!("{name}-{number}:7440"))
+    });
+    addresses.filter_map(|address| address.parse().ok()).collect()
 }
 
 /// Returns a key for a gateway. Nothing is signed in the simulation: a frame with this key counts

@@ -5,6 +5,7 @@ mod hints;
 mod lines;
 mod list;
 mod rules;
+mod spokes;
 mod traffic;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -42,6 +43,8 @@ const FAULTS_MAX: usize = 6;
 const HARSH_EVERY: u64 = 5;
 /// The number of successive seeds of which one has misleading hints.
 const MISLEADING_EVERY: u64 = 4;
+/// The number of successive seeds of which one has a hub with spokes.
+const SPOKES_EVERY: u64 = 10;
 /// The number of servers that restart, one after the other.
 const SERVER_RESTARTS: u32 = 10;
 /// The time from one restart to the next.
@@ -100,6 +103,8 @@ pub(super) fn scenario(seed: u64, shape: &Shape, list: List) -> Scenario {
     }
     if list == List::Changing {
         draw.list(&mut scenario);
+    } else if seed % SPOKES_EVERY == 9 {
+        draw.add_spokes(&mut scenario);
     }
     scenario
 }

@@ -110,7 +110,8 @@ impl Watch {
     /// Returns the nodes that should have answered a request but have not.
     #[must_use]
     pub fn missing(&self, asked: &SentRequest) -> Vec<Identity> {
-        let silent = |node: &&Identity| !asked.answers.contains_key(*node);
+        let silent =
+            |node: &&Identity| !asked.answers.contains_key(*node) && !self.is_apart(asked, node);
         match &asked.whom {
             Recipients::AllNodes => self.nodes.keys().filter(silent).cloned().collect(),
             Recipients::Node(node) => std::iter::once(node).filter(silent).cloned().collect(),
@@ -118,7 +119,7 @@ impl Watch {
                 nodes.iter().filter(silent).cloned().collect()
             }
             Recipients::Service(agent) if asked.answers.is_empty() => {
-                self.serving(agent).cloned().collect()
+                self.serving(agent).filter(silent).cloned().collect()
             }
             Recipients::Service(_) => Vec::new(),
         }
@@ -135,11 +136,20 @@ impl Watch {
     #[must_use]
     pub fn expected(&self, asked: &SentRequest) -> u64 {
         let nodes = match &asked.whom {
+            Recipients::AllNodes if self.spokes.contains(&asked.region) => {
+                self.nodes.keys().filter(|node| !self.is_apart(asked, node)).count()
+            }
             Recipients::AllNodes => self.nodes.len(),
             Recipients::Node(_) | Recipients::Service(_) => 1,
             Recipients::Nodes(nodes) | Recipients::Federated(_, nodes) => nodes.len(),
         };
         nodes as u64
+    }
+
+    /// Returns true if a node is in another spoke than the client of a request.
+    fn is_apart(&self, asked: &SentRequest, node: &Identity) -> bool {
+        self.spokes.contains(&asked.region)
+            && self.region_of(node).is_some_and(|its| self.spokes.separates(&asked.region, its))
     }
 
     /// Returns true if all addressed nodes have answered.
@@ -199,6 +209,7 @@ impl Watch {
         let lenient = joined_at.is_some_and(|since| asked.at <= since + NATIVE_GRACE);
         let one_of_all = matches!(asked.whom, Recipients::Service(_));
         let lied = [&asked.region, region].iter().any(|id| self.malicious.contains(*id));
+        let is_apart = self.spokes.separates(&asked.region, region) && joined_at.is_none();
         let caller = head.caller.as_str();
         let misnamed = !self.trust.is_common()
             && self.trust.seen_as(asked.client(), region).as_deref() != Some(caller);
@@ -218,6 +229,10 @@ impl Watch {
         }
         if misnamed && !lied {
             let what = format!("{region} executed request {number} for the wrong caller, {caller}");
+            self.violated(at, Invariant::Policy, what);
+        }
+        if is_apart {
+            let what = format!("request {number} of another spoke was published in {region}");
             self.violated(at, Invariant::Policy, what);
         }
         if let Some(node) = stranger {

@@ -143,6 +143,7 @@ impl World {
     /// Returns true if TCP delivers between two healthy gateways, and has done so for a while.
     fn delivers(&self, a: Slot, b: Slot) -> bool {
         a != b
+            && !self.are_apart(a, b)
             && [a, b].iter().all(|it| self.is_healthy(*it) && self.config(*it).observe.is_none())
             && self.network().passes(a, b)
             && self.watch().routes.is_undisturbed(self.now().mono, a, b, RECOVERY)

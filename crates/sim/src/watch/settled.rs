@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_core::{GatewayId, RegionId, Snapshot, TallyView, UnitKind};
+use antiphon_core::{GatewayId, RegionId, Snapshot, Spokes, TallyView, UnitKind};
 
 use super::Invariant;
 use crate::world::{Slot, World};
@@ -44,7 +44,8 @@ impl World {
         let honest = |view: &Snapshot| !self.watch().is_malicious(&view.region);
         let views: Vec<_> = views.into_iter().filter(honest).collect();
         let mut found = live_routes(&living, &views);
-        found.extend(agreed(&views));
+        found.extend(agreed(&views, &self.watch().spokes));
+        found.extend(views.iter().filter_map(|view| knows_other_spoke(view, &self.watch().spokes)));
         if what == Settled::Accounts {
             found.extend(views.iter().flat_map(nothing_pending));
         }
@@ -167,8 +168,18 @@ fn live_routes(living: &BTreeSet<GatewayId>, views: &[Snapshot]) -> Vec<Found> {
     found
 }
 
+/// Checks that a spoke has neither heard of another spoke, nor misses one.
+fn knows_other_spoke(view: &Snapshot, spokes: &Spokes) -> Option<Found> {
+    let regions = view.regions.iter().map(|region| &region.region);
+    let hints = view.hints.iter().map(|hints| &hints.region);
+    let links = view.links.iter().map(|link| &link.region);
+    let other = regions.chain(hints).chain(links).find(|it| spokes.separates(&view.region, it))?;
+    Some((Invariant::Agreement, format!("{} knows the spoke {other}", view.gateway)))
+}
+
 /// Checks that each gateway knows the latest links of all gateways that it can reach.
-fn agreed(views: &[Snapshot]) -> Vec<Found> {
+fn agreed(views: &[Snapshot], spokes: &Spokes) -> Vec<Found> {
+    let regions: BTreeMap<_, _> = views.iter().map(|view| (&view.gateway, &view.region)).collect();
     let mut found = Vec::new();
     for truth in views {
         let Some(own) = truth.gateways.iter().find(|member| member.gateway == truth.gateway) else {
@@ -180,7 +191,12 @@ fn agreed(views: &[Snapshot]) -> Vec<Found> {
                     && (member.route.is_some() || member.gateway == view.gateway)
             };
             let Some(seen) = view.gateways.iter().find(reached) else { continue };
-            let same = seen.adjacencies.keys().eq(own.adjacencies.keys())
+            // A spoke does not know the links of other spokes.
+            let is_shown = |peer: &&GatewayId| {
+                regions.get(peer).is_none_or(|its| !spokes.separates(&view.region, its))
+            };
+            let shown = seen.adjacencies.keys().filter(is_shown);
+            let same = shown.eq(own.adjacencies.keys().filter(is_shown))
                 && seen.state == own.state
                 && seen.broker == own.broker;
             if !same {

@@ -88,6 +88,7 @@ impl World {
         for (to, side, what, from, at) in
             [(other, 1 - side, ping, now, now + way), (slot, side, pong, now + way, now + trip)]
         {
+            self.count_bytes([slot, other], &what);
             let turn = self.queue.reserve();
             let folded = FoldedPing { at, turn, link: id, side, connection, what, from };
             self.process_mut(to).folded.push(folded);

@@ -15,7 +15,7 @@ impl World {
     /// Spreads the news that a gateway has started or changed, and sends this gateway the news
     /// about all others.
     pub(super) fn spread_news(&mut self, about: Slot) {
-        for other in self.slots().filter(|slot| *slot != about) {
+        for other in self.observers(about) {
             let delay = self.chance.gossip.between(NEWS.0, NEWS.1);
             self.after(delay, QueuedEvent::Gossip { observer: other, about });
             let delay = self.chance.gossip.between(NEWS.0, NEWS.1);
@@ -25,9 +25,19 @@ impl World {
 
     /// Makes all other gateways notice, after some time, that a gateway is silent.
     pub(super) fn spread_loss(&mut self, about: Slot) {
-        for observer in self.slots().filter(|slot| *slot != about) {
+        for observer in self.observers(about) {
             self.suspect(observer, about);
         }
+    }
+
+    /// Returns the hosts that may learn of a gateway.
+    fn observers(&self, about: Slot) -> Vec<Slot> {
+        self.slots().filter(|slot| *slot != about && !self.are_apart(*slot, about)).collect()
+    }
+
+    /// Returns true if two hosts are in different spokes. Hubs pass on nothing between these.
+    pub(crate) fn are_apart(&self, a: Slot, b: Slot) -> bool {
+        self.watch.spokes.separates(&self.config(a).region, &self.config(b).region)
     }
 
     /// Makes an observer check a gateway again after some time.
@@ -37,7 +47,7 @@ impl World {
     }
 
     pub(super) fn gossip(&mut self, observer: Slot, about: Slot) {
-        if !self.process(observer).is_alive() {
+        if !self.process(observer).is_alive() || self.are_apart(observer, about) {
             return;
         }
         let generation = self.process(observer).generation;

@@ -102,6 +102,8 @@ impl World {
             return;
         };
         let other = standing.other(side).slot;
+        self.count_bytes([slot, other], &what);
+        let Some(standing) = self.links.get(link) else { return };
         let lane = standing.end(side).lane(connection);
         if lane.held.is_empty() {
             if self.network.path(slot, other).flow == Flow::Open {

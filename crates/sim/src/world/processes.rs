@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderGiven, RegionId, TicketId,
+    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderGiven, RegionId, Spokes, TicketId,
     policy::{CallerProof, Policy},
 };
 use bytes::Bytes;
@@ -68,6 +68,20 @@ impl World {
         self.process_mut(slot).policy = Some(policy.clone());
         let policy = Box::new(policy.clone());
         self.schedule(slot, Duration::ZERO, Event::PolicyApplied { policy });
+    }
+
+    /// Reloads the gateways of a region with other spokes. They also apply after a restart.
+    pub fn set_spokes(&mut self, hub: &RegionId, spokes: Spokes) {
+        self.watch.spokes = spokes.around(hub);
+        for slot in self.slots() {
+            self.watch.routes.host_disturbed(self.now, slot);
+            if self.config(slot).region == *hub {
+                self.process_mut(slot).config.spokes = self.watch.spokes.clone();
+                let config = Box::new(self.config(slot).clone());
+                self.schedule(slot, Duration::ZERO, Event::Reconfigured { config });
+            }
+            self.spread_news(slot);
+        }
     }
 
     /// Ends a process without notifying its machine.

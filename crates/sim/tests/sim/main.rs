@@ -10,5 +10,6 @@ mod mixed_releases;
 mod registrations;
 mod scenarios;
 mod slow_region;
+mod spokes;
 mod swarm;
 mod trust;

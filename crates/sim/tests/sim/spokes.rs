@@ -1,0 +1,159 @@
+//! Tests of a hub with two gateways, a data centre beside it, and sites that are its spokes.
+
+#![allow(clippy::print_stdout, reason = "make sim-spokes shows the figures")]
+
+use std::{fmt::Write as _, time::Duration};
+
+use antiphon_core::{RegionId, Spokes};
+use antiphon_sim::{Ending, Question, Recipients, Scenario, Settled, Slot, World, build, gateway};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MB: u64 = 1_000_000;
+
+/// Returns a fabric that has come to rest. `site-1` is on a metered line, `site-2` has two gateways,
+/// and `site-3` dials whatever it learns of.
+fn hub_and_spokes(sites: usize) -> World {
+    let mut text = String::from(
+        "about = ''\nseeds = [1]\nrun_for = '1h'\ngateway = { poll = '2m' }\n[regions]\n\
+         hub = { nodes = 1, spokes = ['site-*'] }\ndc = { nodes = 1, gateways = 1, transit = false }\n",
+    );
+    for number in 1..=sites {
+        let keys = match number {
+            1 => "gateways = 1, peers = ['hub'], reach = 'siblings', ping = '15s'",
+            2 => "gateways = 2, peers = ['hub'], reach = 'siblings'",
+            3 => "gateways = 1",
+            _ => "gateways = 1, peers = ['hub'], reach = 'siblings'",
+        };
+        writeln!(text, "site-{number} = {{ nodes = 1, {keys} }}").unwrap();
+    }
+    let plan = Scenario::parse("spokes", &text).unwrap().plan("spokes", &text).unwrap();
+    let mut world = build(&plan, 1, gateway);
+    wait(&mut world, SECOND * 90);
+    world
+}
+
+fn region(name: &str) -> RegionId {
+    name.parse().unwrap()
+}
+
+fn host(world: &World, name: &str) -> Slot {
+    world.slots().find(|slot| world.name(*slot) == name).unwrap()
+}
+
+fn wait(world: &mut World, time: Duration) {
+    world.run_until(world.now().mono + time);
+}
+
+fn ping(world: &mut World, from: &str) -> u64 {
+    let (collective, whom) = ("mcollective".parse().unwrap(), Recipients::AllNodes);
+    let ping = Question { collective, whom, bytes: 4, answer_bytes: None, ttl: SECOND * 60 };
+    world.ask(&region(from), &ping)
+}
+
+/// Returns the number of nodes that answer a ping within two seconds.
+fn answers(world: &mut World, from: &str) -> usize {
+    let number = ping(world, from);
+    wait(world, SECOND * 2);
+    world.watch().request(number).unwrap().answers.len()
+}
+
+/// Returns the bytes of these hosts during the next 30 s, the interval of checksums.
+fn bytes_of_30_s<const N: usize>(world: &mut World, names: [&str; N]) -> [u64; N] {
+    let count = |world: &World| names.map(|name| world.link_bytes(host(world, name)));
+    let before = count(world);
+    wait(world, SECOND * 30);
+    let after = count(world);
+    std::array::from_fn(|index| after[index] - before[index])
+}
+
+fn assert_faultless(world: &mut World) {
+    world.inspect_settled(Settled::Accounts);
+    assert_eq!(world.watch().violations(), []);
+    assert_eq!(world.watch().alarms(), []);
+    assert!(world.watch().drops().is_empty(), "{:?}", world.watch().drops());
+}
+
+/// Restarts both gateways of the hub in order, while the hub, the data centre and a site send pings.
+fn assert_restart_loses_nothing(world: &mut World) {
+    let hubs = [host(world, "hub-1"), host(world, "hub-2")];
+    let (began, before) = (world.now().mono, hubs.map(|hub| world.config(hub).incarnation));
+    let mut pings = Vec::new();
+    world.roll(&hubs, SECOND * 25);
+    let is_back = |world: &World| {
+        let second = world.gateway(hubs[1]);
+        world.config(hubs[1]).incarnation != before[1]
+            && second.is_some_and(|(it, _)| it.is_ready())
+    };
+    while !is_back(world) {
+        assert!(world.now().mono < began + SECOND * 50, "the hub is not ready again");
+        pings.extend(["hub", "dc", "site-4"].map(|from| ping(world, from)));
+        wait(world, SECOND * 7 / 10);
+    }
+    println!("both hubs restarted in {:?}, during {} pings", world.now().mono - began, pings.len());
+    wait(world, SECOND * 20);
+    for number in pings {
+        let asked = world.watch().request(number).unwrap();
+        assert_eq!(world.watch().missing(asked), [], "{} at {:?}", asked.region, asked.at);
+    }
+}
+
+fn assert_layout_works(sites: usize) {
+    let mut world = hub_and_spokes(sites);
+    assert_eq!(answers(&mut world, "hub"), sites + 2);
+    assert_eq!(answers(&mut world, "dc"), sites + 2);
+    assert_eq!(answers(&mut world, "site-3"), 3, "its own node, the hub and the data centre");
+
+    wait(&mut world, SECOND * 10);
+    let [idle, metered] = bytes_of_30_s(&mut world, ["site-4-1", "site-1-1"]);
+    let [a_day, metered_a_day] = [idle, metered].map(|bytes| bytes * 24 * 120);
+    println!("{sites} sites: {a_day} bytes a day each, {metered_a_day} with a ping of 15 s");
+    assert!(a_day <= 70 * MB && metered_a_day <= 15 * MB);
+
+    let other = host(&world, "site-5-1");
+    world.kill(other, Ending::Silent);
+    let [while_lost] = bytes_of_30_s(&mut world, ["site-4-1"]);
+    world.start(other);
+    let [while_back] = bytes_of_30_s(&mut world, ["site-4-1"]);
+    assert!(while_lost.max(while_back) < idle + 400, "{idle}, {while_lost}, {while_back}");
+
+    let before = world.link_bytes(host(&world, "site-1-1"));
+    assert_restart_loses_nothing(&mut world);
+    println!(
+        "the restart cost a site {} bytes",
+        world.link_bytes(host(&world, "site-1-1")) - before
+    );
+    assert_faultless(&mut world);
+
+    let hubs = [host(&world, "hub-1"), host(&world, "hub-2")];
+    hubs.iter().for_each(|hub| world.kill(*hub, Ending::Reset));
+    wait(&mut world, SECOND * 40);
+    hubs.iter().for_each(|hub| world.start(*hub));
+    wait(&mut world, SECOND * 28);
+    assert_eq!(answers(&mut world, "hub"), sites + 2, "30 s after the hub's start");
+}
+
+#[test]
+fn spokes_work_with_five_sites() {
+    assert_layout_works(5);
+}
+
+#[test]
+#[ignore = "takes minutes without optimisation: make sim-spokes"]
+fn spokes_work_with_a_thousand_sites() {
+    assert_layout_works(1000);
+}
+
+#[test]
+fn spokes_part_and_meet_again_at_a_reload() {
+    let mut world = hub_and_spokes(5);
+    let sites = Spokes { regions: ["site-*".parse().unwrap()].into(), ..Spokes::default() };
+    world.set_spokes(&region("hub"), Spokes::default());
+    wait(&mut world, SECOND * 15);
+    assert_eq!(answers(&mut world, "site-4"), 7);
+    world.set_spokes(&region("hub"), sites);
+    wait(&mut world, SECOND);
+    assert_eq!(answers(&mut world, "site-4"), 3);
+    wait(&mut world, SECOND * 120);
+    assert_eq!(answers(&mut world, "site-3"), 3);
+    assert_faultless(&mut world);
+}
