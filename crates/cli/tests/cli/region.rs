@@ -6,6 +6,7 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
+use antiphon_admin::regions::{self, ListFile, SIGNATURES_MAX, Seed};
 use antiphon_gateway::config;
 use antiphon_testkit::pki::{Authority, Subject, serial_of};
 use serde_json::{Value, json};
@@ -174,6 +175,7 @@ fn admission_counts_only_with_the_second_signature() {
     desk.ok("region sign acme.regions --key bob.key");
     assert_eq!(desk.region("eu")["state"], "member");
 
+    desk.refuses(&format!("region remove eu {ALICE}"), "add --save FILE");
     assert_eq!(desk.ok(&format!("region add ap.request {ALICE} --save change")), "");
     assert_eq!(desk.listed("change")["regions"][0]["needs_signatures"], true);
     desk.ok("region sign change --key bob.key");
@@ -243,4 +245,44 @@ fn identity_section_leaves_out_what_is_removed_or_revoked() {
     let us = desk.region("us")["entry"].clone();
     assert_eq!(us["names"], json!(["us-1.example.net"]));
     assert_eq!(us["cas"][0]["name"], "CN=CA of us");
+}
+
+/// Bob replaces Alice's key, with which a thief has brought a removed region back.
+#[test]
+fn new_key_signs_neither_a_dormant_admission_nor_too_much() {
+    let desk = Desk::with_list();
+    desk.ok(&format!("region remove us {ALICE}"));
+    desk.ok(&format!("region add us.request {ALICE} --save stolen"));
+    let [mut list, stolen] =
+        ["acme.regions", "stolen"].map(|it| ListFile::parse(&desk.read(it)).unwrap());
+    list.entries.extend(stolen.entries);
+    list.signers[0].keys = [desk.ok("region key bob.key --show").trim().parse().unwrap()].into();
+    for signed in &mut list.entries {
+        (1..SIGNATURES_MAX).for_each(|_| regions::sign(signed, &Seed::generate().unwrap()));
+    }
+    desk.write("acme.regions", &list.to_text());
+
+    desk.ok("region sign --all acme.regions --key bob.key");
+
+    assert_eq!([&desk.region("eu")["state"], &desk.region("us")["state"]], ["member", "removed"]);
+}
+
+#[test]
+fn conversion_keeps_a_bound_ca_from_other_regions() {
+    let desk = Desk::new();
+    desk.write("both.pem", &(desk.read("eu-ca.pem") + &desk.read("us-ca.pem")));
+    desk.write(
+        "gateway.toml",
+        "fabric = 'acme'\nregion = 'eu'\ngateway = 'eu-1'\nexport.collectives = []\n\
+         admin.listen = 'unix:eu-1.sock'\nbroker.servers = ['nats://b']\n\
+         identity = { cas = { us = 'us-ca.pem' }, names = { eu = ['eu-1.example.net'] } }\n\
+         [link]\nlisten = '0.0.0.0:7440'\nadvertise = 'eu-1.example.net:7440'\n\
+         tls = { certificate = 'eu-1.pem', key = 'eu-1-key.pem', ca = 'both.pem' }",
+    );
+    desk.write("acme.regions", &desk.ok("region init --config gateway.toml --key alice.key"));
+    assert_eq!(desk.region("eu")["entry"]["cas"].as_array().unwrap().len(), 1);
+
+    desk.ok(&format!("region update eu --ca both.pem {ALICE}"));
+    let messages = desk.run(&format!("region remove us {ALICE}")).stderr;
+    assert!(String::from_utf8(messages).unwrap().contains("is listed for eu too"));
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use antiphon_admin::regions::{ListFile, RegionList, RegionState, SignedEntry, Source};
-use antiphon_core::{RegionId, Snapshot};
+use antiphon_core::{OrderView, RegionId, Snapshot};
 use anyhow::anyhow;
 
 use super::{confirmations, files, source};
@@ -34,15 +34,18 @@ pub(super) struct WaitArgs {
 }
 
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
-    let (exit, _) = submit(&args.admin, &files::read_list(&args.file)?, &args.wait)?;
+    let file = files::read_list(&args.file)?;
+    let regions = file.entries.iter().map(|signed| &signed.entry.region).collect();
+    let (exit, _) = submit(&args.admin, &file, regions, &args.wait)?;
     Ok(exit)
 }
 
-/// Submits entries, and waits for all gateways. Returns the exit code, and the list of the connected
-/// gateway with these entries.
+/// Submits entries, and waits until all gateways have what is in force for these regions. Returns
+/// the exit code, and the list of the connected gateway.
 pub(super) fn submit(
     admin: &AdminArgs,
     change: &ListFile,
+    regions: BTreeSet<&RegionId>,
     WaitArgs { wait }: &WaitArgs,
 ) -> Result<(Exit, ListFile), Failure> {
     runtime()?.block_on(async {
@@ -63,7 +66,7 @@ pub(super) fn submit(
         }
         let loaded = source::of_gateway(&asked, &report.core).await?;
         let after = loaded.file.list();
-        let regions = change.entries.iter().map(|signed| &signed.entry.region).collect();
+        show_ended_orders(&report.core, &after);
         let conflicts = show_conflicts(&after, change, &regions);
         let targets = confirmations::targets(&report, &before, &after, &loaded.refused);
         let entries = in_force(&after, &regions);
@@ -90,6 +93,21 @@ fn require_bystander(
     };
     let text = format!("with this change, {gateway} itself is shut out: give it to {advice}");
     Err(Failure::usage(anyhow!(text)))
+}
+
+/// Names the halts that end, or hold again, because the orders of a removed region no longer count.
+fn show_ended_orders(core: &Snapshot, list: &RegionList) {
+    let (ended, kept): (Vec<_>, Vec<_>) =
+        core.orders.iter().partition(|view| list.is_removed(&view.region));
+    for OrderView { order, region, holds, .. } in ended.into_iter().filter(|view| view.followed) {
+        let stop = &order.stop;
+        if *holds {
+            message(format_args!("{stop}: the order of {region} has ended with it (warning)"));
+        } else if !order.is_stop && kept.iter().any(|it| it.order.is_stop && it.order.stop == *stop)
+        {
+            message(format_args!("{stop}: halted again, because {region} had lifted it (warning)"));
+        }
+    }
 }
 
 /// Shows the conflicts of these regions. It is a problem if a submitted entry has lost one.

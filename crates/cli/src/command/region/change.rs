@@ -1,6 +1,7 @@
 //! `antiphon region add`, `update` and `remove`, and the steps that every change takes.
 
 use std::{
+    collections::BTreeSet,
     io::{self, IsTerminal},
     path::PathBuf,
 };
@@ -86,7 +87,7 @@ pub struct RemoveArgs {
 /// The result of a change.
 pub(super) struct Changed {
     pub(super) exit: Exit,
-    /// The list with the change; `None` if the change was only saved, or lacks signatures.
+    /// The list with the change; `None` if the change was only saved.
     list: Option<ListFile>,
 }
 
@@ -134,9 +135,31 @@ pub(super) fn remove(args: &RemoveArgs) -> Result<Exit, Failure> {
         if !args.unlisted && !list.is_removed(&args.region) {
             described(list, &args.region).map_err(advise_unlisted)?;
         }
+        let sharing = sharing_a_ca(list, &args.region);
+        if !sharing.is_empty() {
+            message(format_args!(
+                "a CA of {} is listed for {} too, and can still issue certificates in their name. \
+                 If it is not to be trusted, run antiphon region update REGION --ca FILE (warning)",
+                args.region,
+                human::list(sharing)
+            ));
+        }
         Ok(vec![Change::Remove])
     })?;
     Ok(changed.exit)
+}
+
+/// Returns the other members for which a CA of this region may issue certificates.
+fn sharing_a_ca<'a>(list: &'a RegionList, region: &RegionId) -> Vec<&'a RegionId> {
+    let issuers = |description: &Description| -> BTreeSet<_> {
+        let texts = description.callers_ca.iter().chain([&description.ca]);
+        texts.flat_map(|pem| files::issuing_cas(pem)).collect()
+    };
+    let ours = list.description(region).map(issuers).unwrap_or_default();
+    let shares = |other: &&RegionId| {
+        *other != region && list.member(other).is_some_and(|it| !issuers(it).is_disjoint(&ours))
+    };
+    list.regions().filter(shares).collect()
 }
 
 /// Returns the description of a region, or the error for a name that may be mistyped.
@@ -221,17 +244,17 @@ impl ChangeArgs {
             sign::save(path, &change)?;
             return Ok(Changed { exit: Exit::Good, list: None });
         }
-        if let Some(path) = &self.source.list {
-            list.merge(change.entries, Source::Stored);
-            let whole = ListFile::of(&list);
-            sign::save(path, &whole)?;
-            return Ok(Changed { exit: Exit::Good, list: lacking.is_none().then_some(whole) });
-        }
         if let Some(reason) = lacking {
             let advice = "add --save FILE, and let another operator run antiphon region sign FILE";
             return Err(Failure::usage(anyhow!("{reason}: {advice}")));
         }
-        let (exit, list) = apply::submit(&self.source.admin, &change, &self.wait)?;
+        if let Some(path) = &self.source.list {
+            list.merge(change.entries, Source::Stored);
+            let whole = ListFile::of(&list);
+            sign::save(path, &whole)?;
+            return Ok(Changed { exit: Exit::Good, list: Some(whole) });
+        }
+        let (exit, list) = apply::submit(&self.source.admin, &change, [region].into(), &self.wait)?;
         Ok(Changed { exit, list: Some(list) })
     }
 }

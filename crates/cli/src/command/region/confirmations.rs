@@ -109,7 +109,18 @@ fn progress(view: &RegionsView, entries: &[SignedEntry]) -> Progress {
     let Some(settings) = &view.settings else {
         return Progress::Refuses("it uses no list: add [regions] to its file".to_owned());
     };
-    let mut missing = entries.iter().filter(|signed| !view.confirms(signed)).peekable();
+    let is_confirmed = |signed: &SignedEntry| {
+        // A gateway may drop signatures of other keys than its own, and may hold an admission that
+        // does not count there.
+        let mut own = signed.clone();
+        own.sealed
+            .signatures
+            .retain(|key, _| settings.signers.iter().any(|it| it.keys.contains(key)));
+        let is_lapsed = signed.is_admission()
+            && view.regions.iter().any(|status| status.unsigned.contains(&signed.id));
+        view.confirms(&own) && !is_lapsed
+    };
+    let mut missing = entries.iter().filter(|signed| !is_confirmed(signed)).peekable();
     if missing.peek().is_none() {
         return Progress::Confirmed;
     }

@@ -66,7 +66,10 @@ fn describe(
     let trust = &config.link.tls.files;
     let names = config.naming.names.get(region).into_iter().flatten();
     let mut description = Description {
-        ca: files::read_cas(trust.region_cas.get(region.as_str()).unwrap_or(&trust.ca))?,
+        ca: match trust.region_cas.get(region.as_str()) {
+            Some(file) => files::read_cas(file)?,
+            None => unbound_cas(config, region)?,
+        },
         callers_ca: callers_ca(config, region).map(|file| files::read_cas(file)).transpose()?,
         names: names.map(|name| name.to_ascii_lowercase()).collect(),
         ..Description::default()
@@ -86,6 +89,28 @@ fn describe(
         description.gateways.insert(member.gateway.clone(), listed);
     }
     Ok(description)
+}
+
+/// Returns the CAs for a region that `[identity] cas` does not name: those of `[link] tls.ca` that
+/// are not bound to another region.
+fn unbound_cas(config: &Config, region: &RegionId) -> Result<String, Failure> {
+    const END: &str = "-----END CERTIFICATE-----\n";
+    let trust = &config.link.tls.files;
+    let bound = trust.region_cas.values().map(|file| files::read_cas(file));
+    let bound = bound.collect::<Result<String, _>>()?;
+    let all = files::read_cas(&trust.ca)?;
+    let unbound: String = all.split_inclusive(END).filter(|ca| !bound.contains(ca)).collect();
+    match files::issuing_cas(&unbound).len() {
+        0 => Err(files::invalid(&trust.ca, format_args!("has no CA for region {region}"))),
+        1 => Ok(unbound),
+        count => {
+            message(format_args!(
+                "{region} gets {count} CAs of [link] tls.ca, which can all act in its name: later, \
+                 run antiphon region update {region} --ca FILE (warning)"
+            ));
+            Ok(unbound)
+        }
+    }
 }
 
 /// Returns the file with the CAs of a region's callers, if the configuration names one.

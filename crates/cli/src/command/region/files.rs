@@ -9,7 +9,9 @@ use std::{
 
 use antiphon_admin::regions::{ListFile, Request};
 use antiphon_errors::with_sources;
-use antiphon_identity::{TrustBundle, UnixTime, inspect::Inspected, only_certificates};
+use antiphon_identity::{
+    Fingerprint, TrustBundle, UnixTime, inspect::Inspected, only_certificates,
+};
 use antiphon_text::Text;
 use anyhow::anyhow;
 
@@ -75,6 +77,15 @@ pub(in crate::command) fn is_issued_by(file: &Path, pem: &str) -> Result<bool, F
     let validity = first.leaf.validity;
     let at = UnixTime::now().min(validity.not_after).max(validity.not_before);
     Ok(bundle.issuer_of(&first.certificate, &intermediates, at).is_some())
+}
+
+/// Returns the fingerprints of the CAs in `pem`, without those that are only above others.
+pub(super) fn issuing_cas(pem: &str) -> Vec<Fingerprint> {
+    let Ok(bundle) = TrustBundle::from_pem(pem.as_bytes(), Path::new("")) else {
+        return Vec::new();
+    };
+    let roots = bundle.open_roots();
+    bundle.authorities().filter(|ca| !roots.contains(ca.name)).map(|ca| ca.fingerprint).collect()
 }
 
 /// Replaces a file atomically.

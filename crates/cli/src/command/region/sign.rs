@@ -1,8 +1,11 @@
 //! `antiphon region sign`: further signatures for the entries in a file.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
-use antiphon_admin::regions::{ListFile, SignedEntry};
+use antiphon_admin::regions::{ListFile, SIGNATURES_MAX, SignedEntry};
 use antiphon_core::RegionId;
 
 use super::{
@@ -32,9 +35,17 @@ pub struct Args {
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let keys = args.keys.read()?;
     let mut file = files::read_list(&args.file)?;
+    // A list also keeps entries that have no effect, such as those of a withdrawn key. A signature
+    // would put them in force, although `region list` has never shown them.
+    let list = file.list();
+    let shown: BTreeSet<_> = list
+        .statuses()
+        .flat_map(|status| status.entry.into_iter().chain(status.revocations))
+        .collect();
     let ListFile { signers, entries, .. } = &mut file;
     let is_wanted = |signed: &&mut SignedEntry| {
-        (args.region.is_empty() || args.region.contains(&signed.entry.region))
+        shown.contains(&signed.id)
+            && (args.region.is_empty() || args.region.contains(&signed.entry.region))
             && (args.all || keys::refusal(signers, signed).is_some())
     };
     let wanted = entries.iter_mut().filter(is_wanted);
@@ -44,6 +55,16 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
         return Err(keys.refusal(format_args!("for region {}", signed.entry.region)));
     }
     allowed.retain(|signed| keys.public().any(|key| !signed.sealed.signatures.contains_key(&key)));
+    for signatures in allowed.iter_mut().map(|signed| &mut signed.sealed.signatures) {
+        // Any gateway can fill an entry with signatures of invented keys.
+        if signatures.len() + keys.public().count() > SIGNATURES_MAX {
+            signatures.retain(|key, _| signers.iter().any(|group| group.keys.contains(key)));
+        }
+        if signatures.len() + keys.public().count() > SIGNATURES_MAX {
+            let reason = format_args!("an entry can have at most {SIGNATURES_MAX} signatures");
+            return Err(files::invalid(&args.file, reason));
+        }
+    }
     if allowed.is_empty() {
         message("no entry waits for your signature");
     } else {
@@ -58,7 +79,9 @@ pub(super) fn save(path: &Path, file: &ListFile) -> Result<(), Failure> {
     files::write(path, &file.to_text())?;
     let name = path.display();
     message(format_args!("fingerprint of {name}: {}", file.fingerprint()));
-    match file.entries.iter().find_map(|signed| keys::refusal(&file.signers, signed)) {
+    let unsigned: Vec<_> = file.list().statuses().flat_map(|status| status.unsigned).collect();
+    let mut lacking = file.entries.iter().filter(|signed| unsigned.contains(&signed.id));
+    match lacking.find_map(|signed| keys::refusal(&file.signers, signed)) {
         Some(reason) => {
             let next = CommandLine::new("antiphon region sign").value(&name);
             message(format_args!("{reason}. Next, another operator runs: {next}"));
