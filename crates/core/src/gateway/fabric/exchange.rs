@@ -2,7 +2,7 @@
 //!
 //! An unchanged advert grows old, and a gateway refuses old adverts because they may be replays. So
 //! a peer that lacks one gets a renewed copy: its creator signs the same version with a new date.
-//! Only the gateways on the way to the creator take part.
+//! Only the gateways on the shortest way to the creator take part, unless that way fails.
 //!
 //! ```text
 //!  peer                  this gateway                next hop                  creator
@@ -28,8 +28,11 @@ use crate::{
 const RECENT: Duration = Duration::from_secs(60);
 /// Time for which the answer to a digest waits for renewals. Later ones still follow.
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
-/// Least time before the same peer is asked for the same renewal again.
-const ASK_AGAIN: Duration = Duration::from_secs(20);
+/// Time after which all peers are asked for a renewal, because a gateway on the shortest way may
+/// lack the advert, or withhold it.
+const ASK_ALL_AFTER: Duration = Duration::from_secs(20);
+/// Time for which a request for a renewal is remembered, and so not repeated.
+const REQUEST_MEMORY: Duration = Duration::from_secs(240);
 /// Limit on the differing checksums between two digests. A difference lasts while one end refuses
 /// an advert, and each digest lists all gateways.
 const DIFFERENCES_MAX: u32 = 16;
@@ -48,14 +51,27 @@ pub(crate) struct Exchange {
     answer_by: Option<Duration>,
     /// When the next checksum is due. It waits for a ping, so that it needs no timer.
     next_checksum: Duration,
-    /// The number of the peer's last checksums that differed from ours.
+    /// The time before which the peer's checksums are ignored, because each takes work.
+    not_before: Duration,
+    /// The difference between our checksum and the peer's last one.
+    difference: u64,
+    /// The number of checksums in a row that had this difference.
     differences: u32,
 }
 
-/// The renewals that this gateway has asked for, with the source and the time of each request.
-/// Limit: one entry for each advert that is kept.
+/// The renewals that this gateway has asked for, by advert. Limit: one entry for each advert that
+/// is kept.
 #[derive(Debug, Default)]
-pub(crate) struct Renewals(BTreeMap<AdvertKey, (Source, Duration)>);
+pub(crate) struct Renewals(BTreeMap<AdvertKey, Request>);
+
+/// A request for a renewal that has not been answered.
+#[derive(Clone, Copy, Debug)]
+struct Request {
+    source: Source,
+    at: Duration,
+    /// True if the other peers have been asked too.
+    is_to_all: bool,
+}
 
 /// The place from which a renewed advert comes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +83,15 @@ enum Source {
 impl Exchange {
     pub(crate) fn new(next_checksum: Duration) -> Self {
         let (owed, awaited) = (BTreeSet::new(), BTreeSet::new());
-        Self { owed, awaited, answer_by: None, next_checksum, differences: 0 }
+        Self {
+            owed,
+            awaited,
+            answer_by: None,
+            next_checksum,
+            not_before: Duration::ZERO,
+            difference: 0,
+            differences: 0,
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
@@ -103,6 +127,7 @@ impl Gateway {
     /// Answers a peer's digest with the adverts that the peer lacks.
     pub(crate) fn on_digest(&mut self, link: LinkId, digest: &[(AdvertKey, Stamp)]) {
         self.hasten_presence();
+        self.doubt_higher_incarnations(link, digest);
         let Some(peer) = self.peers.at(link) else { return };
         let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
         let ours = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp));
@@ -121,14 +146,22 @@ impl Gateway {
         }
         self.hasten_presence();
         let Some(exchange) = self.exchange_mut(link) else { return };
-        exchange.owed.extend(keys);
+        exchange.owed.extend(keys.iter().cloned());
         self.send_owed(link);
+        // If our shortest way leads through the peer that asks, that way has failed.
+        let Some(link) = self.peers.at(link).and_then(|peer| peer.link.as_ref()) else { return };
+        let source = Source::Link(link.id);
+        let blocked = keys.into_iter().filter(|key| {
+            let draft = self.stored_advert(key).map(|advert| &advert.draft);
+            link.exchange.owes(key) && draft.and_then(|it| self.source_of(it)) == Some(source)
+        });
+        self.ask_for_renewals(link.id, blocked.map(|key| (key, source)).collect());
     }
 
     /// Sends or renews the adverts that peers wait for, because the ways to their creators may have
     /// changed.
     pub(crate) fn send_all_owed(&mut self) {
-        self.fabric.renewals.0.retain(|_, (_, asked)| *asked + RECENT > self.now.mono);
+        self.fabric.renewals.0.retain(|_, request| request.at + REQUEST_MEMORY > self.now.mono);
         let links = self.peers.values().filter_map(|peer| peer.link.as_ref());
         let waiting = links.filter(|link| !link.exchange.owed.is_empty()).map(|link| link.id);
         for link in waiting.collect::<Vec<_>>() {
@@ -160,7 +193,8 @@ impl Gateway {
         if self.stored_advert(&key).is_none_or(|known| known.draft.stamp != advert.draft.stamp) {
             return;
         }
-        if self.fabric.renewals.0.get(&key).is_some_and(|(asked, _)| *asked == source) {
+        let request = self.fabric.renewals.0.get(&key);
+        if request.is_some_and(|request| request.is_to_all || request.source == source) {
             self.pass_to_waiting_peers(advert, from);
         } else if let Some(link) = owing {
             self.settle_debt(link, &key, None);
@@ -183,12 +217,21 @@ impl Gateway {
         }
     }
 
-    /// Sends a digest if the peer has other adverts, with growing pauses while that lasts.
+    /// Sends a digest if the peer has other adverts, with growing pauses while the same difference
+    /// lasts.
     pub(crate) fn on_checksum(&mut self, link: LinkId, theirs: u64) {
+        let (now, period) = (self.now.mono, self.config.periods.advert_refresh);
+        let Some(exchange) = self.exchange_mut(link).filter(|it| it.not_before <= now) else {
+            return;
+        };
+        exchange.not_before = now + period / 2;
         self.hasten_presence();
         let Some(ours) = self.checksum(link) else { return };
         let Some(exchange) = self.exchange_mut(link) else { return };
-        let count = if ours == theirs { 0 } else { exchange.differences.saturating_add(1) };
+        let difference = ours.wrapping_sub(theirs);
+        let is_same = std::mem::replace(&mut exchange.difference, difference) == difference;
+        let before = if is_same { exchange.differences } else { 0 };
+        let count = if difference == 0 { 0 } else { before.saturating_add(1) };
         exchange.differences = count;
         if count.is_power_of_two() || (count > 0 && count.is_multiple_of(DIFFERENCES_MAX)) {
             self.send_digest(link);
@@ -202,9 +245,11 @@ impl Gateway {
         }
     }
 
-    /// Returns the checksum for a link, or `None` while refreshes keep the adverts in agreement.
+    /// Returns the checksum for a link, or `None` if one end is of a release without checksums.
     fn checksum(&self, link: LinkId) -> Option<u64> {
-        let peer = self.peers.at(link).filter(|_| !self.has_earlier_release())?;
+        let peer = self.peers.at(link)?;
+        self.config.contact.as_ref()?;
+        self.fabric.database.topology(&peer.hello.gateway)?.1.presence.as_ref()?;
         let held = self.shared_with(peer).filter(|draft| self.holds_advert(draft));
         Some(held.map(hash).fold(0, u64::wrapping_add))
     }
@@ -269,7 +314,7 @@ impl Gateway {
         if answered || !ready.is_empty() {
             self.send_adverts(link, ready, answered);
         }
-        self.ask_for_renewals(wanted);
+        self.ask_for_renewals(link, wanted);
     }
 
     fn send_adverts(&mut self, link: LinkId, mut adverts: Vec<Advert>, answered: bool) {
@@ -307,26 +352,40 @@ impl Gateway {
         }
     }
 
-    fn ask_for_renewals(&mut self, wanted: Vec<(AdvertKey, Source)>) {
-        let now = self.now.mono;
-        let mut requests: BTreeMap<LinkId, Vec<AdvertKey>> = BTreeMap::new();
+    /// Asks for the renewals that the peer of the link `waiting` needs.
+    fn ask_for_renewals(&mut self, waiting: LinkId, wanted: Vec<(AdvertKey, Source)>) {
+        let mut messages: BTreeMap<LinkId, Vec<AdvertKey>> = BTreeMap::new();
         for (key, source) in wanted {
-            let asked = self.fabric.renewals.0.get(&key);
-            if asked.is_some_and(|(asked, at)| *asked == source && *at + ASK_AGAIN > now) {
-                continue;
-            }
-            self.fabric.renewals.0.insert(key.clone(), (source, now));
+            let Some(request) = self.next_request(&key, source, waiting) else { continue };
+            self.fabric.renewals.0.insert(key.clone(), request);
+            let Some(Advert { draft, .. }) = self.stored_advert(&key) else { continue };
             match source {
-                Source::Link(link) => requests.entry(link).or_default().push(key),
                 Source::Ourselves => {
-                    let Some(advert) = self.stored_advert(&key) else { continue };
-                    let draft = AdvertDraft { made: Some(self.now.unix), ..advert.draft.clone() };
+                    let draft = AdvertDraft { made: Some(self.now.unix), ..draft.clone() };
                     self.actions.push(Action::Originate { draft });
                 }
+                Source::Link(_) if request.is_to_all => {
+                    let peers = self.peers.values().filter(|peer| self.shares(peer, draft));
+                    for link in peers.filter_map(Peer::open_link).filter(|link| *link != waiting) {
+                        messages.entry(link).or_default().push(key.clone());
+                    }
+                }
+                Source::Link(link) => messages.entry(link).or_default().push(key),
             }
         }
-        let requests = requests.into_iter();
-        self.actions.extend(requests.map(|(link, keys)| send(link, Control::Renew(keys))));
+        let messages = messages.into_iter();
+        self.actions.extend(messages.map(|(link, keys)| send(link, Control::Renew(keys))));
+    }
+
+    /// Returns the request to make for a renewal, or `None` if an earlier one may still be answered.
+    fn next_request(&self, key: &AdvertKey, source: Source, waiting: LinkId) -> Option<Request> {
+        let now = self.now.mono;
+        let earlier = self.fabric.renewals.0.get(key);
+        let earlier = earlier.filter(|it| it.source == source && it.at + REQUEST_MEMORY > now);
+        let is_late = earlier.is_some_and(|it| it.at + ASK_ALL_AFTER <= now);
+        let is_to_all = is_late || source == Source::Link(waiting);
+        let is_new = earlier.is_none_or(|it| is_to_all && !it.is_to_all);
+        is_new.then_some(Request { source, at: now, is_to_all })
     }
 }
 

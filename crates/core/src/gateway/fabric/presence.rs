@@ -11,7 +11,7 @@ use std::{
 
 use crate::{
     AdvertDraft, AdvertKey, AdvertKind, Gateway, GatewayId, Incarnation, LinkId, Member, Presence,
-    SUSPECT_COST, gateway::fabric::peer::Peer,
+    SUSPECT_COST, Stamp, gateway::fabric::peer::Peer,
 };
 
 /// Least time between two searches, because each visits all gateways. Routes do not wait for it.
@@ -115,6 +115,24 @@ impl Gateway {
         }
     }
 
+    /// Doubts the gateways for which the peer on the way to them lists a lower incarnation. Such a
+    /// gateway has restarted with an earlier clock, and no neighbour remembers its former adverts, so
+    /// it cannot learn which stamps it has to exceed.
+    pub(crate) fn doubt_higher_incarnations(
+        &mut self,
+        link: LinkId,
+        digest: &[(AdvertKey, Stamp)],
+    ) {
+        for (key, theirs) in digest.iter().filter(|(key, _)| key.kind == AdvertKind::Topology) {
+            let ours = self.fabric.database.stamp(&key.gateway, key.kind);
+            if ours.is_some_and(|ours| ours.incarnation > theirs.incarnation)
+                && self.link_to_present(&key.gateway) == Some(link)
+            {
+                self.fabric.presences.doubt(key.clone());
+            }
+        }
+    }
+
     pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
         for gateway in gateways {
             self.fabric.presences.doubt(AdvertKey { gateway, kind: AdvertKind::Topology });
@@ -158,7 +176,12 @@ impl Gateway {
     /// Finds the gateways that are present, and holds their adverts.
     fn review_presence(&mut self) {
         let mut doubted = std::mem::take(&mut self.fabric.presences.doubted);
+        let doubts = doubted.len();
         doubted.retain(|key| self.stored_advert(key).is_some());
+        if doubted.len() < doubts {
+            // A doubted advert has expired, and a peer may have a valid one.
+            self.recheck_agreement();
+        }
         let next_hops = self.search();
         let held = self.holdable(next_hops.keys(), &doubted);
         for gateway in self.fabric.database.hold(held, self.now.mono) {

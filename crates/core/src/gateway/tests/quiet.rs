@@ -98,6 +98,50 @@ fn a_creator_that_does_not_answer_is_not_passed_on_and_delays_the_answer_briefly
 }
 
 #[test]
+fn a_renewal_goes_around_a_gateway_that_lacks_the_advert() {
+    // The shortest way from eu, and from ap, to us leads through sa.
+    let mut net = Net::row(&["sa", "eu", "ap", "a1", "a2", "a3", "us"]);
+    net.link("us", "sa");
+    net.run(70);
+    net.refusing.insert("sa");
+    net.start("af", |_| {});
+    net.link("af", "eu");
+    assert!(!net.knows("af", "us"));
+    net.run(32);
+    assert!(net.knows("af", "us"));
+}
+
+#[test]
+fn adverts_of_a_higher_incarnation_expire_if_no_neighbour_remembers_them() {
+    let mut net = Net::row(&["eu", "us"]);
+    net.start("ap", |config| config.incarnation = Incarnation(9000));
+    net.link("us", "ap");
+    net.run(70);
+    net.cut("us");
+    ["us", "ap"].into_iter().for_each(|region| net.start(region, |_| {}));
+    net.link("eu", "us");
+    net.link("us", "ap");
+    net.run(420);
+    let stamp = net.gateways["eu"].fabric.database.stamp(&id("ap"), AdvertKind::Topology);
+    assert_eq!(stamp.map(|stamp| stamp.incarnation), Some(Incarnation(71)));
+}
+
+#[test]
+fn checksums_are_compared_beside_an_earlier_release_but_not_more_often_than_they_are_due() {
+    let mut net = Net::row(&["eu", "us"]);
+    net.start("ap", |config| config.contact = None);
+    net.link("us", "ap");
+    net.run(50);
+    assert!(net.received("ap").iter().all(|it| !matches!(it, Control::Checksum(_))));
+    net.run(0);
+    for checksum in 0..9 {
+        let message = Control::Checksum(checksum);
+        net.handle("us", Event::Link(LinkFact::FromPeer { link: LinkId(1), message }));
+    }
+    assert_eq!(digests(&net, "eu"), 1);
+}
+
+#[test]
 fn a_lost_region_expires_and_returns_with_unchanged_adverts() {
     let mut net = aged();
     net.cut("ap");
@@ -167,8 +211,8 @@ fn checksums_repair_a_missed_advert_and_back_off_while_it_is_refused() {
     net.run(5);
     net.refusing.insert("eu");
     net.handle("ap", halt());
-    net.run(20 * 30);
-    assert_eq!(digests(&net, "us"), 5);
+    net.run(5 * 30);
+    assert_eq!(digests(&net, "us"), 3, "after the first, second and fourth checksum");
     net.refusing.clear();
     net.handle("eu", Event::CredentialsChanged { is_renewed: false });
     net.run(31);
