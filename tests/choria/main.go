@@ -24,6 +24,7 @@ import (
 	"github.com/choria-io/go-choria/config"
 	"github.com/choria-io/go-choria/lifecycle"
 	"github.com/choria-io/go-choria/plugin"
+	"github.com/choria-io/go-choria/providers/agent/mcorpc/golang/discovery"
 	scout "github.com/choria-io/go-choria/scout/cmd"
 	"github.com/choria-io/go-choria/server"
 )
@@ -115,6 +116,17 @@ func serve(ctx context.Context, fw *choria.Framework) error {
 	wg.Add(2)
 	if err := instance.Run(ctx, &wg); err != nil {
 		return err
+	}
+	// The tests' pings select nodes that have the agent rpcutil, which needs more modules. So the
+	// discovery agent also has that name.
+	for _, name := range []string{"discovery", "rpcutil"} {
+		agent, err := discovery.New(instance.AgentManager())
+		if err != nil {
+			return err
+		}
+		if err := instance.AgentManager().RegisterAgent(ctx, name, agent, instance.Connector()); err != nil {
+			return err
+		}
 	}
 	wg.Wait()
 	return nil
