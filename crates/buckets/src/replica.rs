@@ -126,8 +126,10 @@ impl Replica {
             }
             Message::Page(page) => {
                 let asked = self.asked.take_if(|asked| asked.pull.number == page.number)?;
+                // Only a repetition lengthens the timeout. One late answer, as after a pause of the
+                // process, must not delay the repetition of the next pull.
                 self.timeout =
-                    (now.saturating_sub(asked.since) * 2).clamp(TIMEOUT_MIN, TIMEOUT_MAX);
+                    (now.saturating_sub(asked.since) * 2).clamp(TIMEOUT_MIN, self.timeout);
                 self.server = Some(from);
                 return self.on_page(page, asked.seen);
             }
@@ -281,7 +283,9 @@ impl Machine for Replica {
         let mut output = None;
         match (input, &mut self.contents) {
             (Input::Source(source), _) => {
-                self.source = source;
+                if std::mem::replace(&mut self.source, source) != self.source {
+                    self.timeout = TIMEOUT_MIN;
+                }
                 if !self.server.as_ref().is_some_and(|server| self.gateways().contains(server)) {
                     self.server = self.gateways().first().cloned();
                     self.start_over();

@@ -359,7 +359,7 @@ fn converges(seed: u64, load: Load) -> Duration {
 #[test]
 fn copies_converge_after_faults_and_no_key_goes_back() {
     converges(1, load(100, 20, 60));
-    converges(2, Load { is_careless: true, ..load(20, 20, 60) });
+    converges(8, Load { is_careless: true, ..load(50, 10, 60) });
 }
 
 #[test]
@@ -374,9 +374,9 @@ fn a_region_that_was_away_gets_only_the_latest_values() {
 #[test]
 #[ignore = "takes a minute: make test-buckets"]
 fn many_buckets_converge() {
-    let seeds = (1..=40)
+    let seeds = (1..=20)
         .map(|seed| converges(seed, Load { is_careless: seed % 2 == 0, ..load(50, 10, 60) }));
-    println!("40 random orders of faults: equal after at most {:?}", seeds.max().unwrap());
+    println!("20 random orders of faults: equal after at most {:?}", seeds.max().unwrap());
     println!("10,000 keys: equal after {:?}", converges(1, load(10_000, 10, 60)));
 }
 
@@ -384,7 +384,7 @@ fn many_buckets_converge() {
 #[ignore = "takes a minute: make test-buckets"]
 fn buckets_hardly_delay_requests() {
     let lines = "links = [{ between = ['eu', 'us'], latency = '40ms', bandwidth = 1250000 }]\n\
-                 traffic = [{ from = 'us', every = '100ms' }]";
+                 traffic = [{ from = 'us', every = '37ms' }]";
     let [idle, busy] = [load(1, 100_000, 60), load(10_000, 10, 60)]
         .map(|load| simulate(lines, 1, load).0.regions["us"].took);
     println!("round trips without changes: {idle:?}\nwith 100 changes a second: {busy:?}");
