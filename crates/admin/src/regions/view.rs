@@ -68,15 +68,19 @@ impl RegionsView {
         })
     }
 
-    /// Returns true if the gateway has applied and stored an entry with all its signatures, or a
-    /// later entry that replaces it.
+    /// Returns true if the gateway has applied and stored an entry with the signatures of its own
+    /// signers, or a later entry that replaces it.
     #[must_use]
     pub fn confirms(&self, entry: &SignedEntry) -> bool {
+        // Any peer can add signatures of other keys, and gateways need not agree on those.
+        let signers = || self.settings.iter().flat_map(|settings| &settings.signers);
+        let counts = |key: &&OperatorKey| signers().any(|group| group.keys.contains(key));
+        let is_unsigned = self.regions.iter().any(|status| status.unsigned.contains(&entry.id));
         let has_all = |keys: &BTreeSet<OperatorKey>| {
-            entry.sealed.signatures.keys().all(|key| keys.contains(key))
+            entry.sealed.signatures.keys().filter(counts).all(|key| keys.contains(key))
         };
         let is_known = self.held.get(&entry.id).is_some_and(has_all)
             || (entry.is_admission() && self.replaced.contains(&entry.id));
-        self.has_list && self.stored && is_known
+        self.has_list && self.stored && is_known && !is_unsigned
     }
 }

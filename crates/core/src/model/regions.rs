@@ -83,5 +83,13 @@ pub enum Exclusion {
     Revoked,
 }
 
+/// Returns true if an operator's entries can be the first list of a gateway in this region. A single
+/// change cannot, because it lacks the earlier removals.
+#[must_use]
+pub fn is_whole_list(entries: &[Arc<SignedEntry>], region: &RegionId) -> bool {
+    let mut ours = entries.iter().filter(|it| it.is_admission() && it.entry.region == *region);
+    ours.any(|signed| entries.len() > 1 || signed.entry.replaces.is_empty())
+}
+
 #[cfg(test)]
 pub(crate) mod tests;

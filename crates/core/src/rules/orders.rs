@@ -112,7 +112,9 @@ impl OrderStore {
         let theirs = self.orders.iter().filter(|((_, region), _)| regions.contains(region));
         let keys: Vec<Key> = theirs.map(|(key, _)| key.clone()).collect();
         keys.iter().for_each(|key| drop(self.orders.remove(key)));
-        !keys.is_empty()
+        let skipped = self.skipped.len();
+        self.skipped.retain(|(_, region), _| !regions.contains(region));
+        !keys.is_empty() || self.skipped.len() < skipped
     }
 
     /// Returns a time for a new order that makes it newer than all known orders about its matter.

@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use antiphon_admin::regions::{
-    ListFile, ListSettings, OperatorKey, RegionList, SIGNATURES_MAX, SignedEntry, Signers, Source,
+    EntryRefusal, ListFile, ListSettings, OperatorKey, RegionList, SIGNATURES_MAX, SignedEntry,
+    Signers, Source,
 };
 use antiphon_config::{Table, read_text};
 use antiphon_core::{Config as Core, RegionId};
@@ -25,7 +26,14 @@ pub(super) fn read(root: &Table<'_>, core: &mut Core) {
     }
     let list = table.file("list").try_map(|path| entries(&path, &core.fabric));
     core.region_entries = list.optional();
-    core.regions = Some(ListSettings { signers: groups.iter().map(signers).collect(), refuse });
+    let signers: Vec<Signers> = groups.iter().map(signers).collect();
+    let mut list = RegionList::new(core.fabric.clone(), signers.clone());
+    let merged = list.merge(core.region_entries.iter().flatten().cloned(), Source::Trusted);
+    let mut refusals = merged.refused.iter().map(|(_, refusal)| refusal);
+    if let Some(refusal) = refusals.find(|it| matches!(it, EntryRefusal::TooFewSignatures { .. })) {
+        table.warn("list", format_args!("has admissions that do not count: {refusal}"));
+    }
+    core.regions = Some(ListSettings { signers, refuse });
 }
 
 fn signers(table: &Table<'_>) -> Signers {
@@ -59,8 +67,8 @@ impl Config {
     ) -> RegionList {
         let signers = self.regions.clone().unwrap_or_default().signers;
         let mut list = RegionList::new(self.fabric.clone(), signers);
-        let configured = self.region_entries.iter().flatten().cloned();
-        list.merge(before.into_iter().chain(configured), Source::Stored);
+        list.merge(before, Source::Stored);
+        list.merge(self.region_entries.iter().flatten().cloned(), Source::Trusted);
         list
     }
 

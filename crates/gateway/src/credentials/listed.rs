@@ -8,7 +8,7 @@ use std::{
 
 use antiphon_core::{
     RegionId,
-    regions::{Description, RegionList, Revoked},
+    regions::{Description, RegionList, RegionState, Revoked},
 };
 use antiphon_identity::{
     Credentials, Denied, Fingerprint, ListedCas, ListedRegion, Standing, TrustBundle,
@@ -50,6 +50,8 @@ impl ListedTrust {
             region.gateways.standing = match description {
                 _ if is_removed && *name != config.region => Standing::Removed,
                 Some(_) => Standing::Member,
+                // Without CAs. The configured ones may be those that the list has replaced.
+                None if has_lapsed(list, name, config) => Standing::Member,
                 None => Standing::Configured,
             };
             region.gateways.denied = denied(list.revoked(name));
@@ -97,6 +99,13 @@ impl Region {
             callers: callers.map(|cas| Arc::new(cas.without_other_cas())),
         }
     }
+}
+
+/// Returns true if the admission of another region no longer counts. Our own siblings stay trusted as
+/// configured, so that they can supply new signatures.
+fn has_lapsed(list: &RegionList, region: &RegionId, config: &antiphon_core::Config) -> bool {
+    let state = list.status(region).map(|status| status.state);
+    config.regions.is_some() && *region != config.region && state == Some(RegionState::Lapsed)
 }
 
 fn denied(revoked: Revoked) -> Denied {

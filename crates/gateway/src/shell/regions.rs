@@ -8,7 +8,7 @@ use antiphon_admin::{
     Purpose, RegionsFacts,
     regions::{
         EntryRefusal, RegionList, RegionState, RegionStatus, RegionsQuery, RegionsView,
-        SealedEntry, SignedEntry, Source, Submitted,
+        SealedEntry, SignedEntry, Source, Submitted, is_whole_list,
     },
 };
 use antiphon_core::{Event, GatewayId, RegionId};
@@ -127,10 +127,9 @@ impl Shell {
                 "this gateway uses no list: add [[regions.signers]] to its configuration",
             );
         }
-        let names_us = entries.iter().any(|signed| signed.entry.region == self.config.region);
-        if !self.core.has_region_list() && !names_us {
+        if !self.core.has_region_list() && !is_whole_list(entries, &self.config.region) {
             return refuse(
-                "this gateway has no list yet, and the first one must contain its region",
+                "this gateway has no list yet, and the first one must be whole and admit its region",
             );
         }
         let mut list = self.core.region_list().clone();

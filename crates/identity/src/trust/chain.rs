@@ -70,7 +70,7 @@ impl TrustBundle {
             Standing::Configured => (self, &self.regions),
             Standing::Removed => return Err(IdentityError::Removed { region: region.to_owned() }),
             Standing::Member => {
-                let detail = || format!("the listed CAs of region {region} cannot be read");
+                let detail = || format!("the list of regions has no valid CA for region {region}");
                 let cas = listed.and_then(|listed| listed.cas.as_ref());
                 let cas = cas.ok_or_else(|| IdentityError::Untrusted { detail: detail() })?;
                 (cas.bundle(), &self.listed.cas)

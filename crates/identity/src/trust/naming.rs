@@ -45,8 +45,10 @@ impl TrustBundle {
         let mut found = BTreeSet::new();
         for (rank, hosts) in names.hosts_of(&leaf).enumerate() {
             for (claim, region) in self.claims(names, hosts, certificate) {
-                // The hosts of a removed region may be listed again under another name.
-                found.insert(((self.standing(region) == Standing::Removed, rank, claim), region));
+                // The hosts of a removed region may be listed again under another name, but do not
+                // fall to a pattern.
+                let is_removed = self.standing(region) == Standing::Removed;
+                found.insert(((claim >= Claim::Pattern, is_removed, rank, claim), region));
             }
         }
         let (best, region) = found.pop_first().ok_or_else(|| unknown_region(&leaf))?;

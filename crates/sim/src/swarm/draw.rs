@@ -95,7 +95,8 @@ pub(super) fn scenario(seed: u64, shape: &Shape, list: List) -> Scenario {
         expect: expect(&draw.names),
         regions: regions.into_iter().map(|(name, spec)| (name, unspanned(spec))).collect(),
     };
-    if seed % HARSH_EVERY == 3 {
+    // Harsh lines demand answers from the end of the faults on, also for regions that are removed.
+    if seed % HARSH_EVERY == 3 && list == List::Absent {
         draw.harshen(&mut scenario);
     }
     if seed.is_multiple_of(MISLEADING_EVERY) {

@@ -7,6 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 
 use crate::{
@@ -15,6 +16,11 @@ use crate::{
     model::hash::fnv1a_of,
     regions::{ListMessage, OFFERED_MAX, SignedEntry, Source, WANTED_MAX},
 };
+
+/// The time in which a peer earns an answer to a summary, which costs a pass over the whole list.
+const SUMMARY_PERIOD: Duration = Duration::from_secs(1);
+/// The summaries that a peer may send at once. It sends one for each link and each reload.
+const SUMMARIES_MAX: u32 = 16;
 
 /// The exchanges with peers that use a list, by link. Limit: one for each link.
 #[derive(Debug, Default)]
@@ -29,6 +35,8 @@ struct Exchange {
     requested: BTreeSet<RegionId>,
     /// True if the peer has offered its whole list.
     is_whole: bool,
+    /// When the peer will have earned the answers to its summaries.
+    earned: Duration,
 }
 
 impl Gateway {
@@ -60,7 +68,14 @@ impl Gateway {
             return;
         }
         // The peer is remembered even if this gateway uses no list, because a reload may change that.
-        self.fabric.lists.0.entry(link).or_default();
+        let exchange = self.fabric.lists.0.entry(link).or_default();
+        if matches!(message, ListMessage::Summary(_)) {
+            let earned = exchange.earned.max(self.now.mono) + SUMMARY_PERIOD;
+            if earned > self.now.mono + SUMMARY_PERIOD * SUMMARIES_MAX {
+                return;
+            }
+            exchange.earned = earned;
+        }
         if self.config.regions.is_none() {
             return;
         }

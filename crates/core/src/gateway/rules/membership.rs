@@ -11,7 +11,7 @@ use std::{
 use crate::{
     Action, Config, Endpoint, Gateway, GatewayId, Hello, RegionId,
     gateway::fabric::{links::close, peer::Peer},
-    regions::{EntryRefusal, Exclusion, RegionList, SignedEntry, Source},
+    regions::{EntryRefusal, Exclusion, RegionList, SignedEntry, Source, is_whole_list},
 };
 
 /// The list of regions, and what follows from it. The list limits all collections.
@@ -55,7 +55,7 @@ impl Membership {
     fn configure(&mut self, config: &Config) {
         self.list.set_signers(config.regions.clone().unwrap_or_default().signers);
         if let Some(entries) = &config.region_entries {
-            self.list.merge(entries.iter().cloned(), Source::Stored);
+            self.list.merge(entries.iter().cloned(), Source::Trusted);
             self.has_list = true;
         }
     }
@@ -132,10 +132,9 @@ impl Gateway {
 
     /// Handles entries from the state directory, or from an operator.
     pub(crate) fn on_entries_given(&mut self, entries: Vec<Arc<SignedEntry>>, source: Source) {
-        let names_us = entries.iter().any(|signed| signed.entry.region == self.me.region);
+        let is_whole = is_whole_list(&entries, &self.me.region);
         let is_accepted = self.merge_entries(entries, source).is_none();
-        // An operator's change to another region is not a list: it lacks the earlier removals.
-        if source != Source::Untrusted || (names_us && is_accepted) {
+        if source != Source::Untrusted || (is_whole && is_accepted) {
             self.complete_list();
         }
     }

@@ -254,3 +254,21 @@ fn adverts_are_requested_again_after_trust_has_changed() {
     };
     assert!(actions.iter().any(is_digest));
 }
+
+#[test]
+fn flood_of_summaries_gets_few_offers() {
+    let mut bench = listed();
+    let offers = (0..100).flat_map(|_| sent(&receive(&mut bench, ListMessage::Summary(None))));
+    assert_eq!(offers.count(), 15);
+}
+
+#[test]
+fn configured_admission_without_enough_keys_replaces_nothing() {
+    let mut bench = listed();
+    submit(&mut bench, "us", Change::Add(described("signed")));
+    let update = Change::Update(described("unsigned"));
+    let entry = draft(bench.gateway.region_list(), "us", update, STRANGER);
+    let config = Config { region_entries: Some(vec![entry.into()]), ..using_list() };
+    bench.handle(Event::Reconfigured { config: Box::new(config) });
+    assert_eq!(bench.gateway.region_list().member(&region("us")), Some(&described("signed")));
+}

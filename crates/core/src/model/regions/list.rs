@@ -18,9 +18,11 @@ use crate::model::{hash::fnv1a_of, id::RegionId};
 const LIST_BYTES_MAX: usize = 32 << 20;
 /// Limit on the revocations of one region, in bytes.
 const REVOKED_BYTES_MAX: usize = 1 << 20;
+/// Further room for revocations of gateways, so that those of users cannot use it up.
+const GATEWAY_RESERVE: usize = 256 << 10;
 /// The least size with which an entry counts towards these limits, so that they limit the number of
 /// entries too.
-const WEIGHT_MIN: usize = 4 << 10;
+const WEIGHT_MIN: usize = 2 << 10;
 
 /// The list of regions, as one gateway or operator knows it.
 ///
@@ -38,10 +40,10 @@ pub struct RegionList {
 pub enum Source {
     /// A peer or a command. Such entries are refused.
     Untrusted,
-    /// The sibling that supplies the first list. Such removals and revocations are accepted, because
-    /// they outlast their keys.
+    /// The configuration, or the sibling that supplies the first list. Such removals and revocations
+    /// are accepted, because they outlast their keys.
     Trusted,
-    /// The state directory or the configuration. All entries are kept, and admissions count once
+    /// A copy of a whole list, such as the stored one. All entries are kept, and admissions count once
     /// enough keys have signed them.
     Stored,
 }
@@ -242,15 +244,29 @@ impl RegionList {
             }
         }
         let known = self.records.get(&new.entry.region);
-        let revocations = known.into_iter().flat_map(Record::entries);
-        let revoked = self.weight(revocations.filter(|signed| signed.is_revocation()), source);
-        let is_full = used + weight(new) > LIST_BYTES_MAX
-            || (new.is_revocation() && revoked + weight(new) > REVOKED_BYTES_MAX);
+        let is_full = used + weight(new) > LIST_BYTES_MAX || self.has_no_room_for(new, source);
         // A full list must not keep a member from being removed.
         if is_full && !(new.is_removal() && known.is_some()) {
             return Err(EntryRefusal::Full(region()));
         }
         Ok(())
+    }
+
+    /// Returns true if the entry is a revocation that exceeds the limit for its region.
+    fn has_no_room_for(&self, new: &SignedEntry, source: Source) -> bool {
+        let Content::Revoked(revoked) = &new.entry.content else { return false };
+        let region = &new.entry.region;
+        let reserve = if revoked.gateways.is_empty() { 0 } else { GATEWAY_RESERVE };
+        // Lifted revocations count with their own size: an admission limits their number.
+        let admission = self.read(region).and_then(|reading| reading.admission);
+        let held = self.records.get(region).into_iter().flat_map(Record::entries);
+        let lifted = held.filter(|held| {
+            admission.is_some_and(|it| it.entry.lifts.contains(&held.id))
+                && have_signed(&self.signers, held)
+        });
+        let lifted: usize = lifted.map(|signed| signed.sealed.text.len()).sum();
+        self.weight(self.revocations(region), source) + lifted + weight(new)
+            > REVOKED_BYTES_MAX + reserve
     }
 
     /// Returns the weight of those entries that count towards the limits for this source.

@@ -244,14 +244,28 @@ fn signatures_of_strangers_leave_room_for_a_new_key() {
 }
 
 #[test]
-fn revocations_of_a_withdrawn_key_take_no_room() {
+fn full_revocations_leave_room_for_gateways_and_for_a_new_key() {
     let (mut list, _) = with_ap();
-    let junk = (0..300).map(|number| draft(&list, "ap", revoke(&format!("x-{number}")), BOB));
+    let user =
+        |name: String| Change::Revoke(Revoked { hosts: [name].into(), ..Revoked::default() });
+    let junk = (0..520).map(|number| draft(&list, "ap", user(format!("x{number}")), BOB));
     let merged = list.merge(junk.collect::<Vec<_>>(), Source::Untrusted);
     let refusals: BTreeSet<_> = merged.refused.iter().map(|(_, why)| why.to_string()).collect();
     assert_eq!(refusals, [EntryRefusal::Full(region("ap")).to_string()].into());
-    list.set_signers(signers(&[ALICE], 1));
     apply(&mut list, "ap", revoke("ap-2"), ALICE);
+    list.set_signers(signers(&[ALICE], 1));
+    apply(&mut list, "ap", user("alice".to_owned()), ALICE);
+}
+
+#[test]
+fn single_change_is_not_a_first_list() {
+    let (mut list, first) = with_ap();
+    let changes = [update("second"), revoke("ap-2")].map(|it| apply(&mut list, "ap", it, ALICE));
+    let is_whole = |entries: &[SignedEntry]| {
+        is_whole_list(&entries.iter().cloned().map(Arc::new).collect::<Vec<_>>(), &region("ap"))
+    };
+    assert!(is_whole(&[first]) && is_whole(&changes));
+    assert!(!is_whole(&changes[..1]) && !is_whole(&changes[1..]));
 }
 
 proptest! {

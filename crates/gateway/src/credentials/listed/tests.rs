@@ -204,3 +204,23 @@ fn configured_pattern_counts_only_with_the_ca_of_its_region() {
         assert_eq!(judge.verdict(ca, &Subject::dns(name)), expected, "{name}");
     }
 }
+
+#[test]
+fn lapsed_region_does_not_return_to_its_configured_ca() {
+    let mut judge = Judge::new();
+    judge.config.regions = Some(ListSettings::default());
+    judge.add("us", &Authority::new("new CA"), &[]);
+    judge.list.set_signers(Vec::new());
+    assert_eq!(judge.verdict(&judge.ours, &Subject::uri("antiphon://acme/us")), "untrusted");
+}
+
+#[test]
+fn host_of_a_removed_region_does_not_fall_to_the_pattern_of_a_member() {
+    let mut judge = Judge::new();
+    let ca = Authority::new("shared");
+    judge.add("us", &ca, &["gw*.example.net"]);
+    judge.add("ap", &ca, &["gw1.ap.example.net"]);
+    change(&mut judge.list, "ap", Change::Remove);
+    assert_eq!(judge.verdict(&ca, &Subject::dns("gw1.ap.example.net")), "removed");
+    assert_eq!(judge.verdict(&ca, &Subject::dns("gw1.us.example.net")), "us");
+}

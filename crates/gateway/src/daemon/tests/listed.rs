@@ -217,7 +217,7 @@ async fn withdrawn_key_ends_admissions_but_no_removal() {
     let reloads = listed.fabric.gateways["eu-1"].reloads();
     let outcome = reloads.reload(ReloadQuery::default()).await.unwrap();
     assert!(
-        outcome.accepted && outcome.warnings[0].contains("eu, us no longer count"),
+        outcome.accepted && outcome.warnings.concat().contains("eu, us no longer count"),
         "{outcome:?}"
     );
     let report = listed.fabric.report("eu-1").await;
