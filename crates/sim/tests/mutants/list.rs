@@ -68,8 +68,8 @@ impl Mutant {
                 entries.retain(|signed| !signed.is_removal());
             }
             Defect::AcceptsOldEntries => {
-                let is_replaced = |region| entries.iter().any(|it| it.entry.region == *region);
-                let others = self.shown.entries().filter(|it| !is_replaced(&it.entry.region));
+                let new: Vec<_> = entries.iter().map(|it| &it.entry.region).collect();
+                let others = self.shown.entries().filter(|it| !new.contains(&&it.entry.region));
                 let kept = others.cloned().map(Arc::new).chain(entries.clone()).collect::<Vec<_>>();
                 self.shown =
                     RegionList::new(self.shown.fabric().clone(), self.shown.signers().into());
