@@ -21,7 +21,7 @@ from lines.namespace import CLONE_NEWNET, LIBC, check, missing_requirement
 from lines.site import Failure, Programs
 
 ROWS = ["few", "many", "few-slow", "many-slow", "mesh"]
-FEW, MESH = 10, 32
+FEW = 10
 SITE = f'peers = ["{HUB}"]\nreach = "siblings"\n'
 SLOW = 'ping = "15s"\ntimeout = "45s"\n'
 SPOKES = '[spokes]\nregions = ["s*"]\n'
@@ -81,9 +81,13 @@ async def running(programs: Programs, layout: Layout) -> AsyncIterator[tuple[Fle
 
 async def idle(fleet: Fleet, seconds: float, links: int) -> Idle:
     await asyncio.sleep(SETTLE)
-    before, cpu, began = traffic(), fleet.cpu_seconds(HUB), time.monotonic()
-    if len(before.connections) != 2 * links:
-        raise Failure(f"{links} links need {2 * links} connections, but there are {len(before.connections)}")
+    # Connections that lost against a dial from the other end may stay open for a while.
+    deadline = time.monotonic() + ANSWER_TIMEOUT
+    while len((before := traffic()).connections) != 2 * links:
+        if time.monotonic() > deadline:
+            raise Failure(f"{links} links need {2 * links} connections, but there are {len(before.connections)}")
+        await asyncio.sleep(1)
+    cpu, began = fleet.cpu_seconds(HUB), time.monotonic()
     await asyncio.sleep(seconds)
     fleet.assert_running()
     used = traffic().since(before)
@@ -114,7 +118,8 @@ async def measure(programs: Programs, arguments: argparse.Namespace) -> None:
     more: list[str] = []
     for row in (row for row in ROWS if row in arguments.only):
         if row == "mesh":
-            name, layout, links = f"full mesh of {MESH} gateways", Layout(MESH), MESH * (MESH - 1) // 2
+            size = arguments.mesh
+            name, layout, links = f"full mesh of {size} gateways", Layout(size), size * (size - 1) // 2
         else:
             links, is_slow = FEW if row.startswith("few") else arguments.sites, row.endswith("slow")
             name = f"hub and {links} sites" + (", slow pace" if is_slow else "")
@@ -140,11 +145,12 @@ def main() -> None:
     parser.add_argument("--nats-server", type=Path, required=True, help="the broker's program")
     parser.add_argument("--only", nargs="+", choices=ROWS, default=ROWS, metavar="ROW", help=", ".join(ROWS))
     parser.add_argument("--sites", type=int, default=100, help="the sites of the rows many and many-slow")
+    parser.add_argument("--mesh", type=int, default=32, help="the gateways of the row mesh")
     parser.add_argument("--seconds", type=float, default=120, help="the duration of each measurement")
     parser.add_argument("--no-spokes", action="store_true", help="leave out [spokes], which 0.1.0 does not have")
     arguments = parser.parse_args()
-    if not 0 < arguments.sites < REGIONS_MAX or not arguments.seconds > 0:
-        parser.error(f"--sites must be between 1 and {REGIONS_MAX - 1}, and --seconds above 0")
+    if not all(1 < size < REGIONS_MAX for size in (arguments.sites, arguments.mesh)) or not arguments.seconds > 0:
+        parser.error(f"--sites and --mesh must be between 2 and {REGIONS_MAX - 1}, and --seconds above 0")
     programs = Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve())
     for program in (programs.antiphon, programs.nats_server):
         if not os.access(program, os.X_OK):
