@@ -86,6 +86,8 @@ class Fleet:
         self.tasks.append(asyncio.create_task(client.listen()))
         for region in self.regions:
             self.start_gateway(region)
+            # Brokers close the connections of nodes that do not answer their pings meanwhile.
+            await asyncio.sleep(0.01)
         return client
 
     def configure(self, index: int, region: str) -> None:
