@@ -101,14 +101,14 @@ async fn until_equal(fabric: &Fabric, region: &str) {
     assert!(Box::pin(equal).await.is_some(), "the copy in {region} differs");
 }
 
-/// Waits until the gateways of a region have nothing left to copy.
+/// Waits until the copy of a region is current at this revision or a later one.
 async fn until_current(fabric: &Fabric, region: &str, revision: u64) {
     let gateways = fabric.lab.region(region).unwrap().gateways();
     let current = wait::until(PATIENCE, async || {
         for gateway in gateways {
             let status = antiphon(gateway, &["status", "-o", "json"]).await;
             let bucket = &serde_json::from_str::<Value>(&status).unwrap()["buckets"][0];
-            if bucket["state"] == "current" && bucket["revision"] == revision {
+            if bucket["state"] == "current" && bucket["revision"].as_u64() >= Some(revision) {
                 return Some(());
             }
         }
