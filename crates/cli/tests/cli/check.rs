@@ -51,8 +51,17 @@ fn failed(answers: &[Answer]) -> BTreeSet<&'static str> {
 #[test]
 fn a_healthy_fabric_passes_every_check() {
     for answer in check::run(&good::evidence()) {
-        // The fabric has no Vault, vouching, revocation lists or audit logs, and needs no probes.
-        let unused = ["IDENT-011", "IDENT-013", "IDENT-015", "IDENT-016", "RUNT-010", "E2E-004"];
+        // The fabric has no Vault, vouching, revocation lists, list of regions or audit logs, and
+        // needs no probes.
+        let unused = [
+            "IDENT-011",
+            "IDENT-013",
+            "IDENT-015",
+            "IDENT-016",
+            "IDENT-020",
+            "RUNT-010",
+            "E2E-004",
+        ];
         let expected =
             if unused.contains(&answer.check.code) { State::Unknown } else { State::Good };
         assert_eq!((answer.outcome.state(), answer.outcome.gap()), (expected, None), "{answer:#?}");

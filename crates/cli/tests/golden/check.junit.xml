@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="131" failures="4" errors="0" skipped="102">
-  <testsuite name="identity" tests="17" failures="0" errors="0" skipped="17">
+<testsuites name="antiphon check" tests="136" failures="4" errors="0" skipped="107">
+  <testsuite name="identity" tests="18" failures="0" errors="0" skipped="18">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-003 All gateways trust the same CAs"><skipped message="not checked at us-2, which did not answer (the rest: 1 CA everywhere)"/></testcase>
@@ -18,6 +18,7 @@
     <testcase classname="antiphon.check.identity" name="IDENT-015 Revocation lists apply wherever their CA is trusted"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-016 Revocation lists for links are current"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-017 Only the listed CAs prove callers"><skipped message="not checked at us-2, which did not answer (the rest: no gateway trusts other CAs below a shared root)"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-020 The list of regions is in order"><skipped message="not checked at us-2, which did not answer"/></testcase>
   </testsuite>
   <testsuite name="membership" tests="16" failures="1" errors="0" skipped="10">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
@@ -115,6 +116,12 @@
     <testcase classname="antiphon.check.policy" name="POLI-023 Gateways of one region exchange the same events"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-024 [events.receive] names regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-027 Gateways of one region agree on separate_teams"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
+  </testsuite>
+  <testsuite name="streams" tests="4" failures="0" errors="0" skipped="4">
+    <testcase classname="antiphon.check.streams" name="STRM-001 Copies of buckets are up to date"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a delay)"/></testcase>
+    <testcase classname="antiphon.check.streams" name="STRM-002 Copies of buckets equal their home"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a difference)"/></testcase>
+    <testcase classname="antiphon.check.streams" name="STRM-003 A bucket in several regions is copied"><skipped message="not checked at us-2, which did not answer (the rest: 0 buckets)"/></testcase>
+    <testcase classname="antiphon.check.streams" name="STRM-004 No governor is in several regions"><skipped message="not checked at us-2, which did not answer (the rest: 0 governors)"/></testcase>
   </testsuite>
   <testsuite name="runtime" tests="12" failures="0" errors="0" skipped="12">
     <testcase classname="antiphon.check.runtime" name="RUNT-001 Gateways may open enough files"><skipped message="not checked at us-2, which did not answer (the rest: 60 open at most)"/></testcase>
