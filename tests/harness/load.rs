@@ -136,14 +136,10 @@ async fn listen(
     for reply_to in sent {
         answered.answers.entry(reply_to).or_default();
     }
-    let (mut in_vain, mut complete) = (0, answered.is_complete());
-    while in_vain < if complete { COMPLETE } else { LOST } {
-        if answered.look(&mut listener).await {
-            in_vain = 0;
-            complete = complete || answered.is_complete();
-        } else {
-            in_vain += 1;
-        }
+    let mut empty_waits = 0;
+    // Checking after each answer would take quadratic time when nodes have a backlog.
+    while empty_waits < LOST && !(empty_waits == COMPLETE && answered.is_complete()) {
+        empty_waits = if answered.look(&mut listener).await { 0 } else { empty_waits + 1 };
     }
     answered
 }
