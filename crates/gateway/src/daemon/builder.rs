@@ -292,7 +292,7 @@ impl Builder {
             links.submit(LinkCommand::Gossip { gateway, message });
         });
         let (gossip, driver, events) = gossip(identity, Arc::clone(&self.notary), carry);
-        self.spawn("gossip", driver.run(self.cancelled.clone()));
+        self.spawn_for_shell("gossip", driver.run(self.cancelled.clone()));
         (gossip, events)
     }
 
