@@ -20,7 +20,7 @@ ANTIPHON ?=
 BENCH_FLAGS ?=
 # The time for each fuzz target.
 FUZZ_SECONDS ?= 600
-# The cargo profile of packages and images: release or dev.
+# The cargo profile of packages, images and test-regions: release or dev.
 PROFILE ?= release
 # The name and tag in the container image's file.
 IMAGE ?= antiphon:latest
@@ -177,14 +177,18 @@ test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of 
 	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade --nocapture
 
 .PHONY: test-regions
+# At 100 requests a second. PROFILE=dev sends 20, because two processors carry only some 50 without
+# optimisation.
+TESTED = $(PROFILE:dev=test)
 test-regions: ## test: Follow docs/regions.md under load: add, change and remove regions and gateways
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) && $(TEST) --test workspace -- --ignored real::regions:: --nocapture
+	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && $(if $(filter dev,$(PROFILE)),RATE=20) \
+	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::regions:: --nocapture
 
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
 test-choria: build ## test: Test events, buckets and a new region with Choria's own server and tools, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
-	  && CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored real::choria:: --nocapture
+	  && RATE=20 CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored real::choria:: --nocapture
 
 .PHONY: test-buckets
 test-buckets: build ## test: Copy large key-value buckets through faults, simulated and real, and print the figures
