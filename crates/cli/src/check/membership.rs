@@ -136,7 +136,8 @@ fn unheard(evidence: &Evidence) -> Outcome {
     let findings = silent.map(|member| {
         let MemberView { gateway, region, endpoint, .. } = member;
         let failed = failed_dial(evidence, gateway);
-        let text = format!("nothing is heard from {gateway} of region {region}, at {endpoint}");
+        let place = if endpoint.is_empty() { String::new() } else { format!(", at {endpoint}") };
+        let text = format!("nothing is heard from {gateway} of region {region}{place}");
         Finding::warning(text + &because(failed))
             .next_if_known(failed.and_then(|(report, dial)| dial_advice::of_dial(report, dial)))
     });
@@ -262,12 +263,18 @@ fn seeds(evidence: &Evidence) -> Outcome {
         } else {
             format!("the seed {seed} of {gateway} does not answer: {why}")
         };
-        let alone = regions.iter().all(|region| region.ours);
+        let alone = regions.iter().all(|it| it.ours || is_only_remembered(report, &it.region));
         let finding = if alone { Finding::problem(text) } else { Finding::warning(text) };
         finding.next_if_known(dial_advice::of_dial(report, dial))
     });
     let all: usize = evidence.reports().map(|report| report.daemon.settings.seeds.len()).sum();
     Outcome::of(findings, human::count(all as u64, "seed"))
+}
+
+/// Returns true if a gateway knows a region only from before its start, and so has no address there.
+fn is_only_remembered(report: &Report, region: &RegionId) -> bool {
+    let mut members = report.core.gateways.iter().filter(|member| member.region == *region);
+    members.all(|member| member.state.is_none() && member.endpoint.is_empty())
 }
 
 fn no_seeds(evidence: &Evidence) -> Outcome {
