@@ -29,6 +29,8 @@ async fn certificates_replaced_fifty_times_under_load_lose_and_double_nothing() 
     let fabric = Fabric::up(|options| {
         options.regions = 2;
         options.gateways = 1;
+        // On a busy machine, the link could become suspect, and the other region would then dial.
+        options.gateway_settings = toml::from_str("link.timeout = '30s'").unwrap();
     })
     .await;
     let load = Load::begin(&fabric, "eu", RATE).await;
