@@ -26,7 +26,7 @@ const WEIGHT_MIN: usize = 2 << 10;
 
 /// The list of regions, as one gateway or operator knows it.
 ///
-/// Limits: [`LIST_BYTES_MAX`] and [`REVOKED_BYTES_MAX`]; further entries are refused. Only entries
+/// Limits: `LIST_BYTES_MAX` and `REVOKED_BYTES_MAX`; further entries are refused. Only entries
 /// of today's keys count, so that a stolen key cannot fill the list for good.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegionList {
