@@ -1,4 +1,4 @@
-//! What operators see of a bucket.
+//! The status of a bucket, as operators see it.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -41,7 +41,7 @@ impl Status {
     }
 }
 
-/// What a gateway does with a bucket.
+/// The role of a gateway for a bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "BucketState")]

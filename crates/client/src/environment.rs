@@ -19,7 +19,7 @@ pub struct Environment {
     own_input: bool,
     /// The source from which commands learn of regions that they did not reach.
     pub fabric: Option<Arc<dyn Fabric>>,
-    /// The regions that may be missing, besides the configured ones. `all` stands for every region.
+    /// The regions that may be missing, besides the configured ones. `all` means every region.
     pub allow_missing_regions: Vec<String>,
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Holder {
 }
 
 impl Holder {
-    /// Returns the host name that stands for the holder: its subject's, if it has several.
+    /// Returns the host name that identifies the holder: its subject's, if it has several.
     pub(super) fn host(&self) -> Option<String> {
         let names = if self.region.is_some() { &self.hosts } else { &self.names };
         names.iter().find(|name| !name.contains('*')).map(|name| name.to_ascii_lowercase())

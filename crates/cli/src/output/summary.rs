@@ -15,7 +15,7 @@ const NAMES_MAX: usize = 6;
 pub enum Detail {
     /// Everything is listed.
     Whole,
-    /// What is healthy, and faults of one kind, are counted.
+    /// Healthy items, and faults of one kind, are counted.
     Summary,
 }
 
@@ -87,7 +87,7 @@ pub(crate) fn fold(mut table: Table, noun: &str, is_listed: impl Fn(&[Cell]) -> 
     table
 }
 
-/// Returns one row that stands for several. Its first cell is `name`. Each other cell has the value
+/// Returns one row that summarises several. Its first cell is `name`. Each other cell has the value
 /// that all rows share, or the range of their numbers.
 pub(crate) fn merge(name: String, rows: &[Vec<Cell>]) -> Vec<Cell> {
     let columns = 1..rows.first().map_or(0, Vec::len);

@@ -26,7 +26,7 @@ struct Region {
     callers: Option<Arc<TrustBundle>>,
 }
 
-/// What the list contains about the callers of one region.
+/// The data of the list about the callers of one region.
 #[derive(Clone, Debug, Default)]
 pub struct ListedCallers {
     /// The CAs that prove them; `None` unless the region is a member that has such CAs.

@@ -17,14 +17,14 @@ const FAULTY_MAX: usize = 8;
 /// all lines.
 const CHOSEN_MAX: usize = 4;
 
-/// The box that stands for a region.
+/// The box that represents a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     /// Its own, with the region's index.
     Own(usize),
-    /// That of the regions with faults for which there is no room.
+    /// The box of the regions with faults for which there is no room.
     Faulty,
-    /// That of the healthy regions.
+    /// The box of the healthy regions.
     Healthy,
 }
 

@@ -19,7 +19,7 @@ pub(super) struct Join {
 }
 
 impl Join {
-    /// Reads the file, and shows its fingerprint and the operators whom it makes the gateway trust.
+    /// Reads the file, and shows its fingerprint and the operators that the gateway will trust.
     pub(super) fn read(file: PathBuf, fingerprint: Option<&str>) -> Result<Self, Failure> {
         let read = files::read_list(&file)?;
         files::compare(&file, &read.fingerprint(), fingerprint)?;
