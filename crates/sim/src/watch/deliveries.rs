@@ -82,6 +82,7 @@ impl Watch {
                 && in_time(self.deliveries.clusters.get(*region))
                 && !self.locations.has_duplicate(node)
                 && !self.is_malicious(region)
+                && !self.spokes.separates(&asked.region, region)
                 && !self.membership.changed.contains(*region)
                 && !self.membership.changed.contains(&asked.region)
         };
