@@ -163,11 +163,12 @@ spec:
             httpGet: {path: "/healthz?js-server-only=true", port: monitor}
             periodSeconds: 10
             failureThreshold: 6
-          # Before this server stops, it sends its clients to the other servers.
+          # Before this server stops, it sends its clients to the other servers. SIGTERM follows the
+          # hook at once, and stops a busy server without notice if it has not begun lame duck mode yet.
           lifecycle:
             preStop:
               exec:
-                command: [nats-server, --signal, ldm=/run/nats/nats.pid]
+                command: [sh, -c, "nats-server --signal ldm=/run/nats/nats.pid && sleep 3"]
           resources: {{- toYaml $broker.resources | nindent 12 }}
           securityContext: {{- include "antiphon.containerSecurity" . | nindent 12 }}
           volumeMounts:
