@@ -105,10 +105,12 @@ fn rows(text: &str) -> Result<Vec<Row>, String> {
         .trim(Trim::All)
         .delimiter(separator.and_then(|character| u8::try_from(character).ok()).unwrap_or(b','))
         .from_reader(text.as_bytes());
-    let mut rows = Vec::new();
+    let (mut rows, mut line, mut counted) = (Vec::new(), 1, 0);
     for record in reader.records() {
         let record = record.map_err(|error| error.to_string())?;
-        let line = record.position().map_or(0, |at| line_at(&text, at.byte()));
+        let begin = record.position().map_or(counted, |at| row_begin(&text, at.byte()));
+        line += text.get(counted..begin).unwrap_or_default().matches('\n').count();
+        counted = counted.max(begin);
         let mut cells: Vec<_> = record.iter().map(unquoted).collect();
         while cells.pop_if(|cell| cell.is_empty()).is_some() {}
         if !cells.is_empty() {
@@ -118,13 +120,12 @@ fn rows(text: &str) -> Result<Vec<Row>, String> {
     Ok(rows)
 }
 
-/// Returns the line of the first text after a position. The positions of the reader point to the
-/// empty lines before a row.
-fn line_at(text: &str, byte: u64) -> usize {
+/// Returns the offset of a row, given the reader's position, which points to the empty lines before
+/// it.
+fn row_begin(text: &str, byte: u64) -> usize {
     let start = usize::try_from(byte).unwrap_or_default();
     let rest = text.get(start..).unwrap_or_default();
-    let begin = start + rest.len() - rest.trim_start().len();
-    text.get(..begin).unwrap_or_default().matches('\n').count() + 1
+    start + rest.len() - rest.trim_start_matches(['\r', '\n']).len()
 }
 
 /// Removes a comment. It starts with a `#` outside of quotes.
