@@ -124,6 +124,18 @@ pub fn tls_options(files: &TlsFiles) -> Result<TlsOptions, CredentialsError> {
     Ok(TlsOptions::fixed(Arc::new(client_tls(files)?)))
 }
 
+impl Profile {
+    /// Returns the TLS options with which this profile accepts its broker, for the broker's
+    /// monitoring port. Returns `None` if it names no CA.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read or is invalid.
+    pub fn monitor_tls(&self) -> Result<Option<TlsOptions>, ConnectError> {
+        let config = self.config.tls.as_ref().map(|files| tls_config(files, self)).transpose()?;
+        Ok(config.map(|config| TlsOptions::fixed(Arc::new(config))))
+    }
+}
+
 /// Returns the TLS settings for a server whose certificate the CA of these files has issued.
 ///
 /// # Errors

@@ -222,8 +222,7 @@ fn judge(mut evidence: Evidence) -> Checked {
 /// the client already trusts the broker.
 fn monitor_tls(evidence: &Evidence, who: &ClientSource<'_>) -> Option<TlsOptions> {
     let region = evidence.asked.first().map(|asked| asked.report.core.region.as_str());
-    let files = who.load(region.unwrap_or_default()).ok()?.config.tls?;
-    antiphon_client::tls_options(&files).ok()
+    who.load(region.unwrap_or_default()).ok()?.monitor_tls().ok()?
 }
 
 fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
