@@ -22,9 +22,9 @@ const RUN_FOR: Duration = Duration::from_secs(120);
 /// The time by which all regions must reach each other in the scenario.
 const REACHABLE_BY: Duration = Duration::from_secs(110);
 
-/// Returns the scenario as TOML: regions, gateways, transit, and links whose latency is half the
-/// measured round trip. Values that gateways do not know keep their defaults: nodes, loss and
-/// bandwidth. Comments list the collectives that each region exports.
+/// Returns the scenario as TOML: regions, gateways, transit, spokes, and links whose latency is
+/// half the measured round trip. Values that gateways do not know keep their defaults: nodes, loss
+/// and bandwidth. Comments list the collectives that each region exports.
 #[must_use]
 pub fn export<'a>(reports: impl Iterator<Item = &'a Report>) -> String {
     let reports: Vec<&Report> = reports.collect();
@@ -54,12 +54,17 @@ fn scenario(snapshots: &[&Snapshot], about: String) -> Scenario {
         .unwrap_or_default();
     let mut scenario =
         Scenario { about, seeds: vec![1, 2, 3], run_for: Span(RUN_FOR), ..Scenario::default() };
+    let regions = topology.regions.iter().map(|region| &region.name);
+    let is_spoke = |region: &&RegionId| snapshots.iter().any(|seen| seen.spokes.contains(region));
+    let spokes: BTreeSet<String> = regions.filter(is_spoke).map(ToString::to_string).collect();
     for region in &topology.regions {
         let names = region.gateways.iter().map(|gateway| gateway.name.to_string());
         let gateways = gateways(&mut scenario, &region.name, names.collect());
         let linked = linked(&bundles, &region.name);
         let meshed = linked.len() + 1 >= topology.regions.len();
+        let is_hub = !spokes.contains(region.name.as_str()) && !linked.is_disjoint(&spokes);
         let spec = RegionSpec {
+            spokes: spokes.iter().filter(|_| is_hub).filter_map(|name| name.parse().ok()).collect(),
             gateways: Some(gateways),
             transit: Some(views.get(&region.name).is_some_and(|view| view.transit)),
             peers: (!meshed).then(|| linked.into_iter().collect()),
@@ -68,7 +73,7 @@ fn scenario(snapshots: &[&Snapshot], about: String) -> Scenario {
         scenario.regions.insert(region.name.to_string(), unspanned(spec));
     }
     scenario.links = bundles.iter().map(|bundle| link(bundle, &round_trips)).collect();
-    scenario.expect.extend(reachable(&scenario));
+    scenario.expect.extend(reachable(&scenario, &spokes));
     scenario
 }
 
@@ -126,10 +131,12 @@ fn link(bundle: &Bundle, round_trips: &BTreeMap<[RegionId; 2], Duration>) -> Spa
     unspanned(LinkSpec { between, latency, ..LinkSpec::default() })
 }
 
-/// Returns the expectation that all regions reach each other. Returns `None` if two regions are
-/// neither linked with each other nor connected by a third one that allows transit.
-fn reachable(scenario: &Scenario) -> Option<Spanned<ExpectSpec>> {
-    let names: Vec<&String> = scenario.regions.keys().collect();
+/// Returns the expectation that all regions reach each other, with one spoke for all. Returns `None`
+/// if two regions are neither linked with each other nor connected by a third one that allows
+/// transit.
+fn reachable(scenario: &Scenario, spokes: &BTreeSet<String>) -> Option<Spanned<ExpectSpec>> {
+    let is_expected = |name: &&String| !spokes.contains(*name) || spokes.first() == Some(name);
+    let names: Vec<&String> = scenario.regions.keys().filter(is_expected).collect();
     let linked = |region: &str, other: &str| are_linked(scenario, region, other);
     let reached = |region: &str, other: &str| {
         let by_third = |third: &&&String| {
@@ -170,5 +177,20 @@ mod tests {
         assert_eq!(scenario.regions.keys().cloned().collect::<BTreeSet<_>>(), known);
         assert!(!scenario.links.is_empty(), "{text}");
         assert!(text.starts_with("# region "), "{text}");
+    }
+
+    #[test]
+    fn spokes_are_exported_and_not_expected_to_reach_each_other() {
+        let mut report = report();
+        let hub = report.core.region.clone();
+        report.core.spokes.regions.insert("*".parse().unwrap());
+        report.core.spokes = report.core.spokes.around(&hub);
+        let text = export([&report].into_iter());
+        let scenario = Scenario::parse("exported", &text).unwrap();
+        scenario.plan("exported", &text).unwrap();
+        let spokes = &scenario.regions[hub.as_str()].get_ref().spokes;
+        assert_eq!(spokes.len(), scenario.regions.len() - 1, "{text}");
+        let mut expected = scenario.expect.iter().filter_map(|it| it.get_ref().reachable.as_ref());
+        assert!(expected.all(|regions| regions.len() == 2), "{text}");
     }
 }
