@@ -13,6 +13,9 @@ use crate::LINK_COST_MAX;
 /// Change of a cost that counts as noise, in addition to a quarter of the cost. Noise does not move
 /// traffic.
 const STEP: u32 = 2;
+/// The same for a rise of the distance. A busy processor delays all pings of a period by some
+/// milliseconds, while nothing but a shorter path makes them faster.
+const RISE: u32 = 10;
 /// Time for which a surcharge stays after its cause. A line often looks better as soon as traffic
 /// has left it, and routes would otherwise swing.
 const HOLD: Duration = Duration::from_secs(80);
@@ -26,6 +29,7 @@ const SILENCE_MS: u64 = 1000;
 /// The cost of a line.
 #[derive(Debug, Default)]
 pub(super) struct Cost {
+    /// Zero before the first measurement.
     distance: u32,
     surcharge: u32,
     /// The time before which the surcharge does not fall.
@@ -60,12 +64,14 @@ impl Cost {
         if self.fixed {
             return;
         }
-        let measured = least.map(|rtt| u32::try_from(rtt.as_millis()).unwrap_or(u32::MAX));
-        if let Some(distance) = measured.filter(|new| differs(self.distance.max(1), *new)) {
-            self.distance = distance;
+        if let Some(least) = least {
+            let known = self.distance.max(1);
+            let measured = u32::try_from(least.as_millis()).unwrap_or(u32::MAX);
+            let noise = if measured > known && self.distance > 0 { RISE } else { STEP };
+            self.distance = if differs(known, measured, noise) { measured.max(1) } else { known };
         }
         let surcharge = trouble.surcharge(self.distance);
-        let is_new = surcharge == 0 || differs(self.surcharge, surcharge);
+        let is_new = surcharge == 0 || differs(self.surcharge, surcharge, STEP);
         if is_new && surcharge < self.surcharge && now < self.held_until {
             return;
         }
@@ -87,8 +93,8 @@ impl Trouble {
 }
 
 /// Returns true if a new value differs from the current one by more than noise.
-fn differs(current: u32, new: u32) -> bool {
-    current.abs_diff(new) > STEP + current / 4
+fn differs(current: u32, new: u32, noise: u32) -> bool {
+    current.abs_diff(new) > noise + current / 4
 }
 
 #[cfg(test)]
@@ -103,8 +109,8 @@ mod tests {
 
     #[test]
     fn small_changes_of_the_round_trip_do_not_change_the_cost() {
-        assert_eq!([98, 100, 75, 127].map(|millis| measured(100, millis)), [100; 4]);
-        assert_eq!([0, 1, 2, 3].map(|millis| measured(1, millis)), [1; 4]);
+        assert_eq!([98, 100, 75, 135].map(|millis| measured(100, millis)), [100; 4]);
+        assert_eq!([0, 1, 2, 11].map(|millis| measured(1, millis)), [1; 4]);
         let mut cost = Cost { distance: 7, ..Cost::default() };
         cost.review(None, Trouble::default(), Duration::ZERO);
         assert_eq!(cost.total(), 7);
@@ -112,8 +118,8 @@ mod tests {
 
     #[test]
     fn large_changes_of_the_round_trip_change_the_cost() {
-        assert_eq!([72, 128, 0].map(|millis| measured(100, millis)), [72, 128, 1]);
-        assert_eq!(measured(1, 4), 4);
+        assert_eq!([72, 136, 0].map(|millis| measured(100, millis)), [72, 136, 1]);
+        assert_eq!([measured(1, 12), measured(5, 1), measured(0, 4)], [12, 1, 4]);
         assert_eq!(measured(1, u64::MAX), LINK_COST_MAX);
     }
 
