@@ -201,6 +201,13 @@ impl Shell {
     fn handle_queued(&mut self) {
         for _ in 0..AT_ONCE {
             let mut idle = true;
+            // A request to many nodes needs a verdict for every 100 messages, and the later ones
+            // wait for it in a limited queue.
+            if !self.state.stopping
+                && let Ok(verdict) = self.inputs.verdicts.try_recv()
+            {
+                self.on_verdict(verdict);
+            }
             if !self.state.stopping
                 && let Some(event) = self.inputs.links.try_recv()
             {
@@ -248,18 +255,20 @@ impl Shell {
             Input::Link(event) => self.on_link(event.ok_or(ShellError::LinksEnded)?),
             Input::Gossip(event) => self.on_gossip(event),
             Input::Event(event) => self.drive(event),
-            Input::Verdict(Verdict { event, vouched }) => {
-                match vouched {
-                    Some((region, Ok(()))) => self.state.counters.vouched(region),
-                    Some((_, Err(error))) => self.refused("caller", error.kind, &error.detail),
-                    None => {}
-                }
-                self.drive(event);
-            }
+            Input::Verdict(verdict) => self.on_verdict(verdict),
             Input::Query(query) => self.on_query(query),
             Input::Renewed(credentials) => self.on_renewed(credentials),
         }
         Ok(())
+    }
+
+    fn on_verdict(&mut self, Verdict { event, vouched }: Verdict) {
+        match vouched {
+            Some((region, Ok(()))) => self.state.counters.vouched(region),
+            Some((_, Err(error))) => self.refused("caller", error.kind, &error.detail),
+            None => {}
+        }
+        self.drive(event);
     }
 
     /// Passes an event to the state machine, carries out the actions, and handles the events that

@@ -27,6 +27,8 @@ use crate::{
 
 /// Limit on waiting messages, in bytes of payload.
 const WAITING_BYTES_MAX: usize = 16 << 20;
+/// The memory of a waiting message without its subject and payload.
+const COPY_BYTES: usize = 128;
 /// Limit on signatures that are verified at a time, each for one waiting flow.
 pub(crate) const TICKETS_MAX: usize = crate::VERIFYING_MAX;
 /// Longest wait. Verifying takes less than a millisecond, so this is enough for a queue of
@@ -90,8 +92,9 @@ pub(crate) struct Verification {
 struct WaitingFlow {
     ticket: TicketId,
     until: Duration,
-    held: VecDeque<HeldMessage>,
-    /// The payload bytes of all its messages.
+    /// The messages, each with the bytes that it counts towards the limit.
+    held: VecDeque<(HeldMessage, usize)>,
+    /// The bytes of all its messages.
     bytes: usize,
 }
 
@@ -115,6 +118,18 @@ impl HeldMessage {
         match self {
             Self::Entering(message, _) => &message.payload,
             Self::Leaving(queued) => queued.frame.end.body.payload(),
+        }
+    }
+
+    /// Shares the payload of the message before it, if they are equal, as the copies of a request to
+    /// many nodes are. Returns the bytes that this message adds.
+    fn follow(&mut self, before: Option<&Self>) -> usize {
+        match (&mut *self, before.map(Self::payload)) {
+            (Self::Entering(message, _), Some(payload)) if message.payload == *payload => {
+                message.payload = payload.clone();
+                message.subject.len() + COPY_BYTES
+            }
+            _ => self.payload().len(),
         }
     }
 }
@@ -154,11 +169,12 @@ impl Verification {
     pub(crate) fn hold(
         &mut self,
         flow: FlowKey,
-        held: HeldMessage,
+        mut held: HeldMessage,
         vouch_for: Option<RegionId>,
         now: Duration,
     ) -> Result<Option<Action>, HeldMessage> {
-        let bytes = held.payload().len();
+        let before = self.flows.get(&flow).and_then(|waiting| waiting.held.back());
+        let bytes = held.follow(before.map(|(before, _)| before));
         let known = self.flows.contains_key(&flow);
         let full =
             self.bytes + bytes > WAITING_BYTES_MAX || (!known && self.flows.len() >= TICKETS_MAX);
@@ -168,14 +184,14 @@ impl Verification {
         self.bytes += bytes;
         if let Some(waiting) = self.flows.get_mut(&flow) {
             waiting.bytes += bytes;
-            waiting.held.push_back(held);
+            waiting.held.push_back((held, bytes));
             return Ok(None);
         }
         self.next_ticket += 1;
         let ticket = TicketId(self.next_ticket);
         let verify = Action::Verify { ticket, payload: held.payload().clone(), vouch_for };
         self.tickets.insert(ticket, flow.clone());
-        let held = VecDeque::from([held]);
+        let held = VecDeque::from([(held, bytes)]);
         let waiting = WaitingFlow { ticket, until: now + PATIENCE, held, bytes };
         self.flows.insert(flow, waiting);
         Ok(Some(verify))
@@ -199,24 +215,40 @@ impl Verification {
         self.tickets.get(&ticket)?.region()
     }
 
-    /// Removes and returns all messages that wait with this ticket, and remembers the result for
-    /// the first.
+    /// Removes and returns the flow that waits with this ticket, and remembers the result for its
+    /// first message.
     fn take(
         &mut self,
         ticket: TicketId,
         VerifiedCaller { proof, signed }: VerifiedCaller,
         now: Duration,
-    ) -> VecDeque<HeldMessage> {
-        let Some(flow) = self.tickets.remove(&ticket) else { return VecDeque::new() };
-        let Some(waiting) = self.flows.remove(&flow) else { return VecDeque::new() };
+    ) -> Option<(FlowKey, WaitingFlow)> {
+        let flow = self.tickets.remove(&ticket)?;
+        let waiting = self.flows.remove(&flow)?;
         self.bytes -= waiting.bytes;
         let proof = if proof == CallerProof::Verified { proof } else { CallerProof::Refused };
-        if let Some(first) = waiting.held.front() {
+        if let Some((first, _)) = waiting.held.front() {
             // Copy the payload, because the buffer that holds it may be much larger.
             let payload = Bytes::copy_from_slice(first.payload());
-            self.remember(flow, VerifiedRequest { payload, proof, signed }, now);
+            self.remember(flow.clone(), VerifiedRequest { payload, proof, signed }, now);
         }
-        waiting.held
+        Some((flow, waiting))
+    }
+
+    /// Returns the next message of a flow that was taken. If the one before it waits again, for its
+    /// own signature, puts all remaining ones behind it instead. Parsing them after each
+    /// verification would take quadratic time.
+    fn next_of(&mut self, flow: &FlowKey, taken: &mut WaitingFlow) -> Option<HeldMessage> {
+        let Some(waiting) = self.flows.get_mut(flow) else {
+            let (held, bytes) = taken.held.pop_front()?;
+            taken.bytes -= bytes;
+            return Some(held);
+        };
+        let earlier = std::mem::replace(&mut waiting.held, std::mem::take(&mut taken.held));
+        earlier.into_iter().rev().for_each(|held| waiting.held.push_front(held));
+        waiting.bytes += taken.bytes;
+        self.bytes += std::mem::take(&mut taken.bytes);
+        None
     }
 
     fn remember(&mut self, flow: FlowKey, request: VerifiedRequest, now: Duration) {
@@ -245,7 +277,7 @@ impl Verification {
             let Some(flow) = self.tickets.remove(&ticket) else { continue };
             let Some(waiting) = self.flows.remove(&flow) else { continue };
             self.bytes -= waiting.bytes;
-            expired.extend(waiting.held);
+            expired.extend(waiting.held.into_iter().map(|(held, _)| held));
         }
         expired
     }
@@ -258,10 +290,11 @@ impl Gateway {
         if let Some(region) = region.filter(|_| result.signed.is_some()) {
             self.charge_signature(&region);
         }
-        for held in self.rules.verification.take(ticket, result, self.now.mono) {
+        let mut taken = self.rules.verification.take(ticket, result, self.now.mono);
+        while let Some((flow, taken)) = &mut taken
+            && let Some(held) = self.rules.verification.next_of(flow, taken)
+        {
             match held {
-                // A message that needs its own verification waits again, with those that follow
-                // behind it.
                 HeldMessage::Entering(message, purpose) => {
                     let FromBroker { subject, payload, .. } = message;
                     let parsed = Subject::parse(&subject);
@@ -320,22 +353,18 @@ impl Gateway {
 mod tests {
     use super::*;
 
+    fn entering(payload: impl Into<Bytes>) -> HeldMessage {
+        let (subject, payload) = ("mcollective.node.web-1.example.net".to_owned(), payload.into());
+        let message = FromBroker { subject, mark: None, payload, more: false, subscription: None };
+        HeldMessage::Entering(message, Purpose::Forward)
+    }
+
     /// Returns how many flows of a region, or of our own clients, find room.
     fn flows_held(verification: &mut Verification, region: Option<&str>) -> usize {
         let held = |flow: &u64| {
             let creator = region.map(|name| (name.parse().unwrap(), "gw-1".parse().unwrap()));
-            let message = FromBroker {
-                subject: String::new(),
-                mark: None,
-                payload: Bytes::from_static(b"x"),
-                more: false,
-                subscription: None,
-            };
-            let (flow, held) = (
-                FlowKey { creator, flow: *flow },
-                HeldMessage::Entering(message, Purpose::Forward),
-            );
-            verification.hold(flow, held, None, Duration::ZERO).is_ok()
+            let flow = FlowKey { creator, flow: *flow };
+            verification.hold(flow, entering("x"), None, Duration::ZERO).is_ok()
         };
         (0..).take_while(held).count()
     }
@@ -355,6 +384,36 @@ mod tests {
         let mut verification = Verification::default();
         assert_eq!(flows_held(&mut verification, None), TICKETS_MAX / 4 * 3);
         assert_eq!(flows_held(&mut verification, Some("us")), TICKETS_MAX / 4);
+    }
+
+    #[test]
+    fn messages_behind_one_that_waits_again_are_not_handed_out() {
+        let (mut verification, flow) =
+            (Verification::default(), FlowKey { creator: None, flow: 1 });
+        for payload in ["a", "b", "c", "d"] {
+            verification.hold(flow.clone(), entering(payload), None, Duration::ZERO).unwrap();
+        }
+        let result = VerifiedCaller { proof: CallerProof::Verified, signed: None };
+        let (_, mut taken) = verification.take(TicketId(1), result, Duration::ZERO).unwrap();
+        assert_eq!(verification.next_of(&flow, &mut taken).unwrap().payload(), "a");
+        let second = verification.next_of(&flow, &mut taken).unwrap();
+        verification.hold(flow.clone(), second, None, Duration::ZERO).unwrap();
+        assert!(verification.next_of(&flow, &mut taken).is_none());
+        assert_eq!(verification.bytes, 3);
+        let waiting = verification.expire(PATIENCE);
+        assert_eq!(waiting.iter().map(HeldMessage::payload).collect::<Vec<_>>(), ["b", "c", "d"]);
+        assert_eq!(verification.bytes, 0);
+    }
+
+    #[test]
+    fn a_request_to_50_000_nodes_finds_room_while_its_first_group_is_verified() {
+        let (mut verification, flow) =
+            (Verification::default(), FlowKey { creator: None, flow: 1 });
+        for node in 0..50_000 {
+            let held = entering(format!("{:03}", node / 100).repeat(2400));
+            assert!(verification.hold(flow.clone(), held, None, Duration::ZERO).is_ok(), "{node}");
+        }
+        assert!(size_of::<(HeldMessage, usize)>() <= COPY_BYTES);
     }
 
     #[test]
