@@ -30,7 +30,7 @@ pub(crate) fn all(caller: &Caller, request: &Bytes, beacon: (String, Bytes)) -> 
         |name, subject: &str, messages| Flood { name, subject: subject.to_owned(), messages };
     let packed = |gzip: Vec<u8>| vec![registration("bad.example.net", &STANDARD.encode(gzip))];
     let members =
-        |count: u32| (0..count).map(|key| format!("\"{}\":0,", key % 5000)).collect::<String>();
+        |count: u32| (0..count).map(|key| format!("\"{}\":0,", key % 3000)).collect::<String>();
     let nested =
         format!("{}{{{}\"a\":0}}{}", "{\"facts\":".repeat(60), members(400_000), "}".repeat(60));
     let blocks = [&GZIP_HEADER[..], &EMPTY_BLOCKS.repeat(100_000), &[0x03, 0], &[0; 8]].concat();
