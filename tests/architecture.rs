@@ -75,7 +75,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "node", "output", "playbook", "proto", "puppet", "settings", "sim", "text", "wire",
         ],
     ),
-    ("fuzz", &["admin", "broker", "core", "gateway", "playbook", "proto", "wire"]),
+    ("fuzz", &["admin", "broker", "buckets", "core", "gateway", "playbook", "proto", "wire"]),
     ("testkit", &["broker", "identity", "lab", "puppet"]),
     ("bench", &["broker", "core", "gateway", "identity", "lab", "sim", "tests", "wire"]),
     (

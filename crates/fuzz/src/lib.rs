@@ -7,10 +7,12 @@
 #![allow(clippy::unwrap_used, reason = "a target fails by panicking")]
 
 mod broker;
+mod buckets;
 mod links;
 mod messages;
 mod meter;
 mod nodes;
+mod regions;
 mod stored;
 
 use std::path::Path;
@@ -37,6 +39,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "proto_data", run: links::data, seeds: links::data_seeds },
     Target { name: "proto_control", run: links::control, seeds: links::control_seeds },
     Target { name: "proto_statement", run: links::statement, seeds: links::statement_seeds },
+    Target { name: "region_list", run: regions::list, seeds: regions::list_seeds },
+    Target { name: "bucket_message", run: buckets::message, seeds: buckets::message_seeds },
     Target { name: "registration", run: nodes::registration, seeds: nodes::registration_seeds },
     Target { name: "events", run: nodes::event, seeds: nodes::event_seeds },
     Target { name: "nats_decoder", run: broker::stream, seeds: broker::stream_seeds },
