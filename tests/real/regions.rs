@@ -2,10 +2,12 @@
 
 mod operator;
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, fs, time::Duration};
 
 use antiphon_lab::{pki::Profile, wait};
 use antiphon_tests::{Caller, Peer, run};
+use antiphon_wire::Transport;
+use tokio::time::Instant;
 
 use self::operator::{BROADCAST, PATIENCE};
 pub(crate) use self::operator::{Operator, rate};
@@ -177,16 +179,32 @@ async fn a_region_is_renamed_as_the_manual_describes() {
     operator.follow("add-region").await;
     operator.until_linked(&ALL).await;
 
+    let mut broker = Peer::connect(&operator.fabric.lab, "ap").await;
+    broker.subscribe(BROADCAST).await;
+    let load = operator.load(&["eu", "us"]).await;
     operator.old = "ap-2";
     operator.follow("rename-region").await;
     let linked = async || operator.links("eu-1").await?.contains("asia-2").then_some(());
     wait::until(PATIENCE, linked).await.expect("the gateway returns under its new name");
     operator.succeed("ap-1", "antiphon drain --wait").await;
     operator.follow("remove-region").await;
+    operator.finish("rename a region", load).await;
+    let copies = copies_of_requests(&mut broker).await;
+    assert!(copies.len() >= 50 && copies.values().all(|count| *count == 1), "{copies:?}");
 
     for region in ["eu", "ap"] {
         operator.until_answered(region, &operator.nodes(&["eu", "us", "ap"])).await;
     }
+}
+
+/// Counts the messages that a broker has delivered, by the id of their request.
+async fn copies_of_requests(broker: &mut Peer) -> BTreeMap<String, u32> {
+    let mut copies = BTreeMap::new();
+    while let Some(request) = broker.message(Instant::now() + Duration::from_secs(1)).await {
+        let head = Transport::decode(request.payload).unwrap().request_head().unwrap();
+        *copies.entry(head.id.to_string()).or_default() += 1;
+    }
+    copies
 }
 
 #[tokio::test(flavor = "multi_thread")]
