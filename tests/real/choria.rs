@@ -1,5 +1,5 @@
-//! Tests with Choria's own server and tools: events of all regions, a region that joins, and agents
-//! that read a bucket.
+//! Tests with Choria's own server and tools: events of all regions, a region that joins, signed
+//! targets, and agents that read a bucket.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +10,7 @@ use std::{
 };
 
 use antiphon_lab::{pki::Profile, process::Process, wait};
-use antiphon_tests::{Fabric, Load, Peer, vector};
+use antiphon_tests::{Fabric, Load, Peer, pong, run, vector};
 use tokio::time::Instant;
 
 use crate::real::{
@@ -270,6 +270,36 @@ async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
     operator.finish("add a region", stay).await;
     let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
     operator.finish("with Choria's node", load).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Choria's commands: make test-choria"]
+async fn choria_node_runs_only_requests_whose_signed_targets_name_it() {
+    const NODE: &str = "choria.eu.example.net";
+    let program = PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
+    let fabric = Fabric::up(|options| (options.regions, options.gateways) = (1, 0)).await;
+    let _server = start(&program, &fabric, "eu", NODE, ["server", "run"]);
+    let is_there = async || fabric.ping("eu").await.contains_key(NODE).then_some(());
+    wait::until(PATIENCE, is_there).await.expect("Choria's node answers");
+    let mut thief = Peer::connect(&fabric.lab, "eu").await;
+    thief.subscribe("mcollective.node.>").await;
+    let mut requests = Vec::new();
+    for target in ["n1.eu.example.net", NODE] {
+        let (file, lab) = (fabric.folder().join("nodes"), fabric.lab.dir().display().to_string());
+        fs::write(&file, format!("{target}\nn2.eu.example.net\n")).unwrap();
+        run(&["req", "rpcutil", "ping", "--nodes", file.to_str().unwrap(), "--lab", &lab]).await;
+        requests.push(thief.barrier().await.pop().expect("a request").payload);
+    }
+
+    let mut answers = Peer::connect(&fabric.lab, "eu").await;
+    answers.subscribe("mcollective.reply.>").await;
+    for request in &requests {
+        thief.publish(&format!("mcollective.node.{NODE}"), request.clone()).await;
+    }
+    let first = answers.message(Instant::now() + PATIENCE).await.expect("an answer");
+    assert_eq!(first.subject, pong(NODE, &requests[1]).0);
+    let more = answers.message(Instant::now() + Duration::from_secs(1)).await;
+    assert!(more.is_none(), "{more:?}");
 }
 
 /// Waits for a transition of each node's agent. Returns when the last one happened.
