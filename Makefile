@@ -28,9 +28,9 @@ IMAGE ?= antiphon:latest
 GROWTH_FLAGS ?=
 # Builds the command with the profile and the features of its tests, so that nothing is compiled twice.
 COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon-tests/as-tested
-# The first build of a user is not optimised, and so takes half the time. Where tests were built, their
-# build is used.
-FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev))
+# The first build of a user is not optimised, and so takes half the time. It keeps no data for
+# incremental builds, which tests could not use. Where tests were built, their build is used.
+FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev) --config profile.dev.incremental=false)
 # Builds the command together with a benchmark (--bin NAME), so that both have the same features.
 PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
@@ -223,7 +223,7 @@ test-kubernetes: ## package: Validate the rendered charts with a real Kubernetes
 	  && "$$DEPLOY_TOOLS/bin/python" -B tests/deploy/kubernetes.py
 
 .PHONY: test-cluster
-# Not part of .ci/run: containers need root, and all steps take half an hour. The image has the same
+# Not part of .ci/run: containers need root, and all steps take 12 minutes. The image has the same
 # files as that of a release.
 test-cluster: ## package: Run two regions on a local Kubernetes through an operator's usual tasks and faults (root)
 	$(MAKE) image-root PROFILE=$(PROFILE)
