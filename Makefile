@@ -345,5 +345,11 @@ bench-hostile: ## measure: Measure requests while one node sends 10 MB/s of the 
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-hostile \
 	  && target/release/bench-hostile
 
+.PHONY: bench-targets
+bench-targets: ## measure: Measure a request to 50,000 named nodes, in turn with PREVIOUS, the binary of 0.1.0
+	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of 0.1.0))
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-targets \
+	  && target/release/bench-targets "$(PREVIOUS)"
+
 nats-server: ## build: Print the path of nats-server, and fetch it if it is missing
 	@.ci/nats-server
