@@ -6,7 +6,7 @@ use std::{
 };
 
 use antiphon_core::{
-    Action, GatewayId, LinkOrder, RegionId, Snapshot,
+    Action, GatewayId, Incarnation, LinkOrder, RegionId, Snapshot, UnitId,
     regions::{Digest, RegionList, SignedEntry},
 };
 
@@ -26,6 +26,8 @@ pub(crate) struct Membership {
     pub(crate) changed: BTreeSet<RegionId>,
     /// The entries that each host has ever had, by their position in `signed`.
     seen: BTreeMap<Slot, BTreeSet<usize>>,
+    /// The frames that each host has sent, by their creator and first unit.
+    sent: BTreeSet<(Slot, GatewayId, Incarnation, UnitId)>,
 }
 
 impl Membership {
@@ -35,8 +37,18 @@ impl Membership {
 }
 
 impl World {
-    /// Checks that an action serves no region that the gateway knows as removed.
+    /// Checks that an action serves no region that the gateway knows as removed. A frame counts only
+    /// when it is first sent, because its session has to repeat it on the next link.
     pub(crate) fn inspect_action(&mut self, slot: Slot, action: &Action) {
+        if let Action::Link(LinkOrder::Send { sequenced, .. }) = action
+            && self.honest_list(slot).is_some()
+        {
+            let end = &sequenced.frame.end;
+            let frame = (slot, end.creator.gateway.clone(), end.creator.incarnation, end.unit);
+            if !self.watch_mut().membership.sent.insert(frame) {
+                return;
+            }
+        }
         let Some(list) = self.honest_list(slot) else { return };
         let regions: Vec<RegionId> = if let Action::Publish { mark, .. } = action {
             mark.split('.').next().and_then(|region| region.parse().ok()).into_iter().collect()
