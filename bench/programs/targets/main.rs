@@ -35,7 +35,7 @@ const ROWS: [(&str, Kind); 4] = [
     ("signing service", Kind::Service),
 ];
 
-/// Who signs a request, and what gateways do with the signature.
+/// The way in which a request is signed and checked.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Plain,
