@@ -80,6 +80,8 @@ impl World {
             broker.disconnect(slot);
         }
         if self.process_mut(slot).connection.take().is_some() {
+            // Frames that are on their way to this gateway go on to a sibling.
+            self.watch.routes.change(self.now);
             self.schedule(slot, Duration::from_millis(1), Event::BrokerDown);
             self.retry_broker(slot);
         }
