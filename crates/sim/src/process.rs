@@ -58,6 +58,7 @@ pub(crate) struct Process {
     pub(crate) busy: Option<Duration>,
     /// True if the host has failed, so that its operating system answers nothing.
     pub(crate) powered_off: bool,
+    pub(crate) leaving: Leaving,
     /// True if the certificate has expired.
     pub(crate) expired: bool,
     /// True if the process has no free file descriptors.
@@ -70,6 +71,15 @@ pub(crate) struct Process {
     pub(crate) folded: Vec<FoldedPing>,
     /// The bytes that were sent and received on links, by all processes of this host.
     pub(crate) link_bytes: u64,
+}
+
+/// Whether a process drains, and what follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Leaving {
+    No,
+    ForGood,
+    /// Its next start is due, and waits for the end of the drain.
+    ToRestart,
 }
 
 impl Process {
@@ -93,6 +103,7 @@ impl Process {
             mute: false,
             busy: None,
             powered_off: false,
+            leaving: Leaving::No,
             expired: false,
             full: false,
             ticks: (Duration::ZERO, 0),

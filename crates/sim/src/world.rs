@@ -453,10 +453,7 @@ impl World {
             | Action::AuditOrder(_)
             | Action::EntryRefused { .. }
             | Action::Audit(_) => {}
-            Action::Stop => {
-                self.kill(slot, processes::Ending::Reset);
-                self.roll_back(slot);
-            }
+            Action::Stop => self.on_drained(slot),
         }
     }
 

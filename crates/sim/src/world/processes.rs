@@ -9,7 +9,7 @@ use antiphon_core::{
 use bytes::Bytes;
 
 use super::{QueuedEvent, Slot, World, small_filters};
-use crate::process::{Generation, Skew};
+use crate::process::{Generation, Leaving, Skew};
 
 /// The time that a gateway needs to sign an advert.
 const SIGNING: Duration = Duration::from_micros(300);
@@ -26,15 +26,19 @@ pub enum Ending {
 }
 
 impl World {
-    /// Starts the gateway of a host, unless it is running. Its incarnation is the start time in
-    /// microseconds, according to its own clock.
+    /// Starts the gateway of a host, unless it is running. One that drains starts when it has ended.
+    /// Its incarnation is the start time in microseconds, according to its own clock.
     pub fn start(&mut self, slot: Slot) {
         let (now, make) = (self.now, self.make);
         let seed = self.seed ^ (slot.0 as u64) << 32;
         let process = self.process_mut(slot);
         if process.is_alive() {
+            if process.leaving == Leaving::ForGood {
+                process.leaving = Leaving::ToRestart;
+            }
             return;
         }
+        process.leaving = Leaving::No;
         process.generation = Generation(process.generation.0 + 1);
         process.started = now;
         process.due = None;
@@ -111,8 +115,19 @@ impl World {
     /// Drains a gateway, so that it leaves without losing messages.
     pub fn drain(&mut self, slot: Slot, grace: Duration) {
         self.watch.routes.host_disturbed(self.now, slot);
+        self.process_mut(slot).leaving = Leaving::ForGood;
         self.schedule(slot, Duration::ZERO, Event::Drain { grace });
         self.spread_news(slot);
+    }
+
+    /// Ends a gateway that has drained. Starts it again if that was requested meanwhile.
+    pub(super) fn on_drained(&mut self, slot: Slot) {
+        self.kill(slot, Ending::Reset);
+        if self.process(slot).leaving == Leaving::ToRestart {
+            self.start(slot);
+        } else {
+            self.roll_back(slot);
+        }
     }
 
     /// Passes the order of an operator to the first of these gateways that is running.

@@ -3,7 +3,7 @@
 use antiphon_sim::{Scenario, gateway, swarm};
 
 /// Seeds that revealed a defect, with its description. They use scenarios of the default size.
-const FOUND: [(u64, &str); 12] = [
+const FOUND: [(u64, &str); 14] = [
     (13, "a request for a service was dropped while the only link to it was suspect"),
     (25, "a federated request was expected to follow a node that had moved"),
     (34, "clients sent more than small windows can carry while reachability was checked"),
@@ -18,7 +18,9 @@ const FOUND: [(u64, &str); 12] = [
     (1618, "a session repeated frames for a region that had since been removed"),
     (3797, "a region whose last node had left still reported its service"),
     (2976, "a service was expected before its region had noticed it"),
+    (4504, "a gateway whose drain took longer than its step was never started again"),
     (5039, "a spoke that had briefly known another one was expected to reach it"),
+    (6496, "a frame that met a gateway without a broker was expected to take the best route"),
 ];
 
 #[test]
