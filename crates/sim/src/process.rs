@@ -73,7 +73,7 @@ pub(crate) struct Process {
     pub(crate) link_bytes: u64,
 }
 
-/// Whether a process drains, and what follows.
+/// The state of a drain, and the step that follows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Leaving {
     No,
