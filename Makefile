@@ -30,7 +30,7 @@ GROWTH_FLAGS ?=
 COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon-tests/as-tested
 # The first build of a user is not optimised, and so takes half the time. It keeps no data for
 # incremental builds, which tests could not use. Where tests were built, their build is used.
-FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev) --config profile.dev.incremental=false)
+FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev) --config build.incremental=false)
 # Builds the command together with a benchmark (--bin NAME), so that both have the same features.
 PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
