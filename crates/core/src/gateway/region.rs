@@ -7,6 +7,7 @@ pub(crate) mod joins;
 pub(crate) mod lookups;
 mod observing;
 pub(crate) mod queue_groups;
+mod refusals;
 pub(crate) mod siblings;
 pub(crate) mod subscriptions;
 

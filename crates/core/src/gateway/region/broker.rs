@@ -13,6 +13,7 @@ use crate::{
         region::{
             fair_queue::{FairQueue, WaitingFrame},
             lookups::Waiter,
+            refusals::Refusals,
         },
     },
     model::hash,
@@ -34,6 +35,7 @@ pub(crate) struct Broker {
     unconfirmed: VecDeque<Unconfirmed>,
     unconfirmed_messages: u64,
     unconfirmed_bytes: u64,
+    refusals: Refusals,
     /// The open barrier, and how many entries of `unconfirmed` it covers.
     barrier: Option<(BarrierId, usize)>,
     next_barrier: u64,
@@ -83,6 +85,7 @@ impl Broker {
             unconfirmed: VecDeque::new(),
             unconfirmed_messages: 0,
             unconfirmed_bytes: 0,
+            refusals: Refusals::default(),
             barrier: None,
             next_barrier: 1,
             next_subscription: 1,
@@ -179,26 +182,6 @@ impl Broker {
         self.unconfirmed_bytes -= confirmed.iter().map(|message| message.bytes).sum::<u64>();
         confirmed
     }
-
-    /// Removes and returns the oldest unconfirmed message on this subject.
-    fn take_refused(&mut self, subject: &str) -> Option<Unconfirmed> {
-        let subject = hash::quick(subject.as_bytes());
-        let at = self.unconfirmed.iter().position(|run| run.subject == subject)?;
-        let run = self.unconfirmed.get_mut(at)?;
-        let refused = run.take_first();
-        self.unconfirmed_messages -= 1;
-        self.unconfirmed_bytes -= refused.bytes;
-        if run.count > 0 {
-            return Some(refused);
-        }
-        self.unconfirmed.remove(at);
-        if let Some((_, covered)) = &mut self.barrier
-            && at < *covered
-        {
-            *covered -= 1;
-        }
-        Some(refused)
-    }
 }
 
 impl Unconfirmed {
@@ -208,15 +191,14 @@ impl Unconfirmed {
         self.subject == subject && next == Some(unit.0) && self.creator == *creator
     }
 
-    /// Removes and returns the first message. Its size is the average, because single sizes are not
-    /// kept.
-    fn take_first(&mut self) -> Self {
-        let bytes = self.bytes / self.count.max(1);
-        let (creator, unit, subject) = (self.creator.clone(), self.unit, self.subject);
+    /// Removes the first message, and returns its unit and its size. The size is the average,
+    /// because single sizes are not kept.
+    fn take_first(&mut self) -> (UnitId, u64) {
+        let (unit, bytes) = (self.unit, self.bytes / self.count.max(1));
         self.unit.0 = self.unit.0.saturating_add(1);
         self.count -= 1;
         self.bytes -= bytes;
-        Self { creator, unit, count: 1, bytes, subject, node: self.node.clone() }
+        (unit, bytes)
     }
 }
 
@@ -256,9 +238,8 @@ impl Gateway {
         self.local.broker.barrier = None;
         self.local.broker.unconfirmed_messages = 0;
         self.local.broker.unconfirmed_bytes = 0;
-        for lost in std::mem::take(&mut self.local.broker.unconfirmed) {
-            self.confirm(lost, Outcome::InDoubt);
-        }
+        let lost = std::mem::take(&mut self.local.broker.unconfirmed);
+        self.conclude(lost.into(), Outcome::InDoubt);
         self.reroute_unreported();
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
             if let Some(credit) = credit {
@@ -312,9 +293,8 @@ impl Gateway {
         if self.local.queue_groups.on_barrier_passed(barrier) {
             self.local.joining.wake();
         }
-        for publication in self.local.broker.take_confirmed(barrier) {
-            self.confirm(publication, Outcome::Delivered);
-        }
+        let confirmed = self.local.broker.take_confirmed(barrier);
+        self.conclude(confirmed, Outcome::Delivered);
     }
 
     pub(crate) fn on_publish_refused(&mut self, subject: &str, reason: DropReason) {
@@ -322,11 +302,40 @@ impl Gateway {
             let (operation, subject) = ("publish".to_owned(), denied_family(subject));
             self.raise_transient_alarm(Alarm::PermissionDenied { operation, subject });
         }
-        if let Some(refused) = self.local.broker.take_refused(subject) {
-            let Unconfirmed { creator, unit, bytes: size, .. } = refused;
-            let publication = Undelivered::Publication { creator: &creator, unit, subject, size };
-            self.drop_message(publication, reason);
+        let (broker, hash) = (&mut self.local.broker, hash::quick(subject.as_bytes()));
+        if broker.unconfirmed.iter().any(|run| run.subject == hash) {
+            broker.refusals.add(hash, subject, reason);
         }
+    }
+
+    /// Reports the fate of messages about which the broker will say no more. `outcome` is that of
+    /// those that it has not refused.
+    fn conclude(&mut self, runs: Vec<Unconfirmed>, outcome: Outcome) {
+        if self.local.broker.refusals.is_empty() {
+            return runs.into_iter().for_each(|run| self.confirm(run, outcome));
+        }
+        let published = runs.iter().map(|run| (run.subject, run.count));
+        let ambiguous = self.local.broker.refusals.take_ambiguous(published);
+        for mut run in runs {
+            while run.count > 0
+                && let Some((subject, reason)) = self.local.broker.refusals.take_one(run.subject)
+            {
+                let (unit, size) = run.take_first();
+                let (creator, subject) = (&run.creator, subject.as_str());
+                self.drop_message(
+                    Undelivered::Publication { creator, unit, subject, size },
+                    reason,
+                );
+            }
+            if ambiguous.contains(&run.subject) {
+                self.confirm(run, Outcome::InDoubt);
+            } else if run.count > 0 {
+                self.confirm(run, outcome);
+            }
+        }
+        // The driver refuses some messages itself, before the barrier that follows them.
+        let Broker { refusals, unconfirmed, .. } = &mut self.local.broker;
+        refusals.keep_only(unconfirmed.iter().map(|run| run.subject));
     }
 
     fn confirm(&mut self, publication: Unconfirmed, outcome: Outcome) {

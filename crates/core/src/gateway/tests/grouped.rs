@@ -92,12 +92,11 @@ fn each_reply_of_a_frame_is_published_and_confirmed_separately() {
     assert_eq!(published(&actions).len(), 4);
     assert_eq!(dropped(&actions), [DropReason::NotTransport], "the other replies are not affected");
     assert_eq!(bench.gateway.local.broker.unconfirmed(), 4);
-    for left in [3, 2] {
+    for _ in 0..2 {
         let (subject, reason) = (published(&actions)[0].0.clone(), DropReason::PublishDenied);
         bench.handle(Event::PublishRefused { subject, reason });
-        assert_eq!(bench.gateway.local.broker.unconfirmed(), left);
     }
-    bench.pass(&actions);
+    assert_eq!(dropped(&bench.pass(&actions)), [DropReason::PublishDenied; 2]);
     assert!(bench.gateway.local.broker.is_quiet());
     let receipts = bench.wait(1).into_iter().find_map(|action| match action {
         Action::Link(LinkOrder::Control { message: Control::Receipts(receipts), .. }) => {

@@ -52,14 +52,33 @@ fn unconfirmed_messages_are_in_doubt_when_the_broker_is_lost() {
 #[test]
 fn a_denied_publication_is_dropped_and_raises_an_alarm() {
     let mut bench = Bench::new();
-    bench.frame(0, request_frame(9, broadcast(), None));
+    let published = bench.frame(0, request_frame(9, broadcast(), None));
     let refused = Event::PublishRefused {
         subject: "mcollective.broadcast.agent.discovery".to_owned(),
         reason: DropReason::PublishDenied,
     };
     let actions = bench.handle(refused);
-    assert_eq!(dropped(&actions), [DropReason::PublishDenied]);
     assert!(actions.iter().any(|action| matches!(action, Action::Alarm { raised: true, .. })));
+    assert_eq!(dropped(&bench.pass(&published)), [DropReason::PublishDenied]);
+}
+
+#[test]
+fn requests_on_one_subject_are_in_doubt_if_the_broker_refuses_only_some() {
+    let denied = Outcome::Dropped(DropReason::PublishDenied);
+    for (refusals, outcome) in [(0, Outcome::Delivered), (1, Outcome::InDoubt), (2, denied)] {
+        let mut bench = Bench::new();
+        // The next two requests wait for the same barrier.
+        let first = bench.frame(0, request_frame(7, broadcast(), None));
+        bench.frame(1, request_frame(9, broadcast(), None));
+        bench.frame(2, request_frame(11, broadcast(), None));
+        let second = bench.pass(&first);
+        for _ in 0..refusals {
+            let subject = "mcollective.broadcast.agent.discovery".to_owned();
+            bench.handle(Event::PublishRefused { subject, reason: DropReason::PublishDenied });
+        }
+        bench.pass(&second);
+        assert_eq!(fallback::reported(&bench.wait(1)), [Outcome::Delivered, outcome, outcome]);
+    }
 }
 
 #[test]
