@@ -90,6 +90,14 @@ async fn who_listens_to_exactly_a_subject_is_asked_of_every_server() {
     service.barrier().await;
     let (listeners, _) = monitors.listeners(subject).await;
     assert_eq!(listeners[0].group, "registry");
+
+    let hour = Duration::from_secs(3600);
+    assert_eq!(monitors.has_left(subject, hour).await, Ok(false));
+    drop(service);
+    let left = async || monitors.has_left(subject, hour).await.ok()?.then_some(());
+    wait::until(PATIENCE, left).await.expect("the closed connection is found");
+    assert_eq!(monitors.has_left("mcollective.broadcast.service.other", hour).await, Ok(false));
+    assert_eq!(monitors.has_left(subject, Duration::ZERO).await, Ok(false), "it is too long ago");
 }
 
 /// Returns true if a gateway has complete hints from every region.

@@ -76,13 +76,26 @@ async fn a_service_request_runs_on_one_node_of_the_fabric() {
 
     let mut near = [Peer::connect(&fabric.lab, "eu").await];
     near[0].join(SUBJECT, "discovery").await;
-    // Gateways cache for a second whether there is a local service.
-    let settled = Instant::now() + Duration::from_secs(1);
-    tokio::time::sleep_until(settled).await;
     for _ in 0..4 {
         client.publish(SUBJECT, request.clone()).await;
     }
     assert_eq!(heard(&mut near, 4).await, 4);
     assert_eq!(heard(&mut far, 0).await, 0, "a local service took them");
     assert_eq!(dropped(&fabric, "service-local").await, 4);
+
+    // The service unsubscribes and disconnects, as Choria does, while both gateways get requests.
+    for _ in 0..100 {
+        client.publish(SUBJECT, request.clone()).await;
+        assert!(near[0].message(Instant::now() + PATIENCE).await.is_some());
+        tokio::time::sleep(Duration::from_millis(15)).await;
+    }
+    client.publish(SUBJECT, request.clone()).await;
+    assert!(near[0].message(Instant::now() + PATIENCE).await.is_some());
+    drop(near);
+    assert_eq!(heard(&mut far, 0).await, 0, "the local service took it before it stopped");
+    let moved = wait::until(PATIENCE, async || {
+        client.publish(SUBJECT, request.clone()).await;
+        (heard(&mut far, 0).await > 0).then_some(())
+    });
+    assert!(moved.await.is_some(), "later requests go to the other region");
 }

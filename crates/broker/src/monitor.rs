@@ -354,6 +354,41 @@ impl Monitors {
         (found, cluster.coverage(problem))
     }
 
+    /// Returns true if a connection that subscribed to exactly this subject has closed within this
+    /// time, by its server's clock. Asks all servers at once.
+    ///
+    /// # Errors
+    /// Returns the reason why a server could not be asked.
+    pub async fn has_left(&self, subject: &str, within: Duration) -> Result<bool, String> {
+        let asking = self.servers.iter().map(|server| async move {
+            let answer = timeout(ASK_TIMEOUT, self.ask_closed(server, subject, within)).await;
+            let answer = answer.unwrap_or_else(|_| Err("took too long".to_owned()));
+            answer.map_err(|reason| format!("{}: {reason}", server.0))
+        });
+        join_all(asking).await.into_iter().try_fold(false, |any, answer| Ok(answer? || any))
+    }
+
+    async fn ask_closed(
+        &self,
+        server: &MonitorUrl,
+        subject: &str,
+        within: Duration,
+    ) -> Result<bool, String> {
+        let mut client = Client::connect(server, self.tls.as_ref()).await?;
+        let varz: Varz = client.get("/varz").await?;
+        let now = varz.now.ok_or("/varz does not show the server's time")?;
+        let mut has_left = false;
+        let mut each = |connection: &MonitoredConnection| {
+            // After the clock was set back, old connections seem to close in the future.
+            let is_recent = connection.stop.abs_diff(now) <= within;
+            has_left = is_recent && connection.subscriptions_list.iter().any(|it| it == subject);
+            let is_done = has_left || (!is_recent && connection.stop < now);
+            if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+        let end = read_closed(&mut client, &varz, &mut each).await?;
+        Ok(end.is_break() && has_left)
+    }
+
     /// Asks one server which subscriptions to exactly this subject it has, and which servers it
     /// knows.
     async fn ask(

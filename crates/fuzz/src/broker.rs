@@ -1,6 +1,6 @@
 //! Targets for what a broker sends: the NATS protocol, and monitoring pages.
 
-use std::{io, ops::ControlFlow, sync::LazyLock};
+use std::{io, ops::ControlFlow, sync::LazyLock, time::Duration};
 
 use antiphon_broker::{
     Monitors,
@@ -69,6 +69,7 @@ pub(crate) fn pages(bytes: &[u8], meter: Meter) -> bool {
         let coverage = monitors.read(|_| ()).await;
         monitors.read_closed(|_| ControlFlow::Continue(())).await;
         monitors.listeners("a.b").await;
+        monitors.has_left("a.b", Duration::from_secs(3)).await.ok();
         coverage.servers == 1
     };
     meter.measure(bytes.len() + HTTP_BYTES * bytes.split(|byte| *byte == b'\n').count(), || {

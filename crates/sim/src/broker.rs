@@ -40,6 +40,8 @@ pub(crate) struct Broker {
     pub(crate) nodes: Nodes,
     /// The service agents that all nodes run, as one queue group for each agent.
     pub(crate) services: BTreeSet<Agent>,
+    /// When a connection with each service last closed.
+    services_left: BTreeMap<Agent, Duration>,
     /// The gateways and nodes that are separated from the rest. Their servers have lost the other
     /// servers of the cluster, or belong to a second cluster with the same region name.
     pub(crate) apart: Apart,
@@ -115,6 +117,7 @@ impl Broker {
             max_payload: 1 << 20,
             nodes: Nodes::new(nodes),
             services: BTreeSet::new(),
+            services_left: BTreeMap::new(),
             apart: Apart::default(),
             joined: BTreeSet::new(),
             deaf: false,
@@ -244,11 +247,27 @@ impl Broker {
     }
 
     /// Returns whether a node on this side subscribes to exactly this subject, if that is known.
-    pub(crate) fn interest_in(&self, side: Side, subject: &str) -> Interest {
+    pub(crate) fn interest_in(&self, side: Side, subject: &str, now: Duration) -> Interest {
+        let has_left = match Subject::parse(subject) {
+            Ok(Subject::Service { agent, .. }) => {
+                self.services_left.get(&agent).is_some_and(|at| now <= *at + Interest::LEFT_TIME)
+            }
+            Ok(_) | Err(_) => false,
+        };
+        let is_whole = self.joined.is_empty() && !self.is_split();
         match (self.monitored, self.nodes_for(side, subject).is_empty()) {
-            (true, true) if self.joined.is_empty() && !self.is_split() => Interest::Absent,
+            (true, true) if is_whole && has_left => Interest::Left,
+            (true, true) if is_whole => Interest::Absent,
             (true, false) => Interest::Present,
             (true | false, _) => Interest::Unknown,
+        }
+    }
+
+    /// Disconnects a node, if it is connected.
+    pub(crate) fn disconnect_node(&mut self, node: &Identity, now: Duration) {
+        if self.nodes.has(node) {
+            self.nodes.remove(node);
+            self.services_left.extend(self.services.iter().map(|agent| (agent.clone(), now)));
         }
     }
 

@@ -18,6 +18,8 @@ const PAGES_MAX: usize = 50_000;
 /// The most closed connections that are read from one server. It remembers this many, unless
 /// `max_closed_clients` is set.
 const CLOSED_MAX: usize = 10_000;
+/// Closed connections in the first page.
+const FIRST_CLOSED_PAGE_LEN: usize = 32;
 /// The usual size of a connection in a page, in bytes, without its subscriptions.
 const CONNECTION_BYTES: u64 = 800;
 /// The same, with its account, token and certificates.
@@ -105,13 +107,13 @@ pub(super) async fn read_connections(
 }
 
 /// Calls `on` for the closed connections, the latest first, until it returns [`ControlFlow::Break`].
+/// Pages grow, because the caller usually needs only the latest ones.
 pub(super) async fn read_closed(
     client: &mut Client,
     server: &Varz,
     on: &mut (impl FnMut(&Connection) -> ControlFlow<()> + Send),
 ) -> Result<ControlFlow<()>, String> {
-    // The caller usually needs only the latest ones.
-    let (mut offset, mut len) = (0, SMALL_PAGE_LEN);
+    let (mut offset, mut len) = (0, FIRST_CLOSED_PAGE_LEN);
     while offset < CLOSED_MAX {
         let query = format!("/connz?state=closed&subs=1&sort=stop&limit={len}&offset={offset}");
         let page: Connz = client.get(&query).await?;
@@ -122,7 +124,7 @@ pub(super) async fn read_closed(
         if offset >= page.total || page.connections.is_empty() {
             break;
         }
-        len = large_page_len(server, CONNECTION_BYTES).min(CLOSED_MAX);
+        len = large_page_len(server, CONNECTION_BYTES).min(CLOSED_MAX).min(len * 32);
     }
     Ok(ControlFlow::Continue(()))
 }

@@ -88,7 +88,7 @@ drop_reasons! {
     /// This region does not export the collective.
     NotExported = "not-exported",
     /// The request is for a service, and a local service may have taken it: the brokers have not
-    /// reported that there is none.
+    /// reported that there is none, or one has just left.
     ServiceInterestUnknown = "service-interest-unknown",
     /// The request is for a service, and a service in our own region took it.
     ServiceLocal = "service-local",

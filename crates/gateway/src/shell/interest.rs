@@ -250,15 +250,21 @@ fn found_nodes<'a>(
     })
 }
 
-/// Asks all servers whether a client subscribes to exactly this subject. Gateways do not count,
-/// because they subscribe with wildcards.
+/// Asks all servers whether a client subscribes to exactly this subject, or has just done so.
+/// Gateways do not count, because they subscribe with wildcards.
 async fn ask(monitors: &Monitors, subject: &str) -> Interest {
     let (listeners, coverage): (Vec<Listener>, _) = monitors.listeners(subject).await;
-    match coverage.problem {
-        _ if !listeners.is_empty() => Interest::Present,
-        None if coverage.servers > 0 => Interest::Absent,
-        None => Interest::Unknown,
-        Some(problem) => {
+    let has_left = match coverage.problem {
+        _ if !listeners.is_empty() => return Interest::Present,
+        None if coverage.servers == 0 => return Interest::Unknown,
+        // In this order, a client that leaves between the two questions is found by one of them.
+        None => monitors.has_left(subject, Interest::LEFT_TIME).await,
+        Some(problem) => Err(problem),
+    };
+    match has_left {
+        Ok(true) => Interest::Left,
+        Ok(false) => Interest::Absent,
+        Err(problem) => {
             tracing::debug!(
                 subject,
                 problem,

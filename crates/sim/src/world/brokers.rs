@@ -243,7 +243,7 @@ impl World {
                 self.answer(slot, connection, Event::InterestRead(reading));
             }
             BrokerCommand::AskInterest { question, subject } => {
-                let interest = broker.interest_in(side, &subject);
+                let interest = broker.interest_in(side, &subject, self.now);
                 let answer = InterestAnswer { question, interest };
                 self.answer(slot, connection, Event::InterestAnswered(answer));
             }

@@ -38,7 +38,7 @@ impl World {
         self.has_small_filters = true;
     }
 
-    /// Stops the service agents of a region's nodes.
+    /// Stops the service agents of a region's nodes. They unsubscribe, and no connection closes.
     pub fn stop_services(&mut self, region: &RegionId) {
         self.set_services(region, BTreeSet::new());
     }
@@ -48,7 +48,7 @@ impl World {
         let Some(region) = self.watch.region_of(node).cloned() else { return };
         let Some(broker) = self.brokers.get_mut(&region) else { return };
         if disconnected {
-            broker.nodes.remove(node);
+            broker.disconnect_node(node, self.now);
         } else {
             broker.nodes.add(node.clone());
         }
@@ -71,7 +71,7 @@ impl World {
             return; // The node does not exist, or is already there.
         };
         for broker in self.brokers.values_mut() {
-            broker.nodes.remove(node);
+            broker.disconnect_node(node, self.now);
             broker.apart.nodes.remove(node);
         }
         let found_from = self.now + self.time_to_find(to, startup);
@@ -97,7 +97,7 @@ impl World {
     /// Starts or stops a second node with the same name in another region.
     pub fn set_duplicate_node(&mut self, node: &Identity, region: &RegionId, there: bool) {
         let Some(broker) = self.brokers.get_mut(region) else { return };
-        broker.nodes.remove(node);
+        broker.disconnect_node(node, self.now);
         if there {
             broker.nodes.add(node.clone());
             self.watch.add_duplicate(node);

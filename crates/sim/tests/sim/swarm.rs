@@ -3,7 +3,7 @@
 use antiphon_sim::{Scenario, gateway, swarm};
 
 /// Seeds that revealed a defect, with its description. They use scenarios of the default size.
-const FOUND: [(u64, &str); 14] = [
+const FOUND: [(u64, &str); 17] = [
     (13, "a request for a service was dropped while the only link to it was suspect"),
     (25, "a federated request was expected to follow a node that had moved"),
     (34, "clients sent more than small windows can carry while reachability was checked"),
@@ -21,6 +21,9 @@ const FOUND: [(u64, &str); 14] = [
     (4504, "a gateway whose drain took longer than its step was never started again"),
     (5039, "a spoke that had briefly known another one was expected to reach it"),
     (6496, "a frame that met a gateway without a broker was expected to take the best route"),
+    (8292, "a request was forwarded although a local service had just started and taken it"),
+    (8920, "a request was forwarded although a local service had taken it and then stopped"),
+    (9277, "the broker's refusal was counted for another request on the same subject"),
 ];
 
 #[test]

@@ -1,12 +1,12 @@
 //! Messages that enter the fabric here. A request passes the functions of this file from top to
-//! bottom. One that had to wait starts again: after its verification at `hold_or_admit`, after the
-//! brokers' answer at `admit_or_reject`.
+//! bottom. One that had to wait for its verification, or for the brokers' answer, starts again at
+//! `admit_or_reject`.
 
 use antiphon_wire::{Subject, SubjectError};
 use bytes::Bytes;
 
 use crate::{
-    DropReason, FromBroker, Gateway, NodeEvent, RegionId, STARTUP_SUBJECT,
+    DropReason, FromBroker, Gateway, Interest, NodeEvent, RegionId, STARTUP_SUBJECT,
     delivery::{
         observations::Observed,
         records::{MessageOutcome, RequestMessage},
@@ -32,6 +32,8 @@ pub(crate) struct Arrived<'a> {
     /// The subject on which it was published.
     pub(crate) subject: &'a str,
     pub(crate) purpose: Purpose,
+    /// The answer of the brokers about a local service that may have taken it.
+    pub(crate) service: Option<Interest>,
 }
 
 /// The purpose for which this gateway has received a request.
@@ -77,7 +79,8 @@ impl Gateway {
         }
     }
 
-    /// Handles a message that no gateway has published.
+    /// Handles a message that no gateway has published. A request to a service agent waits until
+    /// the brokers report whether a local service took it.
     fn dispatch_by_subject(&mut self, subject: &str, payload: Bytes) {
         if subject == STARTUP_SUBJECT {
             return self.on_startup(&payload);
@@ -95,22 +98,14 @@ impl Gateway {
             Ok(Subject::FederationRequest { .. }) => Purpose::Federate,
             Ok(_) | Err(_) => Purpose::Forward,
         };
-        self.hold_or_admit(Arrived { subject, purpose }, parsed, payload);
-    }
-
-    /// Holds a request to a service agent until the brokers report whether a local service took it.
-    /// Any other message goes on at once.
-    pub(crate) fn hold_or_admit(
-        &mut self,
-        arrived: Arrived<'_>,
-        parsed: Result<Subject, SubjectError>,
-        payload: Bytes,
-    ) {
-        let is_service = matches!(parsed, Ok(Subject::Service { .. }));
-        if is_service && self.asks_brokers(arrived.subject, &payload, self.now.mono) {
-            return self.wait_for_interest(arrived, payload);
+        let mut service = None;
+        if matches!(parsed, Ok(Subject::Service { .. })) {
+            if self.asks_brokers(subject, &payload, self.now.mono) {
+                return self.wait_for_interest(subject, purpose, payload);
+            }
+            service = self.known_interest(subject, self.now.mono);
         }
-        self.admit_or_reject(arrived, parsed, payload);
+        self.admit_or_reject(Arrived { subject, purpose, service }, parsed, payload);
     }
 
     /// Lets a message on a request subject enter the fabric, or rejects it.
@@ -187,13 +182,13 @@ impl Gateway {
     pub(crate) fn gather_facts_or_hold(
         &mut self,
         request: SignedRequest<'_>,
-        Arrived { subject, purpose }: Arrived<'_>,
+        Arrived { subject, purpose, service }: Arrived<'_>,
         to: Destinations<'_>,
     ) -> Result<Option<RequestFacts>, DropReason> {
         self.note_entry(request.head);
         let flow = FlowKey { creator: None, flow: self.flow(request.reply_to) };
         let proof = self.recall_proof(request);
-        let mut facts = RequestFacts::head(proof, self.now);
+        let mut facts = RequestFacts { service, ..RequestFacts::head(proof, self.now) };
         let policy = self.policy();
         let caller_check = match to {
             Destinations::Holders => {
@@ -212,7 +207,7 @@ impl Gateway {
         }
         let (subject, payload) = (subject.to_owned(), request.payload.clone());
         let message = FromBroker { subject, mark: None, payload, more: false, subscription: None };
-        self.verify_caller(flow, HeldMessage::Entering(message, purpose));
+        self.verify_caller(flow, HeldMessage::Entering(message, purpose, service));
         Ok(None)
     }
 
@@ -225,7 +220,7 @@ impl Gateway {
     /// Records and counts a message on a request subject that goes to no other region.
     pub(crate) fn reject_request(
         &mut self,
-        Arrived { subject, purpose }: Arrived<'_>,
+        Arrived { subject, purpose, .. }: Arrived<'_>,
         payload: &Bytes,
         MessageRejection { reason, request, is_recorded }: MessageRejection,
     ) {

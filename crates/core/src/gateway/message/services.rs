@@ -1,9 +1,10 @@
 //! Requests to service agents, which run on at most one node of the fabric.
 //!
 //! A service request reaches this gateway even if a node of our own region took it, because the
-//! gateways are a queue group of their own. So the request waits, for up to a second, until the
-//! brokers report whether a local service is subscribed. It leaves the region only if no local
-//! service is, and then goes to the region that has the service at the lowest cost.
+//! gateways are a queue group of their own. So the request waits until the brokers report whether a
+//! local service is subscribed, or has just left. It leaves the region only if neither is the case,
+//! and then goes to the region that has the service at the lowest cost. A service may start at any
+//! time, so only a question that was asked after a request arrived lets it leave.
 //!
 //! The destination asks its brokers too. If the service has stopped, it does not publish the request,
 //! and its receipt lets the request go to the next region.
@@ -34,12 +35,14 @@ const OVERHEAD_BYTES: u64 = 256;
 
 /// Questions to the brokers, and the requests that wait for the answers.
 ///
-/// Limits: [`SUBJECTS_MAX`] subjects, each for [`ANSWER_TIME`], and
-/// [`crate::Limits::service_bytes_max`] for the waiting requests.
+/// Limits: [`SUBJECTS_MAX`] subjects in each map, and [`crate::Limits::service_bytes_max`] for the
+/// waiting requests.
 #[derive(Debug, Default)]
 pub(crate) struct Services {
     open: BTreeMap<QuestionId, OpenQuestion>,
     answers: ExpiringMap<String, Interest>,
+    /// The subjects that had a subscriber within [`Interest::LEFT_TIME`].
+    served: ExpiringMap<String, ()>,
     bytes: u64,
     next: u64,
 }
@@ -49,7 +52,10 @@ pub(crate) struct Services {
 struct OpenQuestion {
     subject: String,
     until: Duration,
+    /// The requests, in order of arrival.
     waiting: Vec<(Bytes, Waiting)>,
+    /// How many of them had arrived when the question was asked.
+    earlier: usize,
 }
 
 /// The next step for a request that waits for an answer.
@@ -70,11 +76,21 @@ impl Services {
         self.open.values().map(|open| open.waiting.len() as u64).sum()
     }
 
-    fn remember(&mut self, subject: String, interest: Interest, now: Duration) {
+    /// Remembers an answer, and returns its meaning. Choria unsubscribes before it disconnects, so
+    /// only an earlier answer shows that a service has just stopped in order.
+    fn remember(&mut self, subject: &str, answer: Interest, now: Duration) -> Interest {
+        self.served.expire(now);
+        let was_served = self.served.get(subject, now).is_some();
+        if answer == Interest::Present && (was_served || self.served.len() < SUBJECTS_MAX) {
+            self.served.insert(subject.to_owned(), (), now + Interest::LEFT_TIME);
+        }
+        let interest =
+            if answer == Interest::Absent && was_served { Interest::Left } else { answer };
         self.answers.expire(now);
         if self.answers.len() < SUBJECTS_MAX {
-            self.answers.insert(subject, interest, now + ANSWER_TIME);
+            self.answers.insert(subject.to_owned(), interest, now + ANSWER_TIME);
         }
+        interest
     }
 
     /// Returns what the brokers answered about a subject, if the answer is recent.
@@ -85,62 +101,69 @@ impl Services {
     /// Removes a question, with the requests that wait for it.
     fn close(&mut self, question: QuestionId) -> Option<OpenQuestion> {
         let open = self.open.remove(&question)?;
-        self.bytes -= open.waiting.iter().map(|(payload, _)| weight(payload)).sum::<u64>();
+        self.bytes -= total_weight(&open.waiting);
         Some(open)
     }
 }
 
 impl Gateway {
     /// Holds a request until the brokers have answered. [`Self::asks_brokers`] must allow it.
-    pub(crate) fn wait_for_interest(&mut self, arrived: Arrived<'_>, payload: Bytes) {
-        self.ask_brokers(arrived.subject, payload, Waiting::Entering(arrived.purpose));
+    pub(crate) fn wait_for_interest(&mut self, subject: &str, purpose: Purpose, payload: Bytes) {
+        self.ask_brokers(subject, vec![(payload, Waiting::Entering(purpose))]);
     }
 
-    fn ask_brokers(&mut self, subject: &str, payload: Bytes, next: Waiting) {
+    fn ask_brokers(&mut self, subject: &str, waiting: Vec<(Bytes, Waiting)>) {
         let services = &mut self.local.services;
-        services.bytes += weight(&payload);
+        services.bytes += total_weight(&waiting);
         if let Some(open) = services.open.values_mut().find(|open| open.subject == subject) {
-            return open.waiting.push((payload, next));
+            return open.waiting.extend(waiting);
         }
         services.next += 1;
         let question = QuestionId(services.next);
         let (subject, until) = (subject.to_owned(), self.now.mono + ANSWER_TIME);
-        let waiting = vec![(payload, next)];
-        let open = OpenQuestion { subject: subject.clone(), until, waiting };
+        let open =
+            OpenQuestion { subject: subject.clone(), until, earlier: waiting.len(), waiting };
         services.open.insert(question, open);
         self.actions.push(Action::AskInterest { question, subject });
     }
 
-    /// Returns true if a request on this subject has to wait until the brokers report who is
-    /// subscribed.
-    pub(crate) fn asks_brokers(&self, subject: &str, payload: &Bytes, now: Duration) -> bool {
-        self.config.hints.services == ServicePolicy::Ask && self.can_ask(subject, payload, now)
+    /// Returns a recent answer that keeps new requests on this subject in our region.
+    pub(crate) fn known_interest(&self, subject: &str, now: Duration) -> Option<Interest> {
+        self.local.services.answer(subject, now).filter(|interest| *interest != Interest::Absent)
     }
 
-    /// Returns true if the brokers can be asked about a subject, and have not answered recently.
-    fn can_ask(&self, subject: &str, payload: &Bytes, now: Duration) -> bool {
+    /// Returns true if a new request on this subject has to wait until the brokers report who is
+    /// subscribed.
+    pub(crate) fn asks_brokers(&self, subject: &str, payload: &Bytes, now: Duration) -> bool {
+        self.config.hints.services == ServicePolicy::Ask
+            && self.known_interest(subject, now).is_none()
+            && self.can_ask(subject, payload)
+    }
+
+    /// Returns true if the brokers can be asked about a subject, and a request has room to wait.
+    fn can_ask(&self, subject: &str, payload: &Bytes) -> bool {
         let services = &self.local.services;
         let fits = services.bytes + weight(payload) <= self.config.limits.service_bytes_max;
         let room = || {
             services.open.len() < SUBJECTS_MAX
                 || services.open.values().any(|open| open.subject == subject)
         };
-        self.config.hints.monitors && fits && services.answer(subject, now).is_none() && room()
+        self.config.hints.monitors && fits && room()
     }
 
     /// Publishes the service request of another region, unless the brokers report that the service
     /// has no subscriber. `edited` is the request as our nodes get it.
     pub(crate) fn publish_if_served(&mut self, queued: Queued, edited: Bytes) {
         let subject = queued.frame.end.body.describe();
-        if self.can_ask(&subject, &edited, self.now.mono) {
-            return self.ask_brokers(&subject, edited, Waiting::Leaving(Box::new(queued)));
-        }
         let interest = self.local.services.answer(&subject, self.now.mono);
+        if interest.is_none() && self.can_ask(&subject, &edited) {
+            return self.ask_brokers(&subject, vec![(edited, Waiting::Leaving(Box::new(queued)))]);
+        }
         self.publish_or_decline(queued, edited, interest.unwrap_or(Interest::Unknown));
     }
 
     fn publish_or_decline(&mut self, queued: Queued, edited: Bytes, interest: Interest) {
-        let reason = if interest == Interest::Absent {
+        let reason = if matches!(interest, Interest::Absent | Interest::Left) {
             self.on_outdated_reading();
             DropReason::ServiceAbsent
         } else if !self.local.broker.is_up() {
@@ -153,21 +176,26 @@ impl Gateway {
         self.drop_message(Undelivered::Frame(&queued.frame), reason);
     }
 
-    /// Handles the brokers' answer: the requests that waited for it go on.
-    pub(crate) fn on_interest(&mut self, answer: InterestAnswer) {
-        let Some(open) = self.local.services.close(answer.question) else { return };
-        self.local.services.remember(open.subject.clone(), answer.interest, self.now.mono);
+    /// Handles the brokers' answer: the requests that waited for it go on, or wait for the next one.
+    pub(crate) fn on_interest(&mut self, InterestAnswer { question, interest }: InterestAnswer) {
+        let Some(open) = self.local.services.close(question) else { return };
         let subject = open.subject.as_str();
-        for (payload, next) in open.waiting {
+        let interest = self.local.services.remember(subject, interest, self.now.mono);
+        let mut again = Vec::new();
+        for (index, (payload, next)) in open.waiting.into_iter().enumerate() {
             match next {
+                Waiting::Entering(_) if interest == Interest::Absent && index >= open.earlier => {
+                    again.push((payload, next));
+                }
                 Waiting::Entering(purpose) => {
-                    let parsed = Subject::parse(subject);
-                    self.admit_or_reject(Arrived { subject, purpose }, parsed, payload);
+                    let arrived = Arrived { subject, purpose, service: Some(interest) };
+                    self.admit_or_reject(arrived, Subject::parse(subject), payload);
                 }
-                Waiting::Leaving(queued) => {
-                    self.publish_or_decline(*queued, payload, answer.interest);
-                }
+                Waiting::Leaving(queued) => self.publish_or_decline(*queued, payload, interest),
             }
+        }
+        if !again.is_empty() {
+            self.ask_brokers(subject, again);
         }
     }
 
@@ -208,11 +236,11 @@ impl Gateway {
         // Only our own brokers can be asked who is subscribed.
         let ours = asked.origin == self.region();
         let Some((_, chosen)) = cheapest else {
-            let is_taken = ours && self.local_interest(asked, agent) == Some(Interest::Present);
+            let is_taken = ours && asked.facts.service == Some(Interest::Present);
             return if is_taken { Err(Rejection::ServiceLocal) } else { Ok(()) };
         };
         if ours {
-            self.may_serve_elsewhere(asked, agent)?;
+            self.may_serve_elsewhere(asked)?;
         }
         let through = candidates.get(chosen).map(|candidate| candidate.region.clone());
         for (index, candidate) in candidates.iter_mut().enumerate() {
@@ -224,25 +252,24 @@ impl Gateway {
         Ok(())
     }
 
-    fn may_serve_elsewhere(&self, asked: &DecisionInput<'_>, agent: &str) -> Result<(), Rejection> {
+    fn may_serve_elsewhere(&self, asked: &DecisionInput<'_>) -> Result<(), Rejection> {
         match self.config.hints.services {
             ServicePolicy::Never => return Err(Rejection::ServiceStays),
             ServicePolicy::Always => return Ok(()),
             ServicePolicy::Ask => {}
         }
-        match self.local_interest(asked, agent) {
+        match asked.facts.service {
             Some(Interest::Absent) => Ok(()),
             Some(Interest::Present) => Err(Rejection::ServiceLocal),
-            Some(Interest::Unknown) | None => Err(Rejection::ServiceInterestUnknown),
+            Some(Interest::Unknown | Interest::Left) | None => {
+                Err(Rejection::ServiceInterestUnknown)
+            }
         }
     }
+}
 
-    /// Returns what our brokers answered about a local service, or what `explain` assumes.
-    fn local_interest(&self, asked: &DecisionInput<'_>, agent: &str) -> Option<Interest> {
-        let subject = format!("{}.broadcast.service.{agent}", asked.head.collective);
-        let (facts, services) = (asked.facts, &self.local.services);
-        facts.service.or_else(|| services.answer(&subject, facts.at))
-    }
+fn total_weight(waiting: &[(Bytes, Waiting)]) -> u64 {
+    waiting.iter().map(|(payload, _)| weight(payload)).sum()
 }
 
 fn weight(payload: &Bytes) -> u64 {

@@ -219,6 +219,7 @@ impl Gateway {
         let checks = &mut explanation.checks;
         let mut facts = self.learned(asking, entering.signed(), to, checks)?;
         let service = matches!(entering.target, Target::Service { .. }) && ours;
+        facts.service = self.known_interest(&asked.subject, now.mono);
         if service && self.asks_brokers(&asked.subject, &entering.payload, now.mono) {
             facts.service = Some(Interest::Absent);
             let detail = "the brokers would be asked for a local service; this is what follows \

@@ -21,7 +21,7 @@ pub(crate) struct RequestFacts {
     pub(crate) proof: CallerProof,
     /// When the request is decided about. Rates are checked as of then.
     pub(crate) at: Duration,
-    /// The assumed answer of the brokers about a local service; `None`: their real answer is used.
+    /// The answer of the brokers about a local service, if there is one.
     pub(crate) service: Option<Interest>,
 }
 

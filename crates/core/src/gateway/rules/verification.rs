@@ -15,7 +15,7 @@ use antiphon_wire::Subject;
 use bytes::Bytes;
 
 use crate::{
-    Action, DropReason, FromBroker, Gateway, GatewayId, RegionId, TicketId,
+    Action, DropReason, FromBroker, Gateway, GatewayId, Interest, RegionId, TicketId,
     delivery::queued::Queued,
     gateway::message::{
         drops::Undelivered,
@@ -70,8 +70,9 @@ pub(crate) struct VerifiedCaller {
 /// A message that waits.
 #[derive(Debug)]
 pub(crate) enum HeldMessage {
-    /// A message from our broker, which enters the fabric here.
-    Entering(FromBroker, Purpose),
+    /// A message from our broker, which enters the fabric here, with the brokers' answer about a
+    /// local service.
+    Entering(FromBroker, Purpose, Option<Interest>),
     /// A frame with a request that is to be published here.
     Leaving(Box<Queued>),
 }
@@ -116,7 +117,7 @@ impl VerifiedRequest {
 impl HeldMessage {
     fn payload(&self) -> &Bytes {
         match self {
-            Self::Entering(message, _) => &message.payload,
+            Self::Entering(message, ..) => &message.payload,
             Self::Leaving(queued) => queued.frame.end.body.payload(),
         }
     }
@@ -125,7 +126,7 @@ impl HeldMessage {
     /// many nodes are. Returns the bytes that this message adds.
     fn follow(&mut self, before: Option<&Self>) -> usize {
         match (&mut *self, before.map(Self::payload)) {
-            (Self::Entering(message, _), Some(payload)) if message.payload == *payload => {
+            (Self::Entering(message, ..), Some(payload)) if message.payload == *payload => {
                 message.payload = payload.clone();
                 message.subject.len() + COPY_BYTES
             }
@@ -295,10 +296,11 @@ impl Gateway {
             && let Some(held) = self.rules.verification.next_of(flow, taken)
         {
             match held {
-                HeldMessage::Entering(message, purpose) => {
+                HeldMessage::Entering(message, purpose, service) => {
                     let FromBroker { subject, payload, .. } = message;
                     let parsed = Subject::parse(&subject);
-                    self.hold_or_admit(Arrived { subject: &subject, purpose }, parsed, payload);
+                    let arrived = Arrived { subject: &subject, purpose, service };
+                    self.admit_or_reject(arrived, parsed, payload);
                 }
                 HeldMessage::Leaving(queued) if self.local.broker.is_up() => self.egress(*queued),
                 HeldMessage::Leaving(queued) => self.forward(*queued),
@@ -337,13 +339,13 @@ impl Gateway {
             HeldMessage::Leaving(queued) => {
                 self.drop_message(Undelivered::Frame(&queued.frame), reason);
             }
-            HeldMessage::Entering(message, purpose) => {
+            HeldMessage::Entering(message, purpose, service) => {
                 let FromBroker { subject, payload, .. } = &message;
                 let transport = read_transport(payload.clone());
                 let head = transport.and_then(|transport| read_head(&transport));
                 let rejection =
                     head.map_or(reason.into(), |head| MessageRejection::of(&head, reason));
-                self.reject_request(Arrived { subject, purpose }, payload, rejection);
+                self.reject_request(Arrived { subject, purpose, service }, payload, rejection);
             }
         }
     }
@@ -356,7 +358,7 @@ mod tests {
     fn entering(payload: impl Into<Bytes>) -> HeldMessage {
         let (subject, payload) = ("mcollective.node.web-1.example.net".to_owned(), payload.into());
         let message = FromBroker { subject, mark: None, payload, more: false, subscription: None };
-        HeldMessage::Entering(message, Purpose::Forward)
+        HeldMessage::Entering(message, Purpose::Forward, None)
     }
 
     /// Returns how many flows of a region, or of our own clients, find room.

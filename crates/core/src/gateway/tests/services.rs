@@ -40,13 +40,52 @@ fn a_service_request_goes_to_the_nearest_region_without_a_local_service() {
     let mut bench = offered();
     let asked = question(&request(&mut bench)).expect("the brokers are asked");
     assert!(sent(&bench).is_empty(), "nothing leaves before they answer");
-    assert!(question(&request(&mut bench)).is_none(), "one question for both");
     assert_eq!(answer(&mut bench, asked, Interest::Absent), []);
-    assert_eq!(sent(&bench), ["us", "us"], "each to one region");
-    assert!(question(&request(&mut bench)).is_none(), "the answer is used for a second");
-    assert_eq!(sent(&bench).len(), 3);
+    assert_eq!(sent(&bench), ["us"]);
+}
+
+#[test]
+fn a_service_request_leaves_only_after_a_question_that_was_asked_later() {
+    let mut bench = offered();
+    let absent = |bench: &mut Bench, question| {
+        let answer = InterestAnswer { question, interest: Interest::Absent };
+        bench.handle(Event::InterestAnswered(answer))
+    };
+    let first = question(&request(&mut bench)).unwrap();
+    for _ in 0..2 {
+        assert!(question(&request(&mut bench)).is_none(), "one question at a time");
+    }
+    let second = question(&absent(&mut bench, first)).expect("a service may have started");
+    assert_eq!(sent(&bench), ["us"]);
+    assert!(question(&absent(&mut bench, second)).is_none(), "one question for both");
+    assert_eq!(sent(&bench), ["us", "us", "us"]);
+    let third = question(&request(&mut bench)).expect("the last answer is not used again");
+    assert_eq!(answer(&mut bench, third, Interest::Present), [DropReason::ServiceLocal]);
+}
+
+#[test]
+fn a_local_service_is_remembered_for_a_second() {
+    let mut bench = offered();
+    let asked = question(&request(&mut bench)).unwrap();
+    answer(&mut bench, asked, Interest::Present);
+    assert_eq!(unsent(&request(&mut bench)), [DropReason::ServiceLocal]);
     bench.wait(1);
     assert!(question(&request(&mut bench)).is_some(), "after that the brokers are asked again");
+}
+
+#[test]
+fn a_service_request_stays_if_a_local_service_has_just_unsubscribed() {
+    let mut bench = offered();
+    for (interest, reasons) in [
+        (Interest::Present, &[DropReason::ServiceLocal][..]),
+        (Interest::Absent, &[DropReason::ServiceInterestUnknown]),
+        (Interest::Absent, &[]),
+    ] {
+        let asked = question(&request(&mut bench)).unwrap();
+        assert_eq!(answer(&mut bench, asked, interest), reasons);
+        bench.wait(2);
+    }
+    assert_eq!(sent(&bench), ["us"]);
 }
 
 #[test]
@@ -54,6 +93,7 @@ fn a_service_request_stays_if_a_local_service_may_have_taken_it() {
     for (interest, reason) in [
         (Interest::Present, DropReason::ServiceLocal),
         (Interest::Unknown, DropReason::ServiceInterestUnknown),
+        (Interest::Left, DropReason::ServiceInterestUnknown),
     ] {
         let mut bench = offered();
         let asked = question(&request(&mut bench)).unwrap();
@@ -154,6 +194,7 @@ fn a_service_request_of_another_region_is_published_unless_the_service_has_stopp
         (Interest::Present, 1, Outcome::Delivered),
         (Interest::Unknown, 1, Outcome::Delivered),
         (Interest::Absent, 0, absent),
+        (Interest::Left, 0, absent),
     ] {
         let mut bench = bench();
         let target = Target::Service { agent: "discovery".to_owned() };

@@ -1,5 +1,7 @@
 //! Subscriptions on the region's brokers, as the driver reads them.
 
+use std::time::Duration;
+
 use antiphon_wire::{Agent, Collective};
 use serde::{Deserialize, Serialize};
 
@@ -49,8 +51,16 @@ pub struct InterestAnswer {
 pub enum Interest {
     /// There is a subscriber.
     Present,
-    /// There is no subscriber: every server of the cluster was asked.
+    /// There is no subscriber, and none has just left: every server of the cluster was asked.
     Absent,
     /// The answer is unknown, because not every server could be asked.
     Unknown,
+    /// There is no subscriber, but one has left within [`Self::LEFT_TIME`].
+    Left,
+}
+
+impl Interest {
+    /// The time for which a subscriber that has left may have taken a request that is only
+    /// now decided about.
+    pub const LEFT_TIME: Duration = Duration::from_secs(3);
 }
