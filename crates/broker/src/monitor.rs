@@ -334,11 +334,7 @@ impl Monitors {
     /// Returns the queue groups and accounts of all subscriptions to exactly this subject. Asks all
     /// servers at once.
     pub async fn listeners(&self, subject: &str) -> (Vec<Listener>, Coverage) {
-        let asking = self.servers.iter().map(|server| async move {
-            let answer = timeout(ASK_TIMEOUT, self.ask(server, subject)).await;
-            let answer = answer.unwrap_or_else(|_| Err("took too long".to_owned()));
-            answer.map_err(|reason| format!("{}: {reason}", server.0))
-        });
+        let asking = self.servers.iter().map(|server| in_time(server, self.ask(server, subject)));
         let mut cluster = Cluster::default();
         let mut found = Vec::new();
         let mut problem = None;
@@ -360,11 +356,10 @@ impl Monitors {
     /// # Errors
     /// Returns the reason why a server could not be asked.
     pub async fn has_left(&self, subject: &str, within: Duration) -> Result<bool, String> {
-        let asking = self.servers.iter().map(|server| async move {
-            let answer = timeout(ASK_TIMEOUT, self.ask_closed(server, subject, within)).await;
-            let answer = answer.unwrap_or_else(|_| Err("took too long".to_owned()));
-            answer.map_err(|reason| format!("{}: {reason}", server.0))
-        });
+        let asking = self
+            .servers
+            .iter()
+            .map(|server| in_time(server, self.ask_closed(server, subject, within)));
         join_all(asking).await.into_iter().try_fold(false, |any, answer| Ok(answer? || any))
     }
 
@@ -467,6 +462,16 @@ impl Cluster {
         };
         Coverage { servers: self.servers_read, problem: problem.or_else(unread) }
     }
+}
+
+/// Returns a server's answer if it comes within [`ASK_TIMEOUT`]. An error names the server.
+async fn in_time<T>(
+    server: &MonitorUrl,
+    answer: impl Future<Output = Result<T, String>>,
+) -> Result<T, String> {
+    let answer = timeout(ASK_TIMEOUT, answer).await;
+    let answer = answer.unwrap_or_else(|_| Err("took too long".to_owned()));
+    answer.map_err(|reason| format!("{}: {reason}", server.0))
 }
 
 /// Escapes a subject for use in a query.
