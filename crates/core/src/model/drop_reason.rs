@@ -87,8 +87,8 @@ drop_reasons! {
     ReplyToMissing = "reply-to-missing",
     /// This region does not export the collective.
     NotExported = "not-exported",
-    /// The request is for a service, and a local service may have taken it: the brokers have not
-    /// reported that there is none, or one has just left.
+    /// The request is for a service, and a local service may have taken it: the brokers did not
+    /// answer, or a local service has just stopped.
     ServiceInterestUnknown = "service-interest-unknown",
     /// The request is for a service, and a service in our own region took it.
     ServiceLocal = "service-local",

@@ -54,7 +54,7 @@ struct OpenQuestion {
     until: Duration,
     /// The requests, in order of arrival.
     waiting: Vec<(Bytes, Waiting)>,
-    /// How many of them had arrived when the question was asked.
+    /// The number of those that arrived before the question was asked.
     earlier: usize,
 }
 
