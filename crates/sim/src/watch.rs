@@ -170,6 +170,8 @@ pub struct Watch {
     pub(crate) routes: Routes,
     /// The regions that must not reach each other.
     pub(crate) spokes: antiphon_core::Spokes,
+    /// The regions that the spokes depend on.
+    pub(crate) hubs: BTreeSet<RegionId>,
     /// The CAs of the regions, and the callers that their nodes accept.
     pub(crate) trust: Trust,
     /// The number of copies of requests to single nodes that were published in a region without the

@@ -198,6 +198,7 @@ impl World {
         self.watch.add_place(slot, &config.region);
         if !config.spokes.is_empty() {
             self.watch.spokes = config.spokes.clone();
+            self.watch.hubs.insert(config.region.clone());
         }
         self.processes.push(Process::new(name.to_owned(), config));
         slot

@@ -102,7 +102,13 @@ impl Watch {
     /// silent because of policies, hints and moves.
     #[must_use]
     pub fn missing_required(&self, asked: &SentRequest, region: &RegionId) -> Vec<Identity> {
-        if [&asked.region, region].iter().any(|id| self.malicious.contains(*id)) {
+        // Spokes reach others only through a hub, so a malicious one can cut them off.
+        let is_cut_off = |id: &RegionId| {
+            asked.region != *region
+                && self.spokes.contains(id)
+                && self.hubs.iter().any(|hub| self.malicious.contains(hub))
+        };
+        if [&asked.region, region].iter().any(|id| self.malicious.contains(*id) || is_cut_off(id)) {
             return Vec::new();
         }
         let believed = self.trust.seen_as(asked.client(), region).is_some();

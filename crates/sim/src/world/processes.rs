@@ -77,6 +77,7 @@ impl World {
     /// Reloads the gateways of a region with other spokes. They also apply after a restart.
     pub fn set_spokes(&mut self, hub: &RegionId, spokes: Spokes) {
         self.watch.spokes = spokes.around(hub);
+        self.watch.hubs.insert(hub.clone());
         for slot in self.slots() {
             self.watch.routes.host_disturbed(self.now, slot);
             if self.config(slot).region == *hub {
