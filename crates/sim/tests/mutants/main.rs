@@ -94,27 +94,27 @@ fn all() -> Vec<Known> {
         TellsLies, 9, "truthful";
         NeverRejoins, 11, "liveness";
         RepublishesOnReconnect, 1, "at-most-once";
-        KeepsDeadLinks, 1, "slow-is-not-dead";
+        KeepsDeadLinks, 1, "liveness";
         IgnoresAcceptRules, 9, "policy";
         IgnoresExportRules, 12, "policy";
         PrunesOnPartialFilters, 135, "liveness";
-        LosesAnIdentity, 1, "liveness";
+        LosesAnIdentity, 3, "liveness";
         DoublesAnIdentity, 1, "at-most-once";
         ForgetsTheMark, 1, "no-loop";
         IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
-        BelievesOrigins, 15, "no-loop";
+        BelievesOrigins, 15, "truthful";
         BelievesWeights, 15, "behaviour";
-        BelievesNames, 27, "liveness";
+        BelievesNames, 39, "agreement";
         BelievesDates, 2, "behaviour";
         BelievesReports, 19, "truthful";
         BelievesDrops, 2, "truthful";
-        VouchesForPeers, 27, "truthful";
+        VouchesForPeers, 47, "truthful";
         RefusesItsOwn, 55, "liveness";
         PublishesTooSoon, 55, "at-most-once";
         ClosesSilentLinks, 18, "slow-is-not-dead";
         TakesFarForNear, 138, "short-routes";
-        TrustsFilters, 52, "delivery";
+        TrustsFilters, 120, "delivery";
     }
     .into()
 }
