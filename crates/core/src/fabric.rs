@@ -5,4 +5,5 @@ pub(crate) mod database;
 pub(crate) mod dialer;
 pub(crate) mod hints;
 pub(crate) mod lost;
+mod origin_keys;
 pub(crate) mod routes;

@@ -6,7 +6,10 @@ use std::{
     time::Duration,
 };
 
-use super::lost::{LostRegion, LostRegions};
+use super::{
+    lost::{LostRegion, LostRegions},
+    origin_keys::OriginKeys,
+};
 use crate::model::{
     advert::{
         Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Stamp,
@@ -48,22 +51,13 @@ pub(crate) struct Database {
     /// The space that each region uses.
     regions: BTreeMap<RegionId, Share>,
     bytes: usize,
-    /// The gateways that advertise each key.
-    keys: BTreeMap<OriginKey, BTreeSet<GatewayId>>,
-    /// Keys that gateways have replaced, with their regions. Limit: as many as gateways.
-    old_keys: ExpiringMap<(OriginKey, RegionId), ()>,
-    /// The regions whose gateways have advertised a key since this gateway started. Limit: as many
-    /// as gateways.
-    signing: BTreeSet<RegionId>,
+    keys: OriginKeys,
     /// The number of gateways that take frames but cannot read frames with several replies.
     ungrouped: usize,
     /// True if an advert was removed to make room since the last call of `expire`.
     displaced: bool,
     gateways_max: usize,
     expiry: Duration,
-    /// The longest lifetime of a frame. For so long, a replaced key still proves what was signed
-    /// with it. A gateway has a new key after each restart.
-    lifetime_max: Duration,
     /// Our region. Its adverts are never removed to make room for others.
     ours: RegionId,
 }
@@ -127,14 +121,11 @@ impl Database {
             lost: LostRegions::new(gateways_max),
             regions: BTreeMap::new(),
             bytes: 0,
-            keys: BTreeMap::new(),
-            old_keys: ExpiringMap::default(),
-            signing: BTreeSet::new(),
+            keys: OriginKeys::new(gateways_max, periods.lifetime_max),
             ungrouped: 0,
             displaced: false,
             gateways_max,
             expiry: periods.advert_expiry,
-            lifetime_max: periods.lifetime_max,
             ours,
         }
     }
@@ -143,6 +134,7 @@ impl Database {
     pub(crate) fn set_limit(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
         self.lost.set_limit(gateways_max);
+        self.keys.set_limit(gateways_max);
     }
 
     /// Returns the signed bytes of every gateway's topology.
@@ -166,7 +158,9 @@ impl Database {
     }
 
     fn store(&mut self, advert: &Advert, now: Duration) -> Taken {
-        self.note_key(advert);
+        if key_of(advert).is_some() {
+            self.keys.note_signing(&advert.draft.region);
+        }
         let key = advert.draft.key();
         let Some(entry) = self.entries.get(&key) else { return self.enter(key, advert, now) };
         let taken = Taken::compare(&advert.draft, &entry.advert.draft);
@@ -179,8 +173,8 @@ impl Database {
             return Taken::Full;
         }
         if let Some(replaced) = replaced {
-            self.retire(replaced, &advert.draft.region, now);
-            self.remove_key(replaced, &key.gateway);
+            self.keys.retire(replaced, &advert.draft.region, now);
+            self.keys.remove(replaced, &key.gateway);
         }
         self.add_key(advert);
         let Some(entry) = self.entries.get_mut(&key) else { return Taken::Full };
@@ -209,36 +203,10 @@ impl Database {
         taken
     }
 
-    /// Notes that a region signs what others carry for it, if this advert contains a key.
-    fn note_key(&mut self, advert: &Advert) {
-        let region = &advert.draft.region;
-        let is_new = key_of(advert).is_some() && !self.signing.contains(region);
-        if is_new && self.signing.len() < self.gateways_max {
-            self.signing.insert(region.clone());
-        }
-    }
-
     fn add_key(&mut self, advert: &Advert) {
         if let Some(key) = key_of(advert) {
-            self.keys.entry(key).or_default().insert(advert.draft.gateway.clone());
+            self.keys.add(key, &advert.draft.gateway);
         }
-    }
-
-    fn remove_key(&mut self, key: OriginKey, gateway: &GatewayId) {
-        let Some(gateways) = self.keys.get_mut(&key) else { return };
-        gateways.remove(gateway);
-        if gateways.is_empty() {
-            self.keys.remove(&key);
-        }
-    }
-
-    /// Keeps a key that a gateway of this region has replaced by another one.
-    fn retire(&mut self, key: OriginKey, region: &RegionId, now: Duration) {
-        self.old_keys.expire(now);
-        if self.old_keys.len() >= self.gateways_max {
-            self.old_keys.pop_first();
-        }
-        self.old_keys.insert((key, region.clone()), (), now + self.lifetime_max);
     }
 
     fn enter(&mut self, key: AdvertKey, advert: &Advert, now: Duration) -> Taken {
@@ -319,10 +287,7 @@ impl Database {
 
     /// Forgets the keys that the gateways of a region have replaced.
     pub(crate) fn forget_old_keys(&mut self, region: &RegionId) {
-        let keys = self.old_keys.iter().filter(|((_, of), _)| of == region);
-        for key in keys.map(|(key, ())| key.clone()).collect::<Vec<_>>() {
-            self.old_keys.remove(&key);
-        }
+        self.keys.forget_retired(region);
     }
 
     /// Holds the adverts of exactly these gateways. Returns the gateways that are no longer held:
@@ -383,7 +348,7 @@ impl Database {
         self.bytes -= size;
         self.ungrouped -= usize::from(is_ungrouped(&entry.advert));
         if let Some(origin_key) = key_of(&entry.advert) {
-            self.remove_key(origin_key, &key.gateway);
+            self.keys.remove(origin_key, &key.gateway);
         }
         let is_last = self.of_gateway(&key.gateway).next().is_none();
         if let Some(share) = self.regions.get_mut(region) {
@@ -592,14 +557,13 @@ impl Database {
         key: OriginKey,
         now: Duration,
     ) -> impl Iterator<Item = &RegionId> {
-        let current = self.keys.get(&key).into_iter().flatten().filter_map(|it| self.topology(it));
-        let old = self.old_keys.valid(now).filter(move |((old, _), ())| *old == key);
-        current.map(|(region, _)| region).chain(old.map(|((_, region), ())| region))
+        let current = self.keys.gateways(key).filter_map(|gateway| self.topology(gateway));
+        current.map(|(region, _)| region).chain(self.keys.former_regions(key, now))
     }
 
     /// Returns true if a gateway of this region has ever advertised a key.
     pub(crate) fn has_signed(&self, region: &RegionId) -> bool {
-        self.signing.contains(region)
+        self.keys.has_signed(region)
     }
 
     /// Returns true if any gateway of this region dates its adverts.
