@@ -24,7 +24,7 @@ use crate::model::{hash, id::RegionId};
 pub(crate) const WINDOW: Duration = Duration::from_millis(2);
 /// Limit on the open batches, and so on the clients whose copies may interleave. A further batch
 /// closes the oldest one.
-const OPEN_MAX: usize = 32;
+pub(crate) const OPEN_MAX: usize = 32;
 /// Limit on the identities in one batch. A larger batch would save little more, and its frame would
 /// delay other frames.
 const IDENTITIES_MAX: usize = 1024;
@@ -32,7 +32,7 @@ const IDENTITIES_MAX: usize = 1024;
 const IDENTITIES_BYTES_MAX: usize = 64 << 10;
 /// Limit on the payload of a request that is gathered, in bytes. For larger payloads, the
 /// comparison costs more than it saves.
-const PAYLOAD_BYTES_MAX: usize = 256 << 10;
+pub(crate) const PAYLOAD_BYTES_MAX: usize = 256 << 10;
 
 /// The id of a copy that is kept for a second attempt, unique within the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,11 +91,6 @@ impl<R> RequestBatches<R> {
     /// Returns true if messages with this payload may be gathered.
     pub(crate) fn accepts(payload: &Bytes) -> bool {
         payload.len() <= PAYLOAD_BYTES_MAX
-    }
-
-    /// Returns the open batch for this payload.
-    pub(crate) fn with_payload(&self, payload: &Bytes) -> Option<&RequestBatch<R>> {
-        self.open.iter().rev().find(|batch| same(&batch.payload, payload))
     }
 
     /// Adds a message to the batch with the same payload, or opens a new batch. Returns the batches

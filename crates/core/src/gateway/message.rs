@@ -14,6 +14,9 @@ pub(crate) mod services;
 /// Parsing of messages from the broker, and the checks that need no decision.
 pub(crate) mod read;
 
+/// Copies of a directed request, of which only the first is parsed.
+mod copies;
+
 /// Requests of clients that speak to Choria's Federation Broker, which name their region
 /// themselves.
 pub(crate) mod federated;
@@ -81,8 +84,8 @@ pub(crate) mod drops;
 mod outcome;
 
 use self::{
-    drops::Drops, fallback::Fallbacks, hold::FormerTrips, node_events::NodeEvents,
-    origin::UnverifiedFrames, receipts::PendingReceipts, replays::Replays,
+    copies::ParsedRequests, drops::Drops, fallback::Fallbacks, hold::FormerTrips,
+    node_events::NodeEvents, origin::UnverifiedFrames, receipts::PendingReceipts, replays::Replays,
     replies::ReplyDestination, request_batches::FirstCopy,
 };
 use crate::{
@@ -96,6 +99,7 @@ use crate::{
 /// The messages that this gateway handles, and the outcome of each.
 #[derive(Debug)]
 pub(crate) struct Traffic {
+    pub(crate) parsed_requests: ParsedRequests,
     /// Directed requests whose copies are being gathered.
     pub(crate) request_batches: RequestBatches<FirstCopy>,
     /// Requests that hints kept from some regions, until the others have reported.
@@ -127,6 +131,7 @@ impl Traffic {
         let mut account = Account::new(limits.accounts_max, periods.doubt_memory);
         account.records_mut().set_audit(config.audit);
         Self {
+            parsed_requests: ParsedRequests::default(),
             request_batches: RequestBatches::new(),
             fallbacks: Fallbacks::new(config),
             reply_batches: ReplyBatches::new(),

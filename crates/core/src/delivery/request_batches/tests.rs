@@ -90,9 +90,6 @@ fn directed(
     out: &mut Gathered,
 ) {
     let payload = payload(client, text);
-    if let Some(batch) = coalescer.with_payload(&payload) {
-        assert_eq!(batch.read, (client, text));
-    }
     let (reply_to, identity) = (format!("reply.{client}"), identity(node.into()));
     let regions = regions(node);
     let copy = RequestCopy {

@@ -135,10 +135,7 @@ impl Gateway {
         parsed: &Subject,
         payload: Bytes,
     ) -> Result<(), MessageRejection> {
-        let request = match self.read_copy(parsed, &payload) {
-            Some(request) => request,
-            None => self.read_request(parsed, payload)?,
-        };
+        let request = self.read_request_or_copy(parsed, payload)?;
         let IncomingRequest { head, target, payload, .. } = &request;
         let reject = |reason| MessageRejection::of(head, reason);
         let facts = self.gather_facts_or_hold(request.signed(), arrived, Destinations::Holders);

@@ -9,12 +9,11 @@ use bytes::Bytes;
 
 use crate::{
     DropReason, Gateway, Target,
-    gateway::message::request_batches::FirstCopy,
     model::return_address::{ClientKind, ReturnAddress, Unpacked},
 };
 
 /// A parsed request. Its signature is not verified.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct IncomingRequest {
     pub(crate) head: RequestHead,
     pub(crate) target: Target,
@@ -60,20 +59,6 @@ pub(crate) struct EchoedAddress {
 }
 
 impl Gateway {
-    /// Returns the parsed request if its payload equals that of a request in an open batch, so that
-    /// a copy need not be parsed again.
-    pub(crate) fn read_copy(&self, subject: &Subject, payload: &Bytes) -> Option<IncomingRequest> {
-        let Subject::Node { collective, identity } = subject else { return None };
-        let batch = self.traffic.request_batches.with_payload(payload)?;
-        let FirstCopy { head, reply_to, .. } = &batch.read;
-        (head.collective == *collective).then(|| IncomingRequest {
-            head: head.clone(),
-            target: Target::Directed { identities: vec![identity.to_string()] },
-            reply_to: reply_to.clone(),
-            payload: batch.payload.clone(),
-        })
-    }
-
     /// Parses a message on a request subject, and checks that it is a request that may leave this
     /// region.
     pub(crate) fn read_request(
@@ -82,12 +67,7 @@ impl Gateway {
         payload: Bytes,
     ) -> Result<IncomingRequest, MessageRejection> {
         let (collective, target) = addressed(parsed)?;
-        if !self.config.export.contains(collective) {
-            return Err(DropReason::NotExported.into());
-        }
-        if payload.len() as u64 > self.config.limits.frame_bytes_max {
-            return Err(DropReason::FrameTooLarge.into());
-        }
+        self.check_exported(collective, &payload)?;
         let transport = read_transport(payload)?;
         let head = read_head(&transport)?;
         let reject = |reason| MessageRejection::of(&head, reason);
@@ -107,6 +87,21 @@ impl Gateway {
         // `choria req --reply-to`, the client does not wait for replies.
         check_reply_subject(&reply_to).map_err(reject)?;
         Ok(IncomingRequest { head, target, reply_to, payload: transport.into_payload() })
+    }
+
+    /// Checks that messages of this collective and size may leave this region.
+    pub(crate) fn check_exported(
+        &self,
+        collective: &Collective,
+        payload: &Bytes,
+    ) -> Result<(), DropReason> {
+        if !self.config.export.contains(collective) {
+            return Err(DropReason::NotExported);
+        }
+        if payload.len() as u64 > self.config.limits.frame_bytes_max {
+            return Err(DropReason::FrameTooLarge);
+        }
+        Ok(())
     }
 
     /// Parses a message on a federated subject that this gateway serves.

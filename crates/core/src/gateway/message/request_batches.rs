@@ -1,7 +1,6 @@
 //! Directed requests: copies of one request are gathered, and sent as one frame for each region.
 //!
-//! Each copy is decided separately, because hints may send it to different regions. What the copies
-//! have in common is parsed only once.
+//! Each copy is decided separately, because hints may send it to different regions.
 
 use antiphon_wire::RequestHead;
 
@@ -17,8 +16,8 @@ use crate::{
 /// The content that was parsed from the first copy.
 #[derive(Debug)]
 pub(crate) struct FirstCopy {
-    pub(crate) head: RequestHead,
-    pub(crate) reply_to: String,
+    head: RequestHead,
+    reply_to: String,
     record: RecordId,
 }
 
@@ -60,8 +59,9 @@ impl Gateway {
         }
     }
 
-    /// Sends all gathered requests.
+    /// Sends all gathered requests, because no further copies are waiting.
     pub(crate) fn send_request_batches(&mut self) {
+        self.traffic.parsed_requests.clear();
         while let Some(batch) = self.traffic.request_batches.close_next() {
             self.send_batch(batch);
         }

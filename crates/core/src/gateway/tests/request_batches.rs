@@ -87,3 +87,24 @@ fn a_drain_waits_for_request_batches() {
     bench.wait(1);
     assert_eq!(targets(&bench), [directed(&[1])]);
 }
+
+#[test]
+fn a_copy_is_checked_against_its_own_subject() {
+    let mut config = config("eu", "eu-1");
+    config.export.insert("web".parse().unwrap());
+    let mut bench = Bench::with(config);
+    bench.publish_one_of_many(&node(1), request());
+    let actions = bench.publish("web.node.n2.example.net", request());
+    assert_eq!(dropped(&actions), [DropReason::SubjectMismatch]);
+    assert_eq!(targets(&bench), [directed(&[1])]);
+}
+
+#[test]
+fn a_copy_is_checked_against_the_current_configuration() {
+    let mut bench = Bench::new();
+    bench.publish_one_of_many(&node(1), request());
+    let mut config = Box::new(bench.gateway.config.clone());
+    config.limits.frame_bytes_max = request().len() as u64 - 1;
+    bench.handle(Event::Reconfigured { config });
+    assert_eq!(dropped(&bench.publish(&node(2), request())), [DropReason::FrameTooLarge]);
+}

@@ -1,0 +1,71 @@
+//! The latest requests to single nodes, as they were parsed.
+//!
+//! A client publishes the same bytes once for each node. Parsing them takes longer than all other
+//! steps of a copy, whether it is then sent, stays in the region or waits for its verification.
+
+use std::collections::VecDeque;
+
+use antiphon_wire::Subject;
+use bytes::Bytes;
+
+use crate::{
+    Gateway, Target,
+    delivery::request_batches::{OPEN_MAX, PAYLOAD_BYTES_MAX},
+    gateway::message::read::{IncomingRequest, MessageRejection},
+};
+
+/// Requests of which further copies may follow, the oldest first.
+///
+/// Limits: [`OPEN_MAX`] requests of [`PAYLOAD_BYTES_MAX`] bytes, while further messages are waiting.
+#[derive(Debug, Default)]
+pub(crate) struct ParsedRequests(VecDeque<IncomingRequest>);
+
+impl ParsedRequests {
+    pub(crate) fn clear(&mut self) {
+        self.0.clear();
+    }
+
+    fn find(&self, payload: &Bytes) -> Option<&IncomingRequest> {
+        self.0.iter().rev().find(|request| request.payload == *payload)
+    }
+
+    fn add(&mut self, request: &IncomingRequest) {
+        if request.payload.len() > PAYLOAD_BYTES_MAX {
+            return;
+        }
+        if self.0.len() >= OPEN_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back(request.clone());
+    }
+}
+
+impl Gateway {
+    /// Returns the result of [`Gateway::read_request`], without parsing a copy of a recent request.
+    pub(crate) fn read_request_or_copy(
+        &mut self,
+        subject: &Subject,
+        payload: Bytes,
+    ) -> Result<IncomingRequest, MessageRejection> {
+        let Subject::Node { collective, identity } = subject else {
+            return self.read_request(subject, payload);
+        };
+        // These checks depend on the subject, or on state that may have changed since the first copy.
+        let first = self.traffic.parsed_requests.find(&payload).filter(|first| {
+            first.head.collective == *collective
+                && self.check_exported(collective, &payload).is_ok()
+                && self.check_replay(&first.head).is_ok()
+        });
+        if let Some(IncomingRequest { head, reply_to, payload, .. }) = first {
+            return Ok(IncomingRequest {
+                head: head.clone(),
+                target: Target::Directed { identities: vec![identity.to_string()] },
+                reply_to: reply_to.clone(),
+                payload: payload.clone(),
+            });
+        }
+        let request = self.read_request(subject, payload)?;
+        self.traffic.parsed_requests.add(&request);
+        Ok(request)
+    }
+}
