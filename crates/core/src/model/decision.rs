@@ -68,7 +68,7 @@ pub enum Rejection {
         read: Duration,
     },
     /// The request is for a service, and a local service may have taken it: the brokers have not
-    /// reported that there is none.
+    /// answered completely, or a local service has just stopped.
     ServiceInterestUnknown,
     /// Our policy does not allow the request to go to this region.
     PolicyExport {
