@@ -380,8 +380,7 @@ impl Monitors {
             let is_done = has_left || (!is_recent && connection.stop < now);
             if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
-        let end = read_closed(&mut client, &varz, &mut each).await?;
-        Ok(end.is_break() && has_left)
+        read_closed(&mut client, &varz, &mut each).await.map(|_| has_left)
     }
 
     /// Asks one server which subscriptions to exactly this subject it has, and which servers it

@@ -18,8 +18,10 @@ const PAGES_MAX: usize = 50_000;
 /// The most closed connections that are read from one server. It remembers this many, unless
 /// `max_closed_clients` is set.
 const CLOSED_MAX: usize = 10_000;
-/// Closed connections in the first page, and the factor by which each further page grows.
+/// Closed connections in the first page.
 const FIRST_CLOSED_PAGE_LEN: usize = 32;
+/// The factor by which each further page of closed connections grows.
+const CLOSED_PAGE_GROWTH: usize = 32;
 /// The usual size of a connection in a page, in bytes, without its subscriptions.
 const CONNECTION_BYTES: u64 = 800;
 /// The same, with its account, token and certificates.
@@ -124,9 +126,8 @@ pub(super) async fn read_closed(
         if offset >= page.total || page.connections.is_empty() {
             break;
         }
-        len = large_page_len(server, CONNECTION_BYTES)
-            .min(CLOSED_MAX)
-            .min(len * FIRST_CLOSED_PAGE_LEN);
+        len =
+            large_page_len(server, CONNECTION_BYTES).min(CLOSED_MAX).min(len * CLOSED_PAGE_GROWTH);
     }
     Ok(ControlFlow::Continue(()))
 }

@@ -177,6 +177,29 @@ async fn pages_are_large_unless_that_fails() {
     }
 }
 
+#[tokio::test]
+async fn a_client_that_has_just_left_is_found_after_the_clock_was_set_back() {
+    let closed = |stop: &str, subject: &str| {
+        let stop = format!("2026-01-01T{stop}Z");
+        serde_json::json!({"cid": 1, "stop": stop, "subscriptions_list": [subject]})
+    };
+    let connections =
+        [closed("13:00:00", "before"), closed("11:59:59", "recent"), closed("11:00:00", "old")];
+    let (url, _server) = stand_in(vec![
+        ("/varz", r#"{"now":"2026-01-01T12:00:00Z"}"#.to_owned()),
+        ("/connz", serde_json::json!({"total": 3, "connections": connections}).to_string()),
+    ])
+    .await;
+    let monitors = Monitors::new(vec![url.parse().unwrap()], None);
+    for (subject, has_left) in [("before", false), ("recent", true), ("old", false)] {
+        assert_eq!(
+            monitors.has_left(subject, Duration::from_secs(3)).await,
+            Ok(has_left),
+            "{subject}"
+        );
+    }
+}
+
 /// Serves these pages. A page without a query also answers queries that have no page of their own.
 async fn stand_in(pages: Vec<(&'static str, String)>) -> (String, JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
