@@ -284,9 +284,12 @@ async fn choria_node_runs_only_requests_whose_signed_targets_name_it() {
     let mut thief = Peer::connect(&fabric.lab, "eu").await;
     thief.subscribe("mcollective.node.>").await;
     let mut requests = Vec::new();
-    for target in ["n1.eu.example.net", NODE] {
+    // Many names are signed as one expression. It must not match similar names.
+    let near = "horia.eu.example.net\nch.ria.eu.example.net";
+    for (target, others) in [(near, 1), (near, 20), (NODE, 1), (NODE, 20)] {
         let (file, lab) = (fabric.folder().join("nodes"), fabric.lab.dir().display().to_string());
-        fs::write(&file, format!("{target}\nn2.eu.example.net\n")).unwrap();
+        let others = (1..=others).map(|number| format!("\nn{number}.eu.example.net"));
+        fs::write(&file, format!("{target}{}", others.collect::<String>())).unwrap();
         run(&["req", "rpcutil", "ping", "--nodes", file.to_str().unwrap(), "--lab", &lab]).await;
         requests.push(thief.barrier().await.pop().expect("a request").payload);
     }
@@ -296,8 +299,12 @@ async fn choria_node_runs_only_requests_whose_signed_targets_name_it() {
     for request in &requests {
         thief.publish(&format!("mcollective.node.{NODE}"), request.clone()).await;
     }
-    let first = answers.message(Instant::now() + PATIENCE).await.expect("an answer");
-    assert_eq!(first.subject, pong(NODE, &requests[1]).0);
+    let mut answered = BTreeSet::new();
+    for _ in 0..2 {
+        answered
+            .insert(answers.message(Instant::now() + PATIENCE).await.expect("an answer").subject);
+    }
+    assert_eq!(answered, requests[2..].iter().map(|request| pong(NODE, request).0).collect());
     let more = answers.message(Instant::now() + Duration::from_secs(1)).await;
     assert!(more.is_none(), "{more:?}");
 }

@@ -43,7 +43,7 @@ pub(crate) fn subject(bytes: &[u8], meter: Meter) -> bool {
     Subject::parse(&text).is_ok()
 }
 
-/// Returns all three layers of the recorded messages.
+/// Returns all three layers of the recorded messages, and their requests with a list of names.
 pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let mut layers = Vec::new();
     for Recorded { payload, .. } in recorded("v1-ping").chain(recorded("v2-ping")) {
@@ -53,7 +53,16 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         layers.extend(transport.secure_reply().map(|reply| reply.hashed.to_vec()));
         layers.push(payload.into_bytes());
     }
-    layers
+    let named: Vec<_> = layers.iter().filter_map(|layer| with_names(layer)).collect();
+    assert!(!named.is_empty(), "no recorded request has a filter without names");
+    [layers, named].concat()
+}
+
+/// Returns a request with names in its filter, in the form in which Antiphon's client signs them.
+fn with_names(request: &[u8]) -> Option<Vec<u8>> {
+    let (before, after) = str::from_utf8(request).ok()?.split_once(r#""identity":[]"#)?;
+    let names = r#""identity":["/^n(?:1|2|3|4|5|6|7|8)[.]example[.]net$/"]"#;
+    Some([before, names, after].concat().into_bytes())
 }
 
 pub(crate) fn subjects() -> Vec<Vec<u8>> {

@@ -3,6 +3,7 @@
 mod encode;
 mod filter;
 mod fingerprint;
+mod name_list;
 mod renamed;
 mod rpc;
 mod schema;
@@ -49,7 +50,7 @@ pub struct RequestHead {
 }
 
 /// A whole request. Nothing in it is verified. It needs at most about twelve times the memory of
-/// its payload.
+/// its payload, and 16 kB for the names in its filter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     /// The id, caller, collective, agent and times.

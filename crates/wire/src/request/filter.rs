@@ -1,5 +1,6 @@
 //! The filter that selects the nodes of a request.
 
+use super::name_list;
 use crate::fault::{DecodeError, Fault, Layer};
 use crate::json::{ObjectWriter, Scanner, array};
 
@@ -14,7 +15,8 @@ pub struct Filter {
     pub class: Vec<String>,
     /// Agents. The node must have all of them. `/…/` is a regular expression.
     pub agent: Vec<String>,
-    /// Identities. The node must have one of them. `/…/` is a regular expression.
+    /// Identities. The node must have one of them. `/…/` is a regular expression. On the wire,
+    /// many similar names are one expression that matches exactly them.
     pub identity: Vec<String>,
     /// Expressions. All of them must be true. On the wire, each element is a list of expressions.
     pub compound: Vec<Vec<String>>,
@@ -47,7 +49,8 @@ impl Filter {
         object.list("fact", &self.fact, FactFilter::write);
         object.texts("cf_class", &self.class);
         object.texts("agent", &self.agent);
-        object.texts("identity", &self.identity);
+        let expression = name_list::pack(&self.identity);
+        object.texts("identity", expression.as_ref().map_or(&self.identity, std::slice::from_ref));
         object.list("compound", &self.compound, |group, out| {
             array(group, out, |expression, out| {
                 let mut object = ObjectWriter::open(out);
@@ -129,6 +132,9 @@ fn read_lists(scanner: &mut Scanner<'_>, filter_use: FilterUse) -> Result<Filter
         there.extend(list.map(|_| key));
         Ok(())
     })?;
+    if let Some(names) = name_list::unpack(&filter.identity) {
+        filter.identity = names;
+    }
     let absent = LISTS.iter().copied().find(|list| !there.contains(list));
     Ok(FilterRead { filter, absent })
 }
