@@ -85,6 +85,7 @@ pub use model::question::{
     QuestionKey, TOPIC_BYTES_MAX,
 };
 pub use model::regions;
+pub use model::release::Release;
 pub use model::route::{LINK_COST_MAX, Route, SUSPECT_COST};
 pub use model::snapshot::{
     AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView, LineView,

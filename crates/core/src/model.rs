@@ -28,6 +28,7 @@ pub(crate) mod priority;
 pub(crate) mod probe;
 pub(crate) mod question;
 pub mod regions;
+pub(crate) mod release;
 pub(crate) mod return_address;
 pub(crate) mod route;
 pub(crate) mod snapshot;

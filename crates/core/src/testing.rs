@@ -8,7 +8,7 @@ use rand_core::{RngCore as _, SeedableRng as _};
 
 use crate::{
     Beacon, Body, Config, Creator, EndToEnd, Frame, GatewayState, Hello, Hop, Incarnation, Member,
-    Now, Reach, ReplyBody, UnitId,
+    Now, Reach, Release, ReplyBody, UnitId,
 };
 
 /// Returns the time `seconds` after the start. The wall clock starts at 2026-11-24.
@@ -37,7 +37,7 @@ pub(crate) fn member(region: &str, gateway: &str) -> Member {
         endpoint: format!("{gateway}.example.net:7440").parse().unwrap(),
         reach: Reach::All,
         state: GatewayState::Active,
-        version: "0.1.0".to_owned(),
+        version: Release::Current.version().to_owned(),
     }
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn hello(region: &str, gateway: &str, incarnation: u64) -> Hello {
         region: region.parse().unwrap(),
         gateway: gateway.parse().unwrap(),
         incarnation: Incarnation(incarnation),
-        version: "0.1.0".to_owned(),
+        version: Release::Current.version().to_owned(),
         endpoint: format!("{gateway}.example.net:7440").parse().unwrap(),
         grouped_replies: true,
     }

@@ -151,7 +151,7 @@ pub(crate) fn endpoint(field: &str, text: String) -> Result<Endpoint, FieldError
     Endpoint::try_from(text).map_err(|error| invalid(field, &error))
 }
 
-/// Checks the length of a release name. It is only displayed.
+/// Checks the length of a release name.
 pub(crate) fn version(field: &str, version: String) -> Result<String, FieldError> {
     text(field, version, VERSION_BYTES_MAX)
 }

@@ -115,6 +115,9 @@ pub struct RegionSpec {
     /// `200us`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker: Option<Between>,
+    /// The release that its gateways imitate. Default: this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<antiphon_core::Release>,
     /// True if its gateways support frames with several replies, and events. Default: true. The
     /// first release supports neither. While such a gateway is in the fabric, no gateway sends
     /// frames with several replies.

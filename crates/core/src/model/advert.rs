@@ -20,6 +20,7 @@ use crate::model::{
     node_event::WantedEvents,
     order::Orders,
     policy::Carriers,
+    release::Release,
     route::SUSPECT_COST,
     spokes::SpokeLinks,
 };
@@ -152,6 +153,12 @@ pub struct Presence {
 }
 
 impl Topology {
+    /// Returns the release of the gateway.
+    #[must_use]
+    pub fn release(&self) -> Release {
+        self.presence.as_ref().map_or(Release::V0_2, |it| Release::of(&it.contact.version))
+    }
+
     /// Returns the adjacencies that are not suspect, with their costs.
     pub(crate) fn working_adjacencies(&self) -> impl Iterator<Item = (&GatewayId, u32)> {
         let all = self.adjacencies.iter().map(|(peer, cost)| (peer, *cost));

@@ -17,6 +17,7 @@ use crate::model::{
     node_event::NodeEventsConfig,
     policy::Rate,
     regions::{ListSettings, SignedEntry},
+    release::Release,
     spokes::Spokes,
 };
 
@@ -194,6 +195,20 @@ impl Config {
             periods: Periods::default(),
         }
     }
+
+    /// Returns the release that this gateway behaves like.
+    #[must_use]
+    pub fn release(&self) -> Release {
+        self.contact.as_ref().map_or(Release::Current, |contact| Release::of(&contact.version))
+    }
+
+    /// Makes this gateway behave like one of a release, and advertise its version. This is for tests
+    /// and simulations.
+    pub fn imitate(&mut self, release: Release) {
+        if let Some(contact) = &mut self.contact {
+            release.version().clone_into(&mut contact.version);
+        }
+    }
 }
 
 /// The address and the release of a gateway.
@@ -201,7 +216,7 @@ impl Config {
 pub struct Contact {
     /// The address at which other gateways dial it.
     pub endpoint: Endpoint,
-    /// Its release, for display.
+    /// Its version: see [`Release::of`].
     pub version: String,
 }
 

@@ -325,11 +325,19 @@ pub struct Hello {
     pub gateway: GatewayId,
     /// The incarnation of the peer.
     pub incarnation: Incarnation,
-    /// The release of the peer, for display.
+    /// The version of the peer: see [`Self::release`].
     pub version: String,
     /// The address for the data connection, and for other gateways that dial the peer.
     pub endpoint: Endpoint,
     /// True if the peer can read frames with several replies.
     #[serde(default)]
     pub grouped_replies: bool,
+}
+
+impl Hello {
+    /// Returns the release of the peer.
+    #[must_use]
+    pub fn release(&self) -> crate::Release {
+        crate::Release::of(&self.version)
+    }
 }

@@ -136,7 +136,7 @@ impl Topology {
         let name = |error| fault(span, format!("{gateway:?}: {error}"));
         let fabric = "acme".parse().expect("a plain token");
         let endpoint = format!("{gateway}:7440").parse().ok().filter(|_| is_current);
-        let version = "0.1.0".to_owned();
+        let version = spec.release.unwrap_or_default().version().to_owned();
         let contact = endpoint.map(|endpoint| antiphon_core::Contact { endpoint, version });
         let gateway = gateway.parse().map_err(name)?;
         let export = BTreeSet::from(["mcollective".parse().expect("a plain token")]);

@@ -118,7 +118,7 @@ impl World {
             region: process.config.region.clone(),
             gateway: process.config.gateway.clone(),
             incarnation: process.config.incarnation,
-            version: "0.1.0".to_owned(),
+            version: process.config.release().version().to_owned(),
             endpoint,
             grouped_replies: process.config.grouped_replies,
         })

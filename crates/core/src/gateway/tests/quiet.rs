@@ -292,3 +292,18 @@ fn a_peer_cannot_ask_for_an_endless_timeout() {
     net.run(900);
     assert!(net.gateways["eu"].is_suspect(&id("us")));
 }
+
+#[test]
+fn release_is_known_from_links_and_from_adverts() {
+    let mut net = Net::row(&["eu", "us"]);
+    assert!(!net.gateways["eu"].knows_release_0_2());
+    net.start("ap", |config| config.imitate(crate::Release::V0_2));
+    net.link("us", "ap");
+    net.run(2);
+    for region in ["eu", "us"] {
+        assert_eq!(net.gateways[region].release_of(&id("ap")), Some(crate::Release::V0_2));
+        assert!(net.gateways[region].knows_release_0_2());
+    }
+    assert_eq!(net.gateways["ap"].release_of(&id("eu")), Some(crate::Release::Current));
+    assert_eq!(net.gateways["ap"].release_of(&id("za")), None);
+}
