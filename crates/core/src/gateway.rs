@@ -102,7 +102,8 @@ impl Gateway {
     /// depends on it or on the time. Never blocks, fails or panics, whatever the event contains.
     /// `now.mono` must not go backwards.
     pub fn handle(&mut self, event: Event, now: Now) -> Vec<Action> {
-        self.now = now;
+        let before = std::mem::replace(&mut self.now, now);
+        self.follow_clock(before);
         let is_sign_of_life = matches!(&event, Event::Link(fact) if fact.is_sign_of_life());
         self.on_event(event);
         if !is_sign_of_life || !self.is_settled(now.mono) {

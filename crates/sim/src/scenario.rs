@@ -490,6 +490,9 @@ pub struct SkewSpec {
     pub of: Vec<String>,
     /// The error, such as `+30s` or `-30s`.
     pub by: Offset,
+    /// True if the gateways are killed, and start with the wrong clock.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
 }
 
 /// An expected result. Exactly one kind must be set.

@@ -211,7 +211,10 @@ impl Database {
 
     fn enter(&mut self, key: AdvertKey, advert: &Advert, now: Duration) -> Taken {
         let buried = (advert.draft.region.clone(), key);
-        if self.buried.get(&buried, now).is_some_and(|stamp| advert.draft.stamp <= *stamp) {
+        // A lower incarnation may be a later run, whose gateway cannot learn of an expired advert.
+        let Stamp { incarnation, version } = advert.draft.stamp;
+        let is_buried = |old: &Stamp| incarnation == old.incarnation && version <= old.version;
+        if self.buried.get(&buried, now).is_some_and(is_buried) {
             return Taken::Known;
         }
         let (_, key) = buried;

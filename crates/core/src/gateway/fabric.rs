@@ -18,11 +18,12 @@ pub(crate) mod presence;
 pub(crate) mod relay;
 pub(crate) mod spoke_links;
 pub(crate) mod spokes;
+pub(crate) mod stamps;
 pub(crate) mod topology;
 
 use self::{
     adverts::Adverts, exchange::Renewals, list_exchange::ListExchanges, names::ReservedNames,
-    presence::Presences, topology::StaleTopology,
+    presence::Presences, stamps::Stamps, topology::StaleTopology,
 };
 use crate::{
     Config,
@@ -36,6 +37,7 @@ pub(crate) struct Fabric {
     pub(crate) database: Database,
     /// The adverts of this gateway.
     pub(crate) adverts: Adverts,
+    pub(crate) stamps: Stamps,
     /// The gateways that links lead to.
     pub(crate) presences: Presences,
     pub(crate) renewals: Renewals,
@@ -53,7 +55,8 @@ impl Fabric {
         let (limits, periods) = (&config.limits, &config.periods);
         Self {
             database: Database::new(config.region.clone(), limits.gateways_max, periods),
-            adverts: Adverts::new(config.incarnation),
+            adverts: Adverts::new(),
+            stamps: Stamps::new(config.incarnation),
             presences: Presences::default(),
             renewals: Renewals::default(),
             lists: ListExchanges::default(),

@@ -57,8 +57,8 @@ macro_rules! number_id {
 }
 
 number_id!(
-    /// One run of a gateway process. It grows at every start: it is the start time in microseconds
-    /// since 1970.
+    /// One run of a gateway process. It is the start time in microseconds since 1970, so it grows at
+    /// every start unless a clock is wrong.
     Incarnation
 );
 number_id!(

@@ -12,3 +12,19 @@ pub struct Now {
     /// The time since 1970-01-01 UTC. It is used only to compare with timestamps in messages.
     pub unix: Duration,
 }
+
+impl Now {
+    /// Returns the date of an earlier moment by the wall clock as it is set now. It differs from
+    /// `then.unix` by the whole seconds by which the clock has jumped since.
+    #[must_use]
+    pub fn date_of(self, then: Self) -> Duration {
+        let date = self.unix.saturating_sub(self.mono.saturating_sub(then.mono));
+        let jump = date.abs_diff(then.unix).saturating_add(Duration::from_millis(500));
+        let jump = Duration::from_secs(jump.as_secs());
+        if date > then.unix {
+            then.unix.saturating_add(jump)
+        } else {
+            then.unix.saturating_sub(jump)
+        }
+    }
+}

@@ -51,6 +51,11 @@ impl Calendar {
         Now { unix: self.followed.at(now.mono), ..now }
     }
 
+    /// Returns the time that the followed setting shows at this moment, if the clock has left it.
+    pub(super) fn left_at(&self, now: Now) -> Option<Now> {
+        (!self.followed.shows(now)).then(|| Now { unix: self.followed.at(now.mono), ..now })
+    }
+
     /// Returns true if the wall clock has not jumped for a long time.
     pub(super) fn is_trusted(&self) -> bool {
         self.followed.lasted() >= TRUST_AFTER

@@ -84,7 +84,7 @@ impl NodeList {
 
     pub(super) fn begin(&mut self, now: Now) {
         self.reading += 1;
-        self.begun = self.calendar.steady(now);
+        self.begun = self.steady(now);
         self.counts.omitted = 0;
     }
 
@@ -130,7 +130,7 @@ impl NodeList {
     /// Notes the shutdown event of a node. Any client can publish one, so it only counts if a
     /// reading confirms it.
     pub(super) fn stopping(&mut self, name: &str, now: Now) {
-        let now = self.calendar.steady(now);
+        let now = self.steady(now);
         if let Some(node) = self.nodes.get_mut(name) {
             node.stopping(now);
         }
@@ -139,7 +139,7 @@ impl NodeList {
     /// Ends a reading. If it was complete, nodes that it did not show are absent: at once after
     /// their shutdown event, and otherwise when they have not returned within `return_time`.
     pub(super) fn end(&mut self, problem: Option<&str>, return_time: Duration, now: Now) {
-        let now = self.calendar.steady(now);
+        let now = self.steady(now);
         self.problem = problem.unwrap_or_default().to_owned();
         self.unexplained = 0;
         self.limit_dates(now.unix);
@@ -182,6 +182,27 @@ impl NodeList {
         }
     }
 
+    /// Returns the time for new dates. When the calendar follows a jump of the clock, the dates that
+    /// this gateway has noted move with it.
+    fn steady(&mut self, now: Now) -> Now {
+        let before = self.calendar.left_at(now);
+        let now = self.calendar.steady(now);
+        let Some(before) = before.filter(|before| *before != now) else { return now };
+        let run = before.unix.saturating_sub(before.mono).as_secs()..=before.unix.as_secs();
+        let redate = |secs: &mut u64| {
+            if run.contains(secs) {
+                *secs = now.unix.as_secs().saturating_sub(run.end() - *secs);
+            }
+        };
+        redate(&mut self.read_secs);
+        for node in self.nodes.values_mut().filter(|node| node.reading > 0) {
+            node.state.date_mut().into_iter().for_each(redate);
+            self.version += 1;
+            (node.version, node.changed_ms) = (self.version, millis(now.unix));
+        }
+        now
+    }
+
     /// Moves dates in the future to the present. They were noted by a clock that was ahead, and
     /// would win against everything that is noticed from now on.
     fn limit_dates(&mut self, now: Duration) {
@@ -193,10 +214,11 @@ impl NodeList {
             if node.changed_ms > millis(latest) {
                 node.changed_ms = millis(now);
             }
-            if let State::Missed { absence, .. } | State::Absent(absence) = &mut node.state
-                && absence.seen_secs > latest.as_secs()
+            // Our own clock may be the wrong one. The node would then seem to have left long ago.
+            if let Some(secs) = node.state.date_mut().filter(|_| self.calendar.is_trusted())
+                && *secs > latest.as_secs()
             {
-                absence.seen_secs = now.as_secs();
+                *secs = now.as_secs();
             }
         }
     }
@@ -244,7 +266,7 @@ impl NodeList {
 
     /// Takes over the nodes whose state another gateway has noticed later than this one.
     pub(super) fn merge(&mut self, view: NodesView, now: Now) {
-        let now = self.calendar.steady(now);
+        let now = self.steady(now);
         self.limit_dates(now.unix);
         for node in view.nodes {
             self.take(node);
@@ -296,7 +318,8 @@ impl NodeList {
     }
 
     pub(super) fn page(&self, query: &NodesQuery, now: Now) -> NodesView {
-        let now_secs = self.calendar.clone().steady(now).unix.as_secs();
+        // While it is unknown which time is right, the earlier one hides no node.
+        let now_secs = self.calendar.clone().steady(now).unix.min(now.unix).as_secs();
         let within = query.absent_within_secs.map(|within| now_secs.saturating_sub(within));
         let absent_since_secs = within.unwrap_or(query.absent_since_secs);
         let fits = |node: &Node| match node.absence() {

@@ -45,6 +45,17 @@ pub(super) enum State {
     Absent(Absence),
 }
 
+impl State {
+    /// Returns the date in this state, in seconds since 1970-01-01 UTC.
+    pub(super) fn date_mut(&mut self) -> Option<&mut u64> {
+        match self {
+            Self::Connected => None,
+            Self::Stopping { at_secs, .. } => Some(at_secs),
+            Self::Missed { absence, .. } | Self::Absent(absence) => Some(&mut absence.seen_secs),
+        }
+    }
+}
+
 /// The facts about a node that is not connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Absence {

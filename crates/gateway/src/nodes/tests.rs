@@ -235,6 +235,31 @@ fn a_start_with_a_clock_far_ahead_deletes_nothing_and_blocks_no_later_news() {
 }
 
 #[test]
+fn clock_that_was_wrong_for_long_leaves_right_dates_and_forgets_no_node() {
+    let days = Duration::from_secs(40 * DAY * MINUTE);
+    for is_ahead in [true, false] {
+        let wrong = |minute| if is_ahead { at(minute) + days } else { at(minute) - days };
+        let mut earlier = NodeList::new(now(0));
+        for (minute, names) in [(2, &["a", "b"][..]), (4, &["b"]), (6, &["b"])] {
+            read(&mut earlier, minute, names);
+        }
+        let start = Now { unix: wrong(8), ..now(8) };
+        let mut list = NodeList::new(start);
+        list.merge(earlier.page(&NodesQuery::default(), now(6)), start);
+        read_with_clock(&mut list, 30, wrong(30), &["b", "c"]);
+        list.stopping("b", Now { unix: wrong(31), ..now(31) });
+        read_with_clock(&mut list, 32, wrong(32), &["c"]);
+        read(&mut list, 34, &["c"]);
+        let query = NodesQuery::seen_within(Duration::from_secs(3600), at(34));
+        assert_eq!(names(&list.page(&query, now(34))), ["a", "b", "c"], "ahead: {is_ahead}");
+        for minute in [44, 2 * DAY] {
+            read(&mut list, minute, &["c"]);
+            assert_eq!(left(&list), [("a".to_owned(), 2), ("b".to_owned(), 31)]);
+        }
+    }
+}
+
+#[test]
 fn pages_show_every_node_once() {
     let mut list = NodeList::new(now(0));
     read(&mut list, 2, &["a", "b", "c", "d", "e"]);

@@ -228,7 +228,12 @@ impl Reader<'_> {
         if let Some(skew) = &step.skew {
             let slots = self.slots("skew.of", &skew.of)?;
             let right = Act::Skew(slots.clone(), Skew::Ahead(Duration::ZERO));
-            found.push(self.lasting(Act::Skew(slots, skew.by.0), right));
+            let mut acts = self.lasting(Act::Skew(slots.clone(), skew.by.0), right);
+            if skew.restart {
+                let restart = [Act::End(slots.clone(), Ending::Reset), Act::Start(slots)];
+                acts.splice(1..1, restart.map(|act| (step.at.0, act)));
+            }
+            found.push(acts);
         }
         Ok(())
     }

@@ -45,6 +45,8 @@ const HARSH_EVERY: u64 = 5;
 const MISLEADING_EVERY: u64 = 4;
 /// The number of successive seeds of which one has a hub with spokes.
 const SPOKES_EVERY: u64 = 10;
+/// The number of successive seeds of which one has clocks that are far off.
+const CLOCKS_EVERY: u64 = 8;
 /// The number of servers that restart, one after the other.
 const SERVER_RESTARTS: u32 = 10;
 /// The time from one restart to the next.
@@ -106,6 +108,9 @@ pub(super) fn scenario(seed: u64, shape: &Shape, list: List) -> Scenario {
         draw.list(&mut scenario);
     } else if seed % SPOKES_EVERY == 9 {
         draw.add_spokes(&mut scenario);
+    }
+    if seed % CLOCKS_EVERY == 6 && seed % HARSH_EVERY != 3 {
+        scenario.step.extend(draw.corrected_clocks().into_iter().map(unspanned));
     }
     scenario
 }

@@ -46,6 +46,12 @@ impl World {
         process.powered_off = false;
         let clocks = process.clocks(now);
         let micros = u64::try_from(clocks.unix.as_micros()).unwrap_or(u64::MAX);
+        // Each real process has a key of its own. After a wrong clock, that distinguishes the adverts
+        // of earlier runs from those of a duplicate.
+        let is_misdated = Incarnation(micros) < process.config.incarnation;
+        if let Some(key) = process.config.origin_key.as_mut().filter(|_| is_misdated) {
+            key.0[31] = key.0[31].wrapping_add(1);
+        }
         process.config.incarnation = Incarnation(micros);
         let generation = process.generation;
         let machine = make(process.config.clone(), seed ^ generation.0, clocks);
@@ -197,10 +203,6 @@ impl World {
     /// Sets the error of a process's wall clock.
     pub fn set_skew(&mut self, slot: Slot, skew: Skew) {
         self.watch.routes.host_disturbed(self.now, slot);
-        if matches!(skew, Skew::Behind(_)) {
-            // Each restart seems older than the one before, as if two gateways had the same name.
-            self.watch.may_alarm("duplicate-gateway");
-        }
         self.process_mut(slot).skew = skew;
     }
 

@@ -79,6 +79,8 @@ pub(crate) enum Defect {
     TakesFarForNear,
     /// Receipts never report that the region lacks a node, so a filter's "maybe" counts as found.
     TrustsFilters,
+    /// The incarnation in adverts never goes back, even if the clock was days ahead at the start.
+    KeepsItsStartTime,
 }
 
 impl Defect {
@@ -421,6 +423,11 @@ impl Mutant {
                     actions.push(action.clone());
                 }
                 actions.push(action);
+            }
+            (Defect::KeepsItsStartTime, Action::Originate { mut draft }) => {
+                self.count = self.count.max(draft.stamp.incarnation.0);
+                draft.stamp.incarnation.0 = self.count;
+                actions.push(Action::Originate { draft });
             }
             (Defect::LosesFrames, action @ Action::Publish { .. }) => {
                 if !self.now_and_then() {

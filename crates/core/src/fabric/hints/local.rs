@@ -128,6 +128,10 @@ impl Local {
         Duration::from_secs(self.read.map_or(0, |read| read.unix.as_secs()))
     }
 
+    pub(crate) fn read_mut(&mut self) -> Option<&mut Now> {
+        self.read.as_mut()
+    }
+
     /// Returns the numbers of identities that were read and that were seen since, over all
     /// collectives. Returns `None` without a reading.
     pub(crate) fn counts(&self) -> Option<(usize, usize)> {

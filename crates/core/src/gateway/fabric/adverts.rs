@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKind, Alarm, Control,
-    DropReason, Gateway, GatewayId, Incarnation, LinkId, Now, RegionId, Stamp, Stop,
+    ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKind, Control, DropReason,
+    Gateway, GatewayId, LinkId, RegionId, Stop,
     fabric::database::Taken,
     gateway::{
         fabric::{links::send, names::NameUse},
@@ -17,10 +17,6 @@ use crate::{
 /// advert.
 const SPACING: Duration = Duration::from_millis(20);
 
-/// Limit on how far the incarnation of another gateway may be ahead of our clock. An incarnation is
-/// the time at which the gateway started, in microseconds since 1970-01-01 UTC.
-const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
-
 /// Limit on the age of an advert that another gateway than its creator sends. It leaves room for
 /// adverts that are about to expire, and for clocks that are wrong by several minutes.
 const AGE_MAX: Duration = Duration::from_secs(600);
@@ -32,53 +28,23 @@ const ADVERT_BYTES_MAX: usize = 2 << 20;
 /// learns them from its own advert, which therefore must not reach [`AGE_MAX`].
 const ORDERS_REFRESH: Duration = Duration::from_secs(240);
 
-/// The largest step of the wall clock that is not a jump.
-const CLOCK_STEP_MAX: Duration = Duration::from_secs(60);
-
 /// The adverts that this gateway has last sent, and when.
 #[derive(Debug)]
 pub(crate) struct Adverts {
-    /// The incarnation in our adverts: at first that of the process, later perhaps a higher one.
-    incarnation: Incarnation,
-    version: u64,
     advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
     /// The task that advertises: woken when our topology changes, and due at each interval of
     /// refreshes.
     pub(crate) task: Task,
-    /// Number of times that another gateway has used our name.
-    usurped: u32,
-    /// When the task last ran.
-    checked: Option<Now>,
 }
 
 impl Adverts {
-    pub(crate) fn new(incarnation: Incarnation) -> Self {
-        Self {
-            incarnation,
-            version: 0,
-            advertised: BTreeMap::new(),
-            task: Task::new(),
-            usurped: 0,
-            checked: None,
-        }
+    pub(crate) fn new() -> Self {
+        Self { advertised: BTreeMap::new(), task: Task::new() }
     }
 
     /// Returns true if this gateway has advertised something of this kind since it started.
     pub(crate) fn has_advertised(&self, kind: AdvertKind) -> bool {
         self.advertised.contains_key(&kind)
-    }
-
-    /// Returns true if the wall clock has jumped since the last call.
-    fn has_clock_jumped(&mut self, now: Now) -> bool {
-        self.checked.replace(now).is_some_and(|then| {
-            let expected = then.unix.saturating_add(now.mono.saturating_sub(then.mono));
-            now.unix.abs_diff(expected) > CLOCK_STEP_MAX
-        })
-    }
-
-    fn next_stamp(&mut self) -> Stamp {
-        self.version += 1;
-        Stamp { incarnation: self.incarnation, version: self.version }
     }
 }
 
@@ -87,11 +53,6 @@ impl Gateway {
     pub(crate) fn advertise(&mut self) {
         if !self.fabric.adverts.task.begin(self.now.mono) {
             return;
-        }
-        if self.fabric.adverts.has_clock_jumped(self.now) && self.config.contact.is_some() {
-            // With the wrong time, others may have refused our adverts, and this gateway theirs.
-            self.review_refusals();
-            self.advertise_again();
         }
         let refresh = self.config.periods.advert_refresh;
         self.fabric.adverts.task.due = None;
@@ -136,7 +97,7 @@ impl Gateway {
         let draft = AdvertDraft {
             gateway: self.me.gateway.clone(),
             region: self.me.region.clone(),
-            stamp: self.fabric.adverts.next_stamp(),
+            stamp: self.fabric.stamps.next(),
             made: Some(self.now.unix),
             content,
         };
@@ -163,8 +124,7 @@ impl Gateway {
             {
                 continue;
             }
-            if stamp.incarnation.0 > micros(self.now.unix.saturating_add(AHEAD_MAX)) {
-                // No later advert could replace it.
+            if self.is_too_far_ahead(stamp) {
                 self.drop_misdated(&advert, Duration::from_micros(stamp.incarnation.0));
                 continue;
             }
@@ -176,7 +136,7 @@ impl Gateway {
                 if !is_outdated {
                     self.learn_orders(&advert.draft);
                 }
-                self.outdo(stamp);
+                self.raise_incarnation(&advert.draft);
             } else if is_outdated {
                 self.drop_misdated(&advert, advert.draft.made.unwrap_or_default());
             } else if is_our_name || self.name_conflict(name, region, NameUse::Advert).is_some() {
@@ -232,27 +192,8 @@ impl Gateway {
         );
     }
 
-    /// Gives our adverts a higher incarnation if others know a newer one in our name. This gateway
-    /// may have sent it before a restart, perhaps with a wrong clock.
-    fn outdo(&mut self, theirs: Stamp) {
-        let ours = Stamp {
-            incarnation: self.fabric.adverts.incarnation,
-            version: self.fabric.adverts.version,
-        };
-        if theirs <= ours {
-            return;
-        }
-        self.fabric.adverts.incarnation = Incarnation(theirs.incarnation.0.saturating_add(1));
-        self.fabric.adverts.usurped += 1;
-        if self.fabric.adverts.usurped > 1 {
-            let gateway = self.me.gateway.clone();
-            self.raise_transient_alarm(Alarm::DuplicateGateway { gateway, region: None });
-        }
-        self.advertise_again();
-        self.advertise();
-    }
-
     fn keep_and_flood(&mut self, advert: &Advert, from: Option<&GatewayId>) {
+        self.forget_withdrawn(&advert.draft);
         let is_hint = advert.draft.content.kind().is_hint();
         let taken = if is_hint {
             self.hints.store.take(advert.clone(), self.now.mono)
@@ -335,8 +276,4 @@ impl Gateway {
 fn has_lasting_orders(content: &AdvertContent) -> bool {
     let AdvertContent::Orders(all) = content else { return false };
     all.orders.iter().any(|order| order.is_stop || !matches!(order.stop, Stop::Forwarding { .. }))
-}
-
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

@@ -105,6 +105,13 @@ impl Hinting {
         self.due = Duration::ZERO;
     }
 
+    /// Corrects the dates of readings after the wall clock has jumped.
+    pub(crate) fn follow_clock(&mut self, now: Now) {
+        for began in self.reading.iter_mut().chain(self.local.read_mut()) {
+            began.unix = now.date_of(*began);
+        }
+    }
+
     /// Makes this gateway check at once whether its summary has to be advertised.
     pub(crate) fn wake(&mut self) {
         self.due = Duration::ZERO;

@@ -185,7 +185,8 @@ impl Gateway {
         let Some(peer) = self.peers.get(gateway) else { return true };
         let Some(current) = &peer.link else { return true };
         match hello.incarnation.cmp(&peer.hello.incarnation) {
-            std::cmp::Ordering::Less => false,
+            // The peer may have restarted with an earlier clock, without closing its link.
+            std::cmp::Ordering::Less => peer.is_suspect(),
             std::cmp::Ordering::Greater => true,
             std::cmp::Ordering::Equal => {
                 let lower_is_us = self.me.gateway < *gateway;

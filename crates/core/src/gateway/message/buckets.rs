@@ -123,7 +123,12 @@ impl Gateway {
             from,
             Receipt { unit: end.unit, count: 1, outcome: Outcome::Delivered },
         );
-        self.actions.push(Action::AboutBucket { from: from.clone(), message: message.clone() });
+        // The driver knows a gateway by the incarnation of its adverts. After a wrong clock, that of
+        // its frames is another one.
+        let advertised = self.fabric.database.stamp(&from.gateway, AdvertKind::Offer);
+        let incarnation = advertised.map_or(from.incarnation, |stamp| stamp.incarnation);
+        let from = Creator { incarnation, ..from.clone() };
+        self.actions.push(Action::AboutBucket { from, message: message.clone() });
     }
 
     /// Checks a message from or to our region against our configuration and our rules.

@@ -94,7 +94,7 @@ impl Gateway {
     /// Sends an event of our region to the regions that want it.
     pub(crate) fn send_event(&mut self, event: &NodeEvent) {
         if let Some(change) = NodeChange::read(&event.subject, &event.payload) {
-            self.traffic.events.changes.note(change, self.now.unix);
+            self.traffic.events.changes.note(change, self.now);
         }
         let subject = event.subject.as_str();
         let size = event.payload.len() as u64;

@@ -28,6 +28,8 @@ pub(crate) struct Beacons {
     next: Duration,
     /// The time of our last beacon, and whether it showed that this gateway can forward.
     last: Option<(Duration, bool)>,
+    /// The date of our last beacon.
+    made: Duration,
     /// When a sibling last reported a route to another region.
     sibling_routed: Option<Duration>,
     /// When the next entry of `heard` expires, if no new beacon arrives.
@@ -44,6 +46,7 @@ impl Beacons {
             joined: BTreeSet::new(),
             next: now,
             last: None,
+            made: Duration::ZERO,
             sibling_routed: None,
             forget: None,
             period: periods.beacon,
@@ -138,6 +141,7 @@ impl Gateway {
             self.local.beacons.next = self.now.mono + self.local.beacons.period;
             let subject = self.beacon_subject();
             let beacon = self.beacon();
+            self.local.beacons.made = beacon.made;
             self.local.beacons.last = Some((self.now.mono, forwards(&beacon)));
             self.actions.push(Action::PublishBeacon { subject, beacon });
         }
@@ -293,6 +297,9 @@ impl Gateway {
     }
 
     fn beacon(&self) -> Beacon {
+        // After the clock was set back a little, siblings would take our beacons for replays.
+        let last = self.local.beacons.made;
+        let is_behind = self.now.unix < last && last - self.now.unix < SKEW_MAX;
         Beacon {
             region: self.me.region.clone(),
             gateway: self.me.gateway.clone(),
@@ -301,7 +308,7 @@ impl Gateway {
             joined: self.local.queue_groups.is_joined(),
             // Siblings leave their queue groups in favour of a gateway with routes.
             regions: if self.carries_nothing() { 0 } else { self.reachable_regions() },
-            made: self.now.unix,
+            made: if is_behind { last + Duration::from_millis(1) } else { self.now.unix },
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A fabric in which nothing changes: held adverts, renewals, checksums and the pace of links.
 
+mod clocks;
 mod net;
 
 use self::net::{Net, id};

@@ -65,7 +65,24 @@ impl Draw {
     fn wrong_clock(&mut self, step: &mut StepSpec, of: Vec<String>) {
         let off = self.chance.between(Duration::from_secs(1), Duration::from_secs(7200));
         let skew = if self.chance.happens(0.5) { Skew::Ahead(off) } else { Skew::Behind(off) };
-        step.skew = Some(SkewSpec { of, by: Offset(skew) });
+        step.skew = Some(SkewSpec { of, by: Offset(skew), restart: false });
+    }
+
+    /// Returns steps in which clocks are wrong by minutes or by weeks, and are then corrected. Half of
+    /// the gateways start with the wrong clock.
+    pub(super) fn corrected_clocks(&mut self) -> Vec<StepSpec> {
+        let count = self.chance.within(1..=2);
+        let step = |_| {
+            let seconds = self.chance.pick(&[90, 7200, 2 * 86_400, 40 * 86_400]).copied();
+            let off = Duration::from_secs(seconds.unwrap_or_default());
+            let by = if self.chance.happens(0.5) { Skew::Ahead(off) } else { Skew::Behind(off) };
+            let of = vec![self.either()];
+            let skew = Some(SkewSpec { of, by: Offset(by), restart: self.chance.happens(0.5) });
+            let at = self.chance.between(FAULTS.0, FAULTS.1 - Duration::from_secs(20));
+            let lasts = self.chance.between(Duration::from_secs(1), Duration::from_secs(20));
+            StepSpec { at: Span(at), lasts: Some(Span(lasts)), skew, ..StepSpec::default() }
+        };
+        (0..count).map(step).collect()
     }
 
     fn other(&mut self, step: &mut StepSpec) {

@@ -14,6 +14,8 @@ pub(super) struct Net {
     pub(super) now: Duration,
     /// The time by which the wall clock of a gateway is behind.
     pub(super) behind: BTreeMap<&'static str, Duration>,
+    /// The time by which the wall clock of a gateway is ahead.
+    pub(super) ahead: BTreeMap<&'static str, Duration>,
     /// Gateways whose messages wait in `delayed`.
     pub(super) muted: BTreeSet<&'static str>,
     /// Gateways that refuse all adverts, as if they did not verify.
@@ -127,9 +129,10 @@ impl Net {
         self.gateways[region].reachable().unwrap().contains(&other.parse::<RegionId>().unwrap())
     }
 
-    fn clocks(&self, region: &str) -> Now {
+    pub(super) fn clocks(&self, region: &str) -> Now {
         let behind = self.behind.get(region).copied().unwrap_or_default();
-        Now { mono: self.now, unix: at(0).unix + self.now - behind }
+        let ahead = self.ahead.get(region).copied().unwrap_or_default();
+        Now { mono: self.now, unix: at(0).unix + self.now + ahead - behind }
     }
 
     fn deliver(&mut self) {

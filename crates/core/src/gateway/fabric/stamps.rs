@@ -1,0 +1,128 @@
+//! The stamps of our adverts, and how they recover from a wrong clock.
+//!
+//! An incarnation is the time at which a gateway started, in microseconds since 1970-01-01 UTC, and
+//! the highest one wins. So after a start with a wrong clock, the adverts need another incarnation
+//! than the process: a higher one if the fabric knows an earlier run with a later date, and a lower
+//! one if ours is so far ahead that the fabric refuses it. Links and frames keep that of the process.
+
+use std::time::Duration;
+
+use crate::{
+    AdvertContent, AdvertDraft, Alarm, Gateway, Incarnation, LinkId, Now, OriginKey, Stamp,
+};
+
+/// Limit on how far the incarnation of an advert may be ahead of our clock. No later advert could
+/// replace one without a limit.
+const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
+/// The time by which the clocks of other gateways may be behind ours.
+const SKEW_MAX: Duration = Duration::from_secs(600);
+/// The largest step of the wall clock that is not a jump.
+const CLOCK_STEP_MAX: Duration = Duration::from_secs(60);
+
+/// The source of the stamps of our adverts.
+#[derive(Debug)]
+pub(crate) struct Stamps {
+    last: Stamp,
+    /// The highest incarnation that this gateway has given up, because it was too far ahead.
+    withdrawn: Option<Incarnation>,
+    /// The key of the last process that has exceeded our stamps with its topology.
+    rival: Option<OriginKey>,
+}
+
+impl Stamps {
+    pub(crate) fn new(incarnation: Incarnation) -> Self {
+        Self { last: Stamp { incarnation, version: 0 }, withdrawn: None, rival: None }
+    }
+
+    pub(crate) fn next(&mut self) -> Stamp {
+        self.last.version += 1;
+        self.last
+    }
+
+    fn exceed(&mut self, incarnation: Incarnation) {
+        let higher = Incarnation(incarnation.0.saturating_add(1));
+        self.last.incarnation = self.last.incarnation.max(higher);
+    }
+
+    /// Chooses an incarnation that gateways with this time accept.
+    fn follow_clock(&mut self, now: Duration) {
+        if may_be_refused(self.last.incarnation, now) {
+            self.withdrawn = self.withdrawn.max(Some(self.last.incarnation));
+            self.last.incarnation = incarnation_at(now);
+        } else if let Some(withdrawn) = self.withdrawn.take_if(|it| !may_be_refused(*it, now)) {
+            // The clock was wrong when it went back, so other gateways still have those adverts.
+            self.exceed(withdrawn);
+        }
+    }
+}
+
+impl Gateway {
+    /// Returns true if an advert has to be refused, because its incarnation is too far ahead.
+    pub(crate) fn is_too_far_ahead(&self, stamp: Stamp) -> bool {
+        stamp.incarnation > incarnation_at(self.now.unix.saturating_add(AHEAD_MAX))
+    }
+
+    /// Repairs what depends on the wall clock, if that has jumped since the event at `before`.
+    pub(crate) fn follow_clock(&mut self, before: Now) {
+        if self.now.date_of(before).abs_diff(before.unix) <= CLOCK_STEP_MAX {
+            return;
+        }
+        self.fabric.stamps.follow_clock(self.now.unix);
+        self.hints.follow_clock(self.now);
+        // With the wrong time, others may have refused our adverts, and this gateway theirs.
+        self.review_refusals();
+        self.advertise_again();
+        let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
+        for link in links.collect::<Vec<LinkId>>() {
+            self.send_digest(link);
+        }
+    }
+
+    /// Removes the known advert if only a wrong clock made it newer than this one. That is one of
+    /// ours, or one that was accepted while our clock was as wrong as that of its creator.
+    pub(crate) fn forget_withdrawn(&mut self, draft: &AdvertDraft) {
+        let key = draft.key();
+        let Some(known) = self.stored_advert(&key).map(|known| known.draft.stamp.incarnation)
+        else {
+            return;
+        };
+        if known <= draft.stamp.incarnation || !may_be_refused(known, self.now.unix) {
+            return;
+        }
+        if key.kind.is_hint() {
+            self.hints.store.forget(&key.gateway);
+        } else {
+            self.fabric.database.forget_adverts(|known| known.key() == key);
+        }
+    }
+
+    /// Gives our adverts a higher incarnation if others know a newer one in our name. This gateway
+    /// may have sent it before a restart, perhaps with a wrong clock.
+    pub(crate) fn raise_incarnation(&mut self, theirs: &AdvertDraft) {
+        let stamps = &mut self.fabric.stamps;
+        if theirs.stamp <= stamps.last {
+            return;
+        }
+        stamps.exceed(theirs.stamp.incarnation);
+        // The adverts of several earlier runs can arrive one after the other. But each process has
+        // its own key, and only one that still runs exceeds our stamps a second time.
+        if let AdvertContent::Topology(topology) = &theirs.content
+            && let key = topology.origin_key.unwrap_or(OriginKey([0; 32]))
+            && stamps.rival.replace(key) == Some(key)
+        {
+            let gateway = self.me.gateway.clone();
+            self.raise_transient_alarm(Alarm::DuplicateGateway { gateway, region: None });
+        }
+        self.advertise_again();
+        self.advertise();
+    }
+}
+
+/// Returns true if some gateway may find an incarnation too far ahead, while our clock shows `now`.
+fn may_be_refused(incarnation: Incarnation, now: Duration) -> bool {
+    incarnation > incarnation_at(now.saturating_add(AHEAD_MAX - SKEW_MAX))
+}
+
+fn incarnation_at(time: Duration) -> Incarnation {
+    Incarnation(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))
+}
