@@ -59,6 +59,9 @@ pub(crate) mod egress;
 /// Requests of other regions, which must not enter the fabric again in ours.
 mod replays;
 
+/// The checks for a request that has waited before its publication.
+mod waiting;
+
 // Its reply, which then passes `create`, `frames`, `origin` and `egress` as well:
 
 /// Replies of nodes, which are collected by destination.

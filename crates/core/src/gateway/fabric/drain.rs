@@ -196,11 +196,8 @@ impl Gateway {
         let nothing_held = self.traffic.request_batches.is_empty()
             && self.traffic.reply_batches.is_empty()
             && self.traffic.queues.is_empty()
-            && self.traffic.unverified.is_empty()
-            && self.traffic.replays.holds_nothing()
-            && self.rules.verification.is_empty()
             && self.local.lookups.is_empty()
-            && self.local.services.waiting() == 0;
+            && !self.has_waiting_requests();
         all_in && acknowledged && nothing_held && self.local.broker.is_quiet()
     }
 }

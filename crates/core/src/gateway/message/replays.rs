@@ -150,13 +150,8 @@ impl Gateway {
                 return;
             }
             let Some(held) = self.traffic.replays.pop_confirmed() else { return };
-            let end = &held.queued.frame.end;
-            if held.queued.expires <= self.now.mono {
-                self.drop_queued(held.queued, DropReason::Expired);
-            } else if let Err(reason) = self.check_halts_of_frame(end) {
-                self.drop_queued(held.queued, reason);
-            } else {
-                self.publish_request(end, &held.edited);
+            if let Some(queued) = self.end_wait(held.queued, Some(&held.edited)) {
+                self.publish_request(&queued.frame.end, &held.edited);
             }
         }
     }

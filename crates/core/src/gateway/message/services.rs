@@ -163,17 +163,12 @@ impl Gateway {
     }
 
     fn publish_or_decline(&mut self, queued: Queued, edited: Bytes, interest: Interest) {
-        let reason = if matches!(interest, Interest::Absent | Interest::Left) {
+        if matches!(interest, Interest::Absent | Interest::Left) {
             self.on_outdated_reading();
-            DropReason::ServiceAbsent
-        } else if !self.local.broker.is_up() {
-            DropReason::BrokerAway
-        } else if queued.expires <= self.now.mono {
-            DropReason::Expired
-        } else {
-            return self.publish_or_hold(queued, edited);
-        };
-        self.drop_message(Undelivered::Frame(&queued.frame), reason);
+            self.drop_message(Undelivered::Frame(&queued.frame), DropReason::ServiceAbsent);
+        } else if let Some(queued) = self.end_wait(queued, Some(&edited)) {
+            self.publish_or_hold(queued, edited);
+        }
     }
 
     /// Handles the brokers' answer: the requests that waited for it go on, or wait for the next one.

@@ -302,8 +302,11 @@ impl Gateway {
                     let arrived = Arrived { subject: &subject, purpose, service };
                     self.admit_or_reject(arrived, parsed, payload);
                 }
-                HeldMessage::Leaving(queued) if self.local.broker.is_up() => self.egress(*queued),
-                HeldMessage::Leaving(queued) => self.forward(*queued),
+                HeldMessage::Leaving(queued) => {
+                    if let Some(queued) = self.end_wait(*queued, None) {
+                        self.egress(queued);
+                    }
+                }
             }
         }
         self.send_request_batches();

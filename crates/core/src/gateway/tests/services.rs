@@ -5,7 +5,7 @@ use super::{
     hinted::{bench, hear, hints_of},
     *,
 };
-use crate::{Interest, InterestAnswer, QuestionId, ServicePolicy};
+use crate::{Interest, InterestAnswer, OrderGiven, QuestionId, ServicePolicy, Stop};
 
 const SUBJECT: &str = "mcollective.broadcast.service.discovery";
 
@@ -204,4 +204,36 @@ fn a_service_request_of_another_region_is_published_unless_the_service_has_stopp
         bench.pass(&actions);
         assert_eq!(reported(&bench.wait(1)), [outcome]);
     }
+}
+
+/// Delivers a request of another region, and returns the question for which it waits.
+fn waiting_request(bench: &mut Bench) -> QuestionId {
+    let target = Target::Service { agent: "discovery".to_owned() };
+    question(&bench.frame(0, request_frame(9, target, None))).unwrap()
+}
+
+#[test]
+fn a_service_request_that_is_halted_while_it_waits_is_not_published() {
+    for stop in [
+        Stop::Collective { collective: "mcollective".parse().unwrap() },
+        Stop::Caller { caller: "choria=alice.mcollective".parse().unwrap() },
+    ] {
+        let mut bench = bench();
+        let question = waiting_request(&mut bench);
+        let (by, reason) = (String::new(), String::new());
+        let order = Box::new(OrderGiven { stop, is_stop: true, by, reason, lasts: None });
+        bench.handle(Event::Ordered { order });
+        let answer = InterestAnswer { question, interest: Interest::Present };
+        let actions = bench.handle(Event::InterestAnswered(answer));
+        assert_eq!((published(&actions).len(), dropped(&actions)), (0, vec![DropReason::Halted]));
+    }
+}
+
+#[test]
+fn a_service_request_is_routed_again_if_the_broker_goes_away_while_it_waits() {
+    let mut bench = bench();
+    let question = waiting_request(&mut bench);
+    bench.handle(Event::BrokerDown);
+    assert_eq!(answer(&mut bench, question, Interest::Unknown), []);
+    assert_eq!(published(&bench.handle(Event::BrokerUp(broker()))).len(), 1);
 }
