@@ -7,7 +7,7 @@ use antiphon_puppet::Sha256;
 use antiphon_wire::Request;
 
 /// The limit for remembered requests. Beyond it, those that expire first are forgotten. Only requests
-/// with a valid signature count, so other nodes cannot displace them with messages of their own.
+/// of authorized callers count, so other holders of a certificate cannot displace them.
 const REMEMBERED_MAX: usize = 65_536;
 
 /// The identity of a signed message. The request id is not enough, because batches share it. The

@@ -126,11 +126,6 @@ impl Node {
     pub(crate) fn check(&self, payload: Bytes) -> Option<Box<Accepted>> {
         let now = self.clock.now();
         match self.rules.check(payload, &self.files.load(), now) {
-            Verdict::Run(accepted) if self.is_copy(&accepted, now) => {
-                let detail = format!("request {} of {}", accepted.id, accepted.caller);
-                self.refuse(RefusalReason::Copy, &detail);
-                None
-            }
             Verdict::Run(accepted) => {
                 self.stats.accepted();
                 Some(accepted)
@@ -142,15 +137,12 @@ impl Node {
         }
     }
 
-    /// Remembers a request. Returns true if the node has accepted the same signed message before, and
-    /// must not run it again.
-    fn is_copy(&self, request: &Accepted, now: Duration) -> bool {
-        // A ping runs nothing, and its repeated answers show operators that messages are doubled.
-        if self.config.run_copies || request.agent.as_str() == agent::DISCOVERY {
-            return false;
-        }
+    /// Remembers an authorized request. Returns true if the node has run the same signed message
+    /// before, and must not run it again.
+    fn is_copy(&self, request: &Accepted) -> bool {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        !seen.admit(&request.fingerprint, now.min(request.time))
+        let now = self.clock.now().min(request.time);
+        !self.config.run_copies && !seen.admit(&request.fingerprint, now)
     }
 
     /// Counts a refusal and logs it. Only the first, second, fourth, eighth … refusal of a kind is
@@ -172,6 +164,7 @@ impl Node {
     pub(crate) async fn answer(self: &Arc<Self>, request: Accepted) -> Option<Outgoing> {
         let subject = request.reply.reply_to.clone();
         let payload = match request.agent.as_str() {
+            // A ping runs nothing, and its repeated answers show operators that messages are doubled.
             agent::DISCOVERY => self.pong(&request),
             _ => self.call(request.clone()).await,
         }?;
@@ -207,7 +200,7 @@ impl Node {
         };
         let action = call.action.clone();
         match tokio::time::timeout(agent.ddl.timeout(), self.run(&agent, call)).await {
-            Ok(answer) => Some(answer.encode(&action)),
+            Ok(answer) => Some(answer?.encode(&action)),
             Err(_) => {
                 self.refuse(
                     RefusalReason::Timeout,
@@ -219,18 +212,24 @@ impl Node {
     }
 
     /// Runs an action if it exists, the caller is authorized, and the inputs match the agent's DDL.
-    async fn run(self: &Arc<Self>, agent: &agent::Agent, call: Call) -> Answer {
+    /// Returns `None` for a copy of an earlier request.
+    async fn run(self: &Arc<Self>, agent: &agent::Agent, call: Call) -> Option<Answer> {
         let Some(action) = agent.ddl.action(&call.action) else {
-            return agent::unknown_action(&call);
+            return Some(agent::unknown_action(&call));
         };
         let call = Arc::new(call);
         let mut allowed = self.in_background(&call, Self::authorize).await;
+        if allowed.is_ok() && self.is_copy(&call.request) {
+            let detail = format!("request {} of {}", call.request.id, call.request.caller);
+            self.refuse(RefusalReason::Copy, &detail);
+            return None;
+        }
         if allowed.is_ok() && self.config.audit.is_some() {
             let shown = agent.without_secrets(&call).await.map_or_else(|| call.clone(), Arc::new);
             allowed = self.in_background(&shown, Self::record).await;
         }
         if let Err(reason) = allowed {
-            return self.denied(&call, &reason);
+            return Some(self.denied(&call, &reason));
         }
         let mut call = Arc::unwrap_or_clone(call);
         if agent.ignores_unknown_inputs() {
@@ -240,9 +239,9 @@ impl Node {
             && let Err(error) = action.check(&mut call.data)
         {
             let status = if error.is_missing() { Status::MissingData } else { Status::InvalidData };
-            return Answer::failed(status, error);
+            return Some(Answer::failed(status, error));
         }
-        agent.run(&call, self).await
+        Some(agent.run(&call, self).await)
     }
 
     /// Checks if the caller may run or download a task, after the caller was authorized for the

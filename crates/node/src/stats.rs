@@ -54,10 +54,7 @@ impl Stats {
 
     /// Counts a request that gets no reply.
     pub fn refused(&self, refusal: RefusalReason) {
-        if matches!(
-            refusal,
-            RefusalReason::Collective | RefusalReason::Expired | RefusalReason::Copy
-        ) {
+        if matches!(refusal, RefusalReason::Collective | RefusalReason::Expired) {
             add(&self.passed);
         }
         if let Some(counter) = self.refused.get(refusal.index()) {

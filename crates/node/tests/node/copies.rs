@@ -37,6 +37,17 @@ async fn a_copy_is_refused_and_counted_but_another_message_with_the_same_id_runs
 }
 
 #[tokio::test]
+async fn a_request_that_is_not_authorized_is_not_remembered() {
+    let mut machine = Machine::start(r#"authorization.policies = "PROGRAMS""#, &[]).await;
+    let ping = async |caller: &mut Caller| caller.call_as(ID, "rpcutil", "ping", &json!({})).await;
+    for _ in 0..2 {
+        assert_eq!(ping(&mut machine.caller).await["statuscode"], 1);
+    }
+    assert_eq!(machine.node.node().stats().refusals(RefusalReason::Copy), 0);
+    machine.node.stop().await;
+}
+
+#[tokio::test]
 async fn copies_run_where_the_configuration_asks_for_it() {
     let mut machine = Machine::start("run_copies = true", &[]).await;
     for _ in 0..2 {
