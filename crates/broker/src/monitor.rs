@@ -457,7 +457,10 @@ impl Cluster {
         let unread = self.named.iter().find(|(name, _)| !self.read.contains(*name));
         let unread = || {
             let (name, url) = unread?;
-            Some(format!("no monitor is configured for server {name}, which is connected to {url}"))
+            Some(format!(
+                "no monitor is configured for server {name}, which is connected to {url}: each \
+                 server needs its own address, not that of a load balancer"
+            ))
         };
         Coverage { servers: self.servers_read, problem: problem.or_else(unread) }
     }

@@ -22,6 +22,9 @@ const PAGES_MAX: usize = 100;
 /// The most names in a question. For more, all nodes are requested.
 const NAMES_MAX: usize = 100;
 
+/// The reason why a gateway that has never tried to read its brokers has no list.
+const UNREAD: &str = "it has not read its brokers' monitoring ports ([broker] monitors)";
+
 /// The nodes of one region.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegionNodes {
@@ -216,12 +219,16 @@ async fn of_region(
     patience: Duration,
 ) -> Result<RegionNodes, UnknownNodes> {
     let mut reason = None;
+    let mut unread = None;
     for target in gateways {
         match of_gateway(asked, &target, wanted.clone(), patience).await {
             Ok(nodes) => return Ok(nodes),
-            Err(why) => reason = reason.or_else(|| Some(format!("{}: {why}", target.gateway))),
+            // Only the gateway that reads for its region knows the cause.
+            Err(why) if why == UNREAD => unread = unread.or(Some((target.gateway, why))),
+            Err(why) => reason = reason.or(Some((target.gateway, why))),
         }
     }
+    let reason = reason.or(unread).map(|(gateway, why)| format!("{gateway}: {why}"));
     let reason = reason.unwrap_or_else(|| "none of its gateways can be reached".to_owned());
     Err(UnknownNodes { region, reason })
 }
@@ -240,11 +247,12 @@ async fn of_gateway(
             Err(why) if why == UNKNOWN_TOPIC => return Err("its release lists no nodes".to_owned()),
             Err(why) => return Err(why),
         };
-        if page.read_secs == 0 {
-            let why = "it has not read its brokers' monitoring ports ([broker] monitors)";
-            return Err(why.to_owned());
-        }
         let (read, problem) = (page.read_secs, clean_line(&page.problem).into_owned());
+        if read == 0 && problem.is_empty() {
+            return Err(UNREAD.to_owned());
+        } else if read == 0 {
+            return Err(format!("it cannot read all servers of its broker: {problem}"));
+        }
         wanted.after = pages.add(page)?;
         if wanted.after.is_none() {
             return Ok(RegionNodes {
