@@ -79,7 +79,7 @@ async fn who_listens_to_exactly_a_subject_is_asked_of_every_server() {
     let mut gateway = Client::connect(config(0)).await;
     gateway.subscribe("mcollective.broadcast.service.*", Some("antiphon_lab")).await;
     gateway.barrier().await;
-    let (listeners, coverage) = monitors.listeners(subject).await;
+    let (listeners, coverage) = monitors.question(subject).listeners().await;
     assert_eq!(
         (listeners.len(), coverage.problem),
         (0, None),
@@ -88,16 +88,26 @@ async fn who_listens_to_exactly_a_subject_is_asked_of_every_server() {
     let mut service = Client::connect(config(1)).await;
     service.subscribe(subject, Some("registry")).await;
     service.barrier().await;
-    let (listeners, _) = monitors.listeners(subject).await;
+    let (listeners, _) = monitors.question(subject).listeners().await;
     assert_eq!(listeners[0].group, "registry");
+    assert!(monitors.question(subject).has_same_listener().await);
+    assert!(monitors.latest_subjects().await.iter().any(|latest| latest == subject));
 
     let hour = Duration::from_secs(3600);
-    assert_eq!(monitors.has_left(subject, hour).await, Ok(false));
+    assert_eq!(monitors.question(subject).has_left(hour).await, Ok(false));
     drop(service);
-    let left = async || monitors.has_left(subject, hour).await.ok()?.then_some(());
+    let left = async || monitors.question(subject).has_left(hour).await.ok()?.then_some(());
     wait::until(PATIENCE, left).await.expect("the closed connection is found");
-    assert_eq!(monitors.has_left("mcollective.broadcast.service.other", hour).await, Ok(false));
-    assert_eq!(monitors.has_left(subject, Duration::ZERO).await, Ok(false), "it is too long ago");
+    assert!(!monitors.question(subject).has_same_listener().await);
+    assert_eq!(
+        monitors.question("mcollective.broadcast.service.other").has_left(hour).await,
+        Ok(false)
+    );
+    assert_eq!(
+        monitors.question(subject).has_left(Duration::ZERO).await,
+        Ok(false),
+        "it is too long ago"
+    );
 }
 
 /// Returns true if a gateway has complete hints from every region.

@@ -99,3 +99,24 @@ async fn a_service_request_runs_on_one_node_of_the_fabric() {
     });
     assert!(moved.await.is_some(), "later requests go to the other region");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_remote_service_is_reached_without_a_poll_after_its_host_has_announced_its_start() {
+    let fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.nodes = 0;
+        let settings = "hints.poll = '1h'\nservices.remote = ['discovery']";
+        options.gateway_settings = toml::from_str(settings).unwrap();
+    })
+    .await;
+    // A new gateway also reads its broker after 5, 15 and 35 s, which must not find the service.
+    tokio::time::sleep(Duration::from_secs(16)).await;
+    let mut client = Peer::connect(&fabric.lab, "eu").await;
+    let mut host = [Peer::connect(&fabric.lab, "us").await];
+    host[0].join(SUBJECT, "discovery").await;
+    let event = r#"{"protocol":"io.choria.lifecycle.v1.startup","identity":"aaa.example.net"}"#;
+    host[0].publish("choria.lifecycle.event.startup.service_host", event.into()).await;
+    tokio::time::timeout(Duration::from_secs(12), known(&fabric)).await.expect("it is found");
+    client.publish(SUBJECT, vector("v1-ping.json", 0).1).await;
+    assert_eq!(heard(&mut host, 1).await, 1);
+}

@@ -68,6 +68,8 @@ pub enum Fault<'a> {
     BucketDiffers(&'a BucketName, &'a BucketStatus),
     /// A client of the region has recently written to this key of a copy.
     BucketWrittenLocally(&'a BucketName, &'a str),
+    /// This monitoring port has recently not answered a question about a service in time.
+    MonitorSlow(&'a str),
     /// The gateway knows no other region.
     NoOtherRegion,
     /// There is no route to this region, or only one over a suspect link.
@@ -105,6 +107,7 @@ impl Fault<'_> {
         "audit-log-not-written",
         "audit-log-full",
         "region-list",
+        "monitor-slow",
     ];
 
     /// Returns its label in the metric `antiphon_alarms`, or `None` if it has a metric of its own.
@@ -116,6 +119,7 @@ impl Fault<'_> {
             Self::NotAudited { .. } => Some("audit-log-not-written"),
             Self::AuditDisplaced(_) => Some("audit-log-full"),
             Self::List(_) => Some("region-list"),
+            Self::MonitorSlow(_) => Some("monitor-slow"),
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NotActive(_)
@@ -153,6 +157,7 @@ impl Fault<'_> {
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NoRoute(_)
+            | Self::MonitorSlow(_)
             | Self::List(ListFault::Excluded(_) | ListFault::OwnRejection(_))
             | Self::BucketStalled(..)
             | Self::Alarm(

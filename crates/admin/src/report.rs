@@ -8,6 +8,7 @@ mod files;
 mod links;
 mod policy;
 mod regions;
+mod services;
 mod settings;
 mod troubles;
 mod trust;
@@ -18,8 +19,8 @@ use antiphon_core::{Alarm, RegionId, RegionPaths, Snapshot};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    authorities::*, certificates::*, files::*, links::*, policy::*, regions::*, settings::*,
-    troubles::*, trust::*,
+    authorities::*, certificates::*, files::*, links::*, policy::*, regions::*, services::*,
+    settings::*, troubles::*, trust::*,
 };
 use crate::nodes::NodeCounts;
 
@@ -123,6 +124,9 @@ pub struct Daemon {
     /// could not read them all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub streams: Option<std::collections::BTreeSet<String>>,
+    /// The recent questions to the brokers about services; `None` without monitoring ports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_questions: Option<ServiceQuestions>,
 }
 
 /// Counters of the broker connection.

@@ -14,8 +14,6 @@
 //!   memory allows.
 //! - `/connz` lists the clients of all accounts, and leaf connections with the subscriptions at
 //!   their other end. Neither are clients that the caller's region owns, so both are left out.
-//! - `/subsz?test=` lists the subscriptions that match one subject. Only subscriptions to exactly
-//!   that subject count.
 //!
 //! Limits: one request at a time to each server, with at most `BODY_BYTES_MAX` bytes in a page.
 
@@ -25,6 +23,7 @@ mod documents;
 mod http;
 mod leaves;
 mod pages;
+mod question;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -42,14 +41,16 @@ use tokio::{sync::Semaphore, time::timeout};
 
 use self::{
     account::OwnAccount,
-    connections::{Listing, PageSize, read_closed, read_connections},
-    documents::{Gatewayz, Jsz, Leaf, Subscription, Subsz},
+    connections::{Listing, PageSize, read_closed, read_connections, read_latest},
+    documents::{Gatewayz, Jsz, Leaf},
     http::Client,
     leaves::read_leaves,
+    question::LastListeners,
 };
 pub use self::{
     documents::{Connection as MonitoredConnection, Routez, Varz, VarzCluster},
     pages::{MonitorError, MonitorPages},
+    question::{Listener, Question},
 };
 use crate::{config::TlsOptions, port::ServerInfo};
 
@@ -62,9 +63,8 @@ const READ_AT_ONCE_MAX: usize = 4;
 /// The beginnings of the reasons for which a server closes a connection whose client does not answer
 /// its pings, or does not read.
 const UNRESPONSIVE: [&str; 2] = ["Stale Connection", "Slow Consumer"];
-/// The time limit for all servers to list the subscriptions to one subject. The gateway waits a
-/// second for the result.
-const ASK_TIMEOUT: Duration = Duration::from_millis(900);
+/// The time limit for a server to list its latest connections.
+const LATEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The address of a server's monitoring pages: `http://host:port` or `https://host:port`, with an
 /// optional path.
@@ -129,6 +129,7 @@ pub struct Monitors {
     servers: Vec<MonitorUrl>,
     tls: Option<TlsOptions>,
     own: OwnAccount,
+    last_listeners: LastListeners,
 }
 
 /// The result of reading all servers.
@@ -202,7 +203,7 @@ impl Monitors {
     /// Creates a reader for these servers. `tls` is used for URLs with `https`.
     #[must_use]
     pub fn new(servers: Vec<MonitorUrl>, tls: Option<TlsOptions>) -> Self {
-        Self { servers, tls, own: OwnAccount::default() }
+        Self { servers, tls, own: OwnAccount::default(), last_listeners: LastListeners::default() }
     }
 
     /// Returns the addresses of the servers.
@@ -331,91 +332,20 @@ impl Monitors {
         Some(names)
     }
 
-    /// Returns the queue groups and accounts of all subscriptions to exactly this subject. Asks all
-    /// servers at once.
-    pub async fn listeners(&self, subject: &str) -> (Vec<Listener>, Coverage) {
-        let asking = self.servers.iter().map(|server| in_time(server, self.ask(server, subject)));
-        let mut cluster = Cluster::default();
-        let mut found = Vec::new();
-        let mut problem = None;
-        for answer in join_all(asking).await {
-            match answer {
-                Ok((listeners, seen)) => {
-                    found.extend(listeners);
-                    cluster.add(seen);
-                }
-                Err(reason) => problem = problem.or(Some(reason)),
-            }
-        }
-        (found, cluster.coverage(problem))
-    }
-
-    /// Returns true if a connection that subscribed to exactly this subject has closed within this
-    /// time, by its server's clock. Asks all servers at once.
-    ///
-    /// # Errors
-    /// Returns the reason why a server could not be asked.
-    pub async fn has_left(&self, subject: &str, within: Duration) -> Result<bool, String> {
-        let asking = self
-            .servers
-            .iter()
-            .map(|server| in_time(server, self.ask_closed(server, subject, within)));
-        join_all(asking).await.into_iter().try_fold(false, |any, answer| Ok(answer? || any))
-    }
-
-    async fn ask_closed(
-        &self,
-        server: &MonitorUrl,
-        subject: &str,
-        within: Duration,
-    ) -> Result<bool, String> {
-        let mut client = Client::connect(server, self.tls.as_ref()).await?;
-        let varz: Varz = client.get("/varz").await?;
-        let now = varz.now.ok_or("/varz does not show the server's time")?;
-        let mut has_left = false;
-        let mut each = |connection: &MonitoredConnection| {
-            // After the clock was set back, old connections seem to close in the future.
-            let is_recent = connection.stop.abs_diff(now) <= within;
-            has_left = is_recent && connection.subscriptions_list.iter().any(|it| it == subject);
-            let is_done = has_left || (!is_recent && connection.stop < now);
-            if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    /// Returns the subjects of the connections that each server has accepted last. Servers that do
+    /// not answer are left out.
+    pub async fn latest_subjects(&self) -> Vec<String> {
+        let read = async |url| {
+            let mut client = Client::connect(url, self.tls.as_ref()).await?;
+            let varz: Varz = client.get("/varz").await?;
+            let account = self.own.on(&varz);
+            let listing = Listing::of_account(&varz, account.as_deref(), PageSize::Small);
+            read_latest(&mut client, &listing).await
         };
-        read_closed(&mut client, &varz, &mut each).await.map(|_| has_left)
-    }
-
-    /// Asks one server which subscriptions to exactly this subject it has, and which servers it
-    /// knows.
-    async fn ask(
-        &self,
-        server: &MonitorUrl,
-        subject: &str,
-    ) -> Result<(Vec<Listener>, Cluster), String> {
-        let mut client = Client::connect(server, self.tls.as_ref()).await?;
-        let query = format!("/subsz?subs=1&test={}", escaped(subject));
-        let subsz: Subsz = client.get(&query).await?;
-        let mut cluster = Cluster { servers_read: 1, ..Cluster::default() };
-        let Server { account, nameless_leaves, .. } =
-            cluster.look(&mut client, server, &self.own).await?;
-        let behind_leaves = nameless_leaves.into_iter().flat_map(Leaf::into_subscriptions);
-        let all = subsz.subscriptions_list.into_iter().chain(behind_leaves);
-        let ours = all.filter(|found| account::is_ours(&found.account, account.as_deref()));
-        let exact = ours.filter(|subscription| subscription.subject == subject);
-        Ok((exact.map(Listener::from).collect(), cluster))
-    }
-}
-
-/// A subscription.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listener {
-    /// Its account.
-    pub account: String,
-    /// Its queue group, or an empty string.
-    pub group: String,
-}
-
-impl From<Subscription> for Listener {
-    fn from(Subscription { account, qgroup: group, .. }: Subscription) -> Self {
-        Self { account, group }
+        let pages = join_all(self.servers.iter().map(|url| timeout(LATEST_TIMEOUT, read(url))));
+        let clients = pages.await.into_iter().flatten().flatten().flatten();
+        let clients = clients.filter(|connection| !connection.is_leaf());
+        clients.flat_map(|connection| connection.subscriptions_list).collect()
     }
 }
 
@@ -464,16 +394,6 @@ impl Cluster {
         };
         Coverage { servers: self.servers_read, problem: problem.or_else(unread) }
     }
-}
-
-/// Returns a server's answer if it comes within [`ASK_TIMEOUT`]. An error names the server.
-async fn in_time<T>(
-    server: &MonitorUrl,
-    answer: impl Future<Output = Result<T, String>>,
-) -> Result<T, String> {
-    let answer = timeout(ASK_TIMEOUT, answer).await;
-    let answer = answer.unwrap_or_else(|_| Err("took too long".to_owned()));
-    answer.map_err(|reason| format!("{}: {reason}", server.0))
 }
 
 /// Escapes a subject for use in a query.
@@ -543,8 +463,8 @@ mod tests {
         monitors.read(|_| {}).await;
         assert!(begun.elapsed() < PAGE_TIMEOUT * 2, "{:?}", begun.elapsed());
         let begun = tokio::time::Instant::now();
-        let (_, coverage) = monitors.listeners("a").await;
-        assert!(begun.elapsed() < ASK_TIMEOUT * 2, "{:?}", begun.elapsed());
+        let (_, coverage) = monitors.question("a").listeners().await;
+        assert!(begun.elapsed() < Duration::from_secs(1), "{:?}", begun.elapsed());
         let problem = coverage.problem.unwrap();
         assert!(problem.contains("took too long"), "{problem}");
     }

@@ -40,6 +40,7 @@ mod revocation;
 mod routing;
 mod runtime;
 mod selectors;
+mod services;
 mod shared_roots;
 pub mod show;
 mod streams;
@@ -105,7 +106,7 @@ pub const CATEGORIES: &[Category] = &[
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },
     Category { name: "links", checks: &[links::CHECKS, addresses::CHECKS] },
     Category { name: "routing", checks: &[routing::CHECKS] },
-    Category { name: "broker", checks: &[broker::CHECKS, monitors::CHECKS] },
+    Category { name: "broker", checks: &[broker::CHECKS, monitors::CHECKS, services::CHECKS] },
     Category {
         name: "policy",
         checks: &[

@@ -149,6 +149,7 @@ impl Gateway {
             }
             Event::InterestRead(reading) => self.on_interest_read(reading),
             Event::InterestAnswered(answer) => self.on_interest(answer),
+            Event::ServicesFound(services) => self.on_services_found(services),
             Event::BeaconHeard(beacon) => self.on_beacon(beacon),
             Event::LinkUp { link, peer, dialed } => self.on_link_up(link, peer, dialed),
             Event::LinkDown { link, reason } => self.on_link_down(link, reason),

@@ -68,8 +68,10 @@ pub(crate) fn pages(bytes: &[u8], meter: Meter) -> bool {
     let read = async || {
         let coverage = monitors.read(|_| ()).await;
         monitors.read_closed(|_| ControlFlow::Continue(())).await;
-        monitors.listeners("a.b").await;
-        monitors.has_left("a.b", Duration::from_secs(3)).await.ok();
+        monitors.question("a.b").listeners().await;
+        monitors.question("a.b").has_same_listener().await;
+        monitors.latest_subjects().await;
+        monitors.question("a.b").has_left(Duration::from_secs(3)).await.ok();
         coverage.servers == 1
     };
     meter.measure(bytes.len() + HTTP_BYTES * bytes.split(|byte| *byte == b'\n').count(), || {

@@ -49,7 +49,7 @@ use self::{
     facts::Troubles,
     inputs::Input,
     interest::WantedSubscriptions,
-    lifecycle::Shutdowns,
+    lifecycle::Lifecycle,
     one_way::OneWayPeers,
     open_links::OpenLinks,
     rates::Rates,
@@ -163,7 +163,7 @@ pub(crate) struct State {
     rates: Rates,
     reach: Reach,
     route_cache: RouteCache,
-    shutdowns: Shutdowns,
+    lifecycle: Lifecycle,
     stopping: bool,
 }
 

@@ -93,6 +93,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Undrain => (25, 0),
         Event::AboutBucket { message, .. } => (80, message.payload.len() as u64),
         Event::InterestRead(reading) => (26, reading.servers),
+        Event::ServicesFound(services) => (28, services.len() as u64),
         Event::InterestAnswered(answer) => (27, answer.question.0),
     }
 }

@@ -50,6 +50,8 @@ impl Report {
         faults.extend(self.other_certificate_faults());
         let duplicates = daemon.nodes.map_or(0, |nodes| nodes.duplicates);
         faults.extend((duplicates > 0).then_some(Fault::DuplicateNodes(duplicates)));
+        let late = daemon.service_questions.as_ref().and_then(|asked| asked.late.as_deref());
+        faults.extend(late.map(Fault::MonitorSlow));
         faults.extend(region_faults(core));
         for (name, status) in &daemon.buckets {
             faults.extend(status.is_stalled().then_some(Fault::BucketStalled(name, status)));

@@ -11,6 +11,8 @@ use super::{
 
 /// Connections in a small page: a few megabytes if nodes run dozens of agents.
 const SMALL_PAGE_LEN: usize = 1000;
+/// The number of connections that count as the latest.
+const LATEST_LEN: usize = 256;
 /// Connections that two pages have in common, as long as none end.
 const OVERLAP: usize = 50;
 /// The most pages of one server: enough for fifty million connections.
@@ -106,6 +108,15 @@ pub(super) async fn read_connections(
         offset = read.saturating_sub(OVERLAP).max(offset + 1);
     }
     Err("its connections change too fast".to_owned())
+}
+
+/// Returns the open connections that began last.
+pub(super) async fn read_latest(
+    client: &mut Client,
+    Listing { parameters, .. }: &Listing,
+) -> Result<Vec<Connection>, String> {
+    let query = format!("/connz?subs=1&sort=uptime&limit={LATEST_LEN}{parameters}");
+    Ok(client.get::<Connz>(&query).await?.connections)
 }
 
 /// Calls `on` for the closed connections, the latest first, until it returns [`ControlFlow::Break`].

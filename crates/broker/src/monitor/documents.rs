@@ -122,7 +122,7 @@ impl Leaf {
         let Self { account, subscriptions_list, .. } = self;
         subscriptions_list.into_iter().map(move |subject| {
             let (account, qgroup) = (account.clone(), String::new());
-            Subscription { account, subject, qgroup }
+            Subscription { account, subject, qgroup, cid: 0 }
         })
     }
 }
@@ -199,6 +199,8 @@ pub(super) struct Subscription {
     pub(super) account: String,
     pub(super) subject: String,
     pub(super) qgroup: String,
+    /// The number of its connection.
+    pub(super) cid: u64,
 }
 
 fn time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {

@@ -24,7 +24,7 @@ async fn read(servers: &[&str]) -> (BTreeSet<String>, Option<String>) {
     };
     let coverage = monitors.read(&mut note).await;
     let (listeners, asked) = loop {
-        let answer = monitors.listeners(NODE).await;
+        let answer = monitors.question(NODE).listeners().await;
         // The time limit for this query is short.
         if !answer.1.problem.as_ref().is_some_and(|why| why.contains("took too long")) {
             break answer;
@@ -146,7 +146,7 @@ async fn only_the_account_of_our_own_connection_counts() {
         let coverage = monitors.read(|found| subjects.extend(found.subjects.to_vec())).await;
 
         assert_eq!((subjects, coverage.problem), (vec![NODE.to_owned()], None), "{ours}");
-        assert_eq!(monitors.listeners("mcollective.node.payroll").await.0, []);
+        assert_eq!(monitors.question("mcollective.node.payroll").listeners().await.0, []);
     }
 }
 
@@ -193,7 +193,7 @@ async fn a_client_that_has_just_left_is_found_after_the_clock_was_set_back() {
     let monitors = Monitors::new(vec![url.parse().unwrap()], None);
     for (subject, has_left) in [("before", false), ("recent", true), ("old", false)] {
         assert_eq!(
-            monitors.has_left(subject, Duration::from_secs(3)).await,
+            monitors.question(subject).has_left(Duration::from_secs(3)).await,
             Ok(has_left),
             "{subject}"
         );

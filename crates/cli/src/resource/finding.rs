@@ -164,6 +164,9 @@ fn describe(fault: &Fault<'_>) -> String {
             "a client wrote {key} in the copy of bucket {name}: such writes are undone, so write \
              in the home region"
         ),
+        Fault::MonitorSlow(port) => {
+            format!("the monitoring port {port} answers too slowly: requests to services are lost")
+        }
         Fault::NoOtherRegion => "knows no other region".to_owned(),
         Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
         Fault::NoRoute(view) => format!("no route to region {}", view.region),

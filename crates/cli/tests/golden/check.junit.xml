@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="136" failures="4" errors="0" skipped="107">
+<testsuites name="antiphon check" tests="137" failures="4" errors="0" skipped="108">
   <testsuite name="identity" tests="18" failures="0" errors="0" skipped="18">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -64,7 +64,7 @@
     <testcase classname="antiphon.check.routing" name="ROUTE-006 Queues are far from their limit"><skipped message="not checked at us-2, which did not answer (the rest: 0 B wait)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-007 At least two regions export every collective"><system-out>1 collective</system-out></testcase>
   </testsuite>
-  <testsuite name="broker" tests="24" failures="0" errors="0" skipped="11">
+  <testsuite name="broker" tests="25" failures="0" errors="0" skipped="12">
     <testcase classname="antiphon.check.broker" name="BROK-001 Every gateway is connected to its broker"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-002 No broker connection was lost in the last ten minutes"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-003 All brokers take payloads of the same size"><skipped message="not checked at us-2, which did not answer (the rest: 1 MiB)"/></testcase>
@@ -89,6 +89,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-021 The gateways of a region use the cluster that is monitored"><system-out>3 servers</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-022 The lists of nodes are complete and current"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-023 Servers use renewed certificates"><system-out>the first expires in 60 days</system-out></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-025 Questions about services cost the brokers little"><skipped message="not checked at us-2, which did not answer (the rest: at 5 gateways)"/></testcase>
   </testsuite>
   <testsuite name="policy" tests="25" failures="0" errors="0" skipped="23">
     <testcase classname="antiphon.check.policy" name="POLI-001 Every region exports a collective"><system-out>3 regions</system-out></testcase>

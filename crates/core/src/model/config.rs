@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_wire::{Collective, Identity};
+use antiphon_wire::{Agent, Collective, Identity};
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
@@ -253,6 +253,9 @@ pub struct HintsConfig {
     pub identities: BTreeSet<Identity>,
     /// The policy for requests to service agents.
     pub services: ServicePolicy,
+    /// The service agents that our region never offers.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub remote_services: BTreeSet<Agent>,
 }
 
 /// The policy for requests to service agents. Such a request must run on one node at most.
@@ -405,6 +408,7 @@ impl Default for HintsConfig {
             lifecycle: true,
             identities: BTreeSet::new(),
             services: ServicePolicy::default(),
+            remote_services: BTreeSet::new(),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use antiphon_wire::{Agent, Collective};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +73,9 @@ pub enum Event {
     /// [`crate::Action::AskInterest`] has finished. There is one such event for each of these
     /// actions, or none if the driver cannot ask.
     InterestAnswered(InterestAnswer),
+    /// The latest connections of our brokers offer these services. The driver looks at them when a
+    /// host has announced its start.
+    ServicesFound(Vec<(Collective, Agent)>),
     /// A beacon with a valid signature arrived on our broker.
     BeaconHeard(Beacon),
 

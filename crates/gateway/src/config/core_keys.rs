@@ -57,6 +57,7 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     core.federation = names.map(|(name, region)| (name.to_string(), region)).collect();
     admin::answer(&root.section("admin").section("answer"), teams, core);
 
+    root.section("services").each("remote").assign(&mut core.hints.remote_services);
     link(&root.section("link"), core);
     core.spokes = spokes(&root.section("spokes")).around(&core.region);
     if core.seeds.is_empty() && !core.reach.is_all() && !root.has("regions") {

@@ -47,6 +47,7 @@ const RELOADABLE: &[&str] = &[
     "link.tls",
     "log.filter",
     "policy",
+    "services.remote",
     "spokes.except",
     "spokes.regions",
     "regions",

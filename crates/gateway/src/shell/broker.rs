@@ -15,10 +15,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{
-    Shell,
-    lifecycle::{self, SHUTDOWN_SUBJECT},
-};
+use super::{Shell, lifecycle};
 
 /// Prefix of the subjects of all beacons. No other subject that the gateway subscribes to has it.
 pub(crate) const BEACON_PREFIX: &str = "antiphon.beacon.";
@@ -205,7 +202,7 @@ impl Shell {
         let BrokerInfo { url, name, version, max_payload } = &server;
         tracing::info!(url, name, version, max_payload, "broker connected");
         self.drive(Event::BrokerUp(server));
-        self.subscribe_to_shutdowns();
+        self.subscribe_to_lifecycle();
     }
 
     /// Handles a message. Its share of the memory budget is released once the core is done with it.
@@ -231,7 +228,9 @@ impl Shell {
                 let reason = DropReason::PublishDenied;
                 self.drive(Event::PublishRefused { subject, reason });
             }
-            Operation::Subscribe if subject == SHUTDOWN_SUBJECT => self.on_shutdowns_denied(),
+            Operation::Subscribe if lifecycle::SUBJECTS.contains(&subject.as_str()) => {
+                self.on_lifecycle_denied(&subject);
+            }
             Operation::Subscribe => self.state.counters.deny(not_permitted(subject)),
         }
     }

@@ -1,6 +1,7 @@
 //! Reads the brokers' subscription lists for the core, in a task beside the shell's loop.
 
 mod events;
+mod services;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,9 +10,10 @@ use std::{
     time::Duration,
 };
 
-use antiphon_broker::{Listener, Monitors, ServerInfo, Subscriber};
+use antiphon_admin::ServiceQuestions;
+use antiphon_broker::{Monitors, ServerInfo, Subscriber};
 use antiphon_core::{
-    CollectiveInterest, Event, IdentityHash, Interest, InterestAnswer, InterestRead, QuestionId,
+    CollectiveInterest, Event, IdentityHash, InterestAnswer, InterestRead, QuestionId,
 };
 use antiphon_wire::{Agent, Collective, Identity, Subject};
 use tokio::{
@@ -20,7 +22,10 @@ use tokio::{
     time::Instant,
 };
 
-use self::events::Confirmations;
+use self::{
+    events::Confirmations,
+    services::{QuestionLog, follow_starts},
+};
 use crate::nodes::{FoundNode, Nodes};
 
 /// Limit for queued reads. The core requests one at a time.
@@ -40,6 +45,9 @@ pub(crate) struct InterestOut {
     reads: mpsc::Sender<WantedSubscriptions>,
     questions: mpsc::Sender<(QuestionId, String)>,
     streams: watch::Receiver<Option<BTreeSet<String>>>,
+    log: Arc<QuestionLog>,
+    /// When a host last announced its start.
+    started: watch::Sender<Option<Instant>>,
 }
 
 /// The subscriptions that a read has to find.
@@ -61,6 +69,8 @@ pub(crate) struct Reader {
     questions: mpsc::Receiver<(QuestionId, String)>,
     facts: mpsc::Sender<Event>,
     streams: watch::Sender<Option<BTreeSet<String>>>,
+    log: Arc<QuestionLog>,
+    starts: Confirmations,
 }
 
 /// Creates the shell's handle, the task, and the channel of the results.
@@ -73,7 +83,11 @@ pub(crate) fn interest(
     let (facts, events) = mpsc::channel(QUESTIONS_MAX);
     let monitors = Arc::new(monitors);
     let (found_streams, streams) = watch::channel(None);
+    let log = Arc::<QuestionLog>::default();
+    let (started, starts) = watch::channel(None);
     let reader = Reader {
+        log: Arc::clone(&log),
+        starts: Confirmations::new(starts),
         monitors: Arc::clone(&monitors),
         nodes,
         reads: read_orders,
@@ -81,7 +95,7 @@ pub(crate) fn interest(
         streams: found_streams,
         facts,
     };
-    (InterestOut { monitors, reads, questions, streams }, reader, events)
+    (InterestOut { monitors, reads, questions, streams, log, started }, reader, events)
 }
 
 impl InterestOut {
@@ -97,6 +111,15 @@ impl InterestOut {
     /// Returns the streams of the region's buckets and governors, as of the last read.
     pub(crate) fn streams(&self) -> Option<BTreeSet<String>> {
         self.streams.borrow().clone()
+    }
+
+    pub(crate) fn service_questions(&self) -> ServiceQuestions {
+        self.log.report()
+    }
+
+    /// Notes the startup event of a host, which may offer services.
+    pub(crate) fn on_start(&self) {
+        self.started.send_replace(Some(Instant::now()));
     }
 
     pub(crate) fn read(&self, wanted: WantedSubscriptions) {
@@ -117,7 +140,8 @@ impl InterestOut {
 impl Reader {
     /// Runs until the shell has ended.
     pub(crate) async fn run(self) {
-        let Self { monitors, nodes, mut reads, mut questions, facts, streams } = self;
+        let Self { monitors, nodes, mut reads, mut questions, facts, streams, log, starts } = self;
+        let (on_duty, duty) = watch::channel(Duration::ZERO);
         let reading = async {
             let mut confirmations = Confirmations::new(nodes.announcements());
             let Some(mut wanted) = reads.recv().await else { return };
@@ -127,6 +151,7 @@ impl Reader {
                 let reading = read(&monitors, &nodes, &wanted).await;
                 if is_for_core {
                     confirmations.on_duty(wanted.poll);
+                    on_duty.send_replace(wanted.poll);
                     if facts.send(Event::InterestRead(reading)).await.is_err() {
                         return;
                     }
@@ -155,8 +180,9 @@ impl Reader {
                 }
                 while asked.try_join_next().is_some() {}
                 let (monitors, facts) = (Arc::clone(&monitors), facts.clone());
+                let log = Arc::clone(&log);
                 asked.spawn(async move {
-                    let interest = ask(&monitors, &subject).await;
+                    let interest = log.ask(&monitors, &subject).await;
                     let answer = InterestAnswer { question, interest };
                     if facts.send(Event::InterestAnswered(answer)).await.is_err() {
                         tracing::debug!(
@@ -169,6 +195,7 @@ impl Reader {
         tokio::select! {
             ((), ()) = futures_util::future::join(reading, asking) => {}
             () = follow_streams(&monitors, &streams) => {}
+            () = follow_starts(&monitors, starts, duty, &facts) => {}
         }
     }
 }
@@ -248,31 +275,6 @@ fn found_nodes<'a>(
         let (name, connection) = (identity.as_str(), connection?);
         Some(FoundNode { name, server, connection, since, collectives })
     })
-}
-
-/// Asks all servers whether a client subscribes to exactly this subject, or has just done so.
-/// Gateways do not count, because they subscribe with wildcards.
-async fn ask(monitors: &Monitors, subject: &str) -> Interest {
-    let (listeners, coverage): (Vec<Listener>, _) = monitors.listeners(subject).await;
-    let has_left = match coverage.problem {
-        _ if !listeners.is_empty() => return Interest::Present,
-        None if coverage.servers == 0 => return Interest::Unknown,
-        // In this order, a client that leaves between the two questions is found by one of them.
-        None => monitors.has_left(subject, Interest::LEFT_TIME).await,
-        Some(problem) => Err(problem),
-    };
-    match has_left {
-        Ok(true) => Interest::Left,
-        Ok(false) => Interest::Absent,
-        Err(problem) => {
-            tracing::debug!(
-                subject,
-                problem,
-                "not every server answered a question about subscriptions"
-            );
-            Interest::Unknown
-        }
-    }
 }
 
 /// The subscriptions that a read has found.

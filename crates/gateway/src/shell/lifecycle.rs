@@ -1,25 +1,32 @@
-//! Passes the startup and shutdown events of nodes to the list of nodes.
+//! Passes the startup and shutdown events of hosts to the list of nodes, and to the search for
+//! services.
 //!
-//! The core subscribes to startup events. The subscription to shutdown events is the shell's own,
-//! because no decision depends on it. For the same reason, the broker may deny it.
+//! The core subscribes to the startup events of nodes. The other subscriptions are the shell's own.
+//! They only save the wait for the next poll, so the broker may deny them.
+
+use std::collections::BTreeMap;
 
 use antiphon_broker::Delivery;
 use antiphon_core::{MARK, STARTUP_SUBJECT, SubscriptionId};
 use antiphon_wire::lifecycle_identity;
 
-use super::Shell;
+use super::{InterestOut, Shell};
 
 /// The subject on which nodes announce that they stop.
-pub(super) const SHUTDOWN_SUBJECT: &str = "choria.lifecycle.event.shutdown.server";
+const SHUTDOWN_SUBJECT: &str = "choria.lifecycle.event.shutdown.server";
+/// The subject on which programs that only offer services announce their start.
+const SERVICE_HOST_SUBJECT: &str = "choria.lifecycle.event.startup.service_host";
+/// The subjects of the shell's own subscriptions.
+pub(super) const SUBJECTS: [&str; 2] = [SHUTDOWN_SUBJECT, SERVICE_HOST_SUBJECT];
 /// The id of the first subscription. The core counts its own from zero.
 const FIRST_ID: u64 = 1 << 48;
 
-/// The subscription to shutdown events.
+/// The shell's own subscriptions.
 #[derive(Debug, Default)]
-pub(super) struct Shutdowns {
+pub(super) struct Lifecycle {
     /// The number of subscriptions so far, because an id must not be used again while it ends.
     count: u64,
-    active: Option<SubscriptionId>,
+    active: BTreeMap<&'static str, SubscriptionId>,
 }
 
 /// Returns true if a subscription is the shell's own.
@@ -28,35 +35,41 @@ pub(super) fn is_own(subscription: antiphon_broker::SubscriptionId) -> bool {
 }
 
 impl Shell {
-    /// Subscribes to shutdown events, unless the subscription exists or is not wanted. It outlasts
-    /// the connection.
-    pub(super) fn subscribe_to_shutdowns(&mut self) {
-        let shutdowns = &mut self.state.shutdowns;
-        if self.config.hints.lifecycle && self.interest.is_some() && shutdowns.active.is_none() {
-            let id = *shutdowns.active.insert(SubscriptionId(FIRST_ID + shutdowns.count));
-            shutdowns.count += 1;
-            self.broker.subscribe(id, SHUTDOWN_SUBJECT.to_owned(), None);
+    /// Makes the subscriptions that are wanted and missing. They outlast the connection.
+    pub(super) fn subscribe_to_lifecycle(&mut self) {
+        let Lifecycle { count, active } = &mut self.state.lifecycle;
+        let is_wanted = self.config.hints.lifecycle && self.interest.is_some();
+        for subject in SUBJECTS {
+            if is_wanted && !active.contains_key(subject) {
+                let id = SubscriptionId(FIRST_ID + *count);
+                *count += 1;
+                active.insert(subject, id);
+                self.broker.subscribe(id, subject.to_owned(), None);
+            }
         }
     }
 
-    /// Gives up the subscription until the next connection, because each retry would cost a line in
+    /// Gives up a subscription until the next connection, because each retry would cost a line in
     /// the broker's log.
-    pub(super) fn on_shutdowns_denied(&mut self) {
-        if let Some(id) = self.state.shutdowns.active.take() {
+    pub(super) fn on_lifecycle_denied(&mut self, subject: &str) {
+        if let Some(id) = self.state.lifecycle.active.remove(subject) {
             tracing::info!(
-                subject = SHUTDOWN_SUBJECT,
-                "the broker does not allow shutdown events: the list shows stopped nodes later"
+                subject,
+                "the broker denies these events: polls show such changes later"
             );
             self.broker.unsubscribe(id);
         }
     }
 
-    /// Notes a message if it announces the start or stop of a node. Events that a gateway has
-    /// published are about nodes of other regions.
+    /// Notes a message if it announces the start or stop of a host. Events that a gateway has
+    /// published are about other regions.
     pub(super) fn note_lifecycle(&self, delivery: &Delivery) {
         let is_ours = || !delivery.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(MARK));
         if delivery.subject == STARTUP_SUBJECT && is_ours() {
             self.nodes.starting();
+            self.interest.iter().for_each(InterestOut::on_start);
+        } else if delivery.subject == SERVICE_HOST_SUBJECT && is_ours() {
+            self.interest.iter().for_each(InterestOut::on_start);
         } else if is_own(delivery.subscription)
             && is_ours()
             && let Some(node) = lifecycle_identity(&delivery.payload)

@@ -146,6 +146,7 @@ impl Shell {
             regions: self.regions_facts(),
             buckets: self.buckets.statuses(),
             streams: self.interest.as_ref().and_then(super::InterestOut::streams),
+            service_questions: self.interest.as_ref().map(super::InterestOut::service_questions),
         }
     }
 

@@ -547,6 +547,11 @@ fn broker() -> Vec<(&'static str, Break)> {
             raise(first(evidence), Alarm::IdentityInTwoRegions { identity, region });
         }),
         ("BROK-023", |evidence| server(evidence).certificate_end = Some(NOW)),
+        ("BROK-025", |evidence| {
+            let cost = antiphon_admin::QuestionCost { questions: 200, ..Default::default() };
+            let asked = first(evidence).daemon.service_questions.insert(Default::default());
+            asked.unserved.insert("aaa_signer".to_owned(), cost);
+        }),
         ("BROK-022", |evidence| {
             let interest = &mut first(evidence).core.interest;
             (interest.complete, interest.problem) = (false, "took too long".to_owned());

@@ -46,6 +46,9 @@ pub(crate) struct Known {
     fresh: BTreeMap<IdentityHash, Duration>,
     pub(crate) agents: NameList,
     pub(crate) services: NameList,
+    /// The services that were found since the last reading began, with their times. Limit:
+    /// [`NameList::MAX`].
+    started: BTreeMap<Agent, Duration>,
 }
 
 /// The time of configured identities, which do not expire.
@@ -205,6 +208,23 @@ impl Local {
         new
     }
 
+    /// Records a service that was found between two readings. Returns true if it is new.
+    pub(crate) fn on_service(
+        &mut self,
+        collective: &Collective,
+        agent: Agent,
+        now: Duration,
+    ) -> bool {
+        let Some(known) = self.collectives.get_mut(collective) else { return false };
+        let is_new = !known.services.contains(agent.as_str());
+        let services = known.services.iter().filter_map(|name| Agent::try_from(name).ok());
+        known.services = NameList::new(&services.chain([agent.clone()]).collect::<Vec<_>>());
+        if known.started.len() < NameList::MAX {
+            known.started.insert(agent, now);
+        }
+        is_new
+    }
+
     /// Forgets identities that are too old. These include the last reading, if a sibling reads the
     /// brokers now. Returns true if anything changed.
     pub(crate) fn expire(&mut self, now: Duration, siblings_read: bool) -> bool {
@@ -309,6 +329,8 @@ impl Known {
         self.fresh
             .retain(|identity, seen| *seen == FOR_EVER || read.binary_search(identity).is_err());
         self.agents = NameList::new(&agents);
-        self.services = NameList::new(&services);
+        // The reading may have passed the server of a service before that had started.
+        self.started.retain(|_, found| *found >= began);
+        self.services = NameList::new(services.iter().chain(self.started.keys()));
     }
 }

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use antiphon_wire::{Collective, Identity, lifecycle_identity};
+use antiphon_wire::{Agent, Collective, Identity, lifecycle_identity};
 
 use crate::{
     Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, GatewayState, Hints,
@@ -270,6 +270,15 @@ impl Gateway {
         }
     }
 
+    /// Adds services to our hints before the next reading shows them.
+    pub(crate) fn on_services_found(&mut self, services: Vec<(Collective, Agent)>) {
+        for (collective, agent) in services {
+            if self.hints.reads && self.hints.local.on_service(&collective, agent, self.now.mono) {
+                self.hints.touch(self.now);
+            }
+        }
+    }
+
     /// Notes that a node was seen on our broker, in this collective or in an unknown one.
     pub(crate) fn on_node_seen(&mut self, collective: Option<&Collective>, name: &str) {
         let identity = IdentityHash::of(name);
@@ -409,7 +418,9 @@ impl Gateway {
                 .filter(|identity| self.advertises_identity(collective, *identity))
                 .count();
             let identities = (known.read().len() + fresh) as u64;
-            if identities > 0 || complete {
+            // A host that only offers services has no identity.
+            let has_services = self.hints.reads && known.services.iter().next().is_some();
+            if identities > 0 || complete || has_services {
                 let hints_of_collective = CollectiveHints {
                     complete,
                     identities,

@@ -6,6 +6,9 @@
 //! and then goes to the region that has the service at the lowest cost. A service may start at any
 //! time, so only a question that was asked after a request arrived lets it leave.
 //!
+//! Each such question costs a broker time in proportion to its nodes. So there is none for services
+//! that the operator has declared remote, as long as our hints do not list them after all.
+//!
 //! The destination asks its brokers too. If the service has stopped, it does not publish the request,
 //! and its receipt lets the request go to the next region.
 
@@ -127,9 +130,22 @@ impl Gateway {
         self.actions.push(Action::AskInterest { question, subject });
     }
 
-    /// Returns a recent answer that keeps new requests on this subject in our region.
+    /// Returns the answer for a new request on this subject, if it needs no question: a recent one
+    /// that keeps it in our region, or the operator's word that the service is remote.
     pub(crate) fn known_interest(&self, subject: &str, now: Duration) -> Option<Interest> {
-        self.local.services.answer(subject, now).filter(|interest| *interest != Interest::Absent)
+        let recent = self.local.services.answer(subject, now);
+        let keeping = recent.filter(|interest| *interest != Interest::Absent);
+        keeping.or_else(|| self.is_remote_service(subject).then_some(Interest::Absent))
+    }
+
+    fn is_remote_service(&self, subject: &str) -> bool {
+        let Ok(Subject::Service { collective, agent }) = Subject::parse(subject) else {
+            return false;
+        };
+        // Without monitors, a local service that the operator has forgotten would never be noticed.
+        self.config.hints.monitors
+            && self.config.hints.remote_services.contains(&agent)
+            && !self.lists_service(self.region(), &collective, agent.as_str())
     }
 
     /// Returns true if a new request on this subject has to wait until the brokers report who is

@@ -2,7 +2,7 @@
 
 use super::{
     fallback::{record, report, reported, sent},
-    hinted::{bench, hear, hints_of},
+    hinted::{bench, hear, hints_of, reading},
     *,
 };
 use crate::{Interest, InterestAnswer, OrderGiven, QuestionId, ServicePolicy, Stop};
@@ -236,4 +236,47 @@ fn a_service_request_is_routed_again_if_the_broker_goes_away_while_it_waits() {
     bench.handle(Event::BrokerDown);
     assert_eq!(answer(&mut bench, question, Interest::Unknown), []);
     assert_eq!(published(&bench.handle(Event::BrokerUp(broker()))).len(), 1);
+}
+
+fn found(bench: &mut Bench) {
+    let services = vec![("mcollective".parse().unwrap(), "discovery".parse().unwrap())];
+    bench.handle(Event::ServicesFound(services));
+}
+
+fn advertises_service(bench: &mut Bench) -> bool {
+    (0..3).for_each(|_| drop(bench.wait(1)));
+    let collective = "mcollective".parse().unwrap();
+    bench.gateway.lists_service(&"eu".parse().unwrap(), &collective, "discovery")
+}
+
+#[test]
+fn a_remote_service_needs_no_question_until_it_is_found_in_our_region() {
+    let mut bench = offered();
+    bench.gateway.config.hints.remote_services = ["discovery".parse().unwrap()].into();
+    assert!(question(&request(&mut bench)).is_none());
+    assert_eq!(sent(&bench), ["us"]);
+    found(&mut bench);
+    assert!(advertises_service(&mut bench));
+    let asked = question(&request(&mut bench)).expect("the setting is wrong");
+    assert_eq!(answer(&mut bench, asked, Interest::Present), [DropReason::ServiceLocal]);
+}
+
+#[test]
+fn a_request_for_a_remote_service_stays_without_monitors() {
+    let mut bench = offered();
+    bench.gateway.config.hints.remote_services = ["discovery".parse().unwrap()].into();
+    bench.gateway.config.hints.monitors = false;
+    assert_eq!(unsent(&request(&mut bench)), [DropReason::ServiceInterestUnknown]);
+}
+
+#[test]
+fn a_service_that_starts_during_a_reading_is_advertised_until_the_next_one() {
+    let mut bench = bench();
+    found(&mut bench);
+    bench.wait(1);
+    bench.handle(reading(true, &[]));
+    assert!(advertises_service(&mut bench));
+    (0..5).for_each(|_| drop(bench.wait(1)));
+    bench.handle(reading(true, &[]));
+    assert!(!advertises_service(&mut bench));
 }

@@ -1,7 +1,5 @@
-//! The times of the readings that confirm startup and shutdown events for the list of nodes.
-//!
-//! Any client can publish such events, so they only cause readings. The core does not get these,
-//! because each reading that it gets causes traffic to all other regions.
+//! The times of the readings that confirm startup and shutdown events: for the list of nodes, and
+//! for services. Any client can publish such events, so they only cause readings.
 
 use std::time::Duration;
 
