@@ -174,7 +174,7 @@ test-network: ## test: Test links behind firewalls, through a proxy, without IPv
 test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of the last release, and downgrade it
 	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of the previous release))
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
-	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade --nocapture
+	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade buckets::previous_release --nocapture
 
 .PHONY: test-regions
 # At 100 requests a second. PROFILE=dev sends 20, because two processors carry only some 50 without
@@ -191,8 +191,11 @@ test-choria: build ## test: Test events, buckets and a new region with Choria's 
 	  && RATE=20 CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored real::choria:: --nocapture
 
 .PHONY: test-buckets
+# The second part runs the other tests of buckets with the nats-server of Debian.
 test-buckets: build ## test: Copy large key-value buckets through faults, simulated and real, and print the figures
-	$(WITH_NATS) && $(CARGO) test --locked --workspace --test sim --test workspace -- --ignored buckets:: --nocapture --test-threads 1
+	$(WITH_NATS) && $(CARGO) test --locked --workspace --test sim --test workspace -- --ignored buckets:: --skip previous_release --nocapture --test-threads 1
+	NATS_SERVER="$$(.ci/nats-server --debian)" || { [ $$? = 77 ]; exit; }; export NATS_SERVER RUST_TEST_THREADS=$(TEST_THREADS) \
+	  && $(CARGO) test --locked --workspace --test workspace -- real::buckets::
 
 .PHONY: fuzz
 # Not part of .ci/run: it compiles with instrumentation, and each target takes FUZZ_SECONDS.
@@ -200,12 +203,13 @@ fuzz: ## test: Fuzz the readers of untrusted bytes and stored files (FUZZ_TARGET
 	CARGO="$(CARGO)" tests/fuzz/run $(FUZZ_SECONDS) $(FUZZ_TARGETS)
 
 .PHONY: test-causes
-# The second part runs the tests of `antiphon check` with the nats-server of Debian, whose pages differ.
+# The second part runs the tests of `antiphon check` and of buckets with the nats-server of Debian, which answers differently.
 test-causes: ## test: Make faults in running fabrics: `antiphon check` must name the cause of each first
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && $(CARGO) test --locked --workspace --test workspace -- --ignored causes:: --nocapture
 	NATS_SERVER="$$(.ci/nats-server --debian)" || { [ $$? = 77 ]; exit; }; export NATS_SERVER \
-	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test workspace -- real::doctor::
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test workspace -- real::doctor:: \
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test jetstream
 
 .PHONY: test-rules test-deploy test-vault deploy-readme
 test-rules: ## package: Test the alert rules for Prometheus

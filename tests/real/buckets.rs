@@ -1,5 +1,8 @@
 //! Tests of key-value buckets that gateways copy from `eu` to the other regions.
 
+#[path = "../../crates/jetstream/tests/jetstream/backup.rs"]
+mod backup;
+
 use std::{cell::RefCell, collections::BTreeMap, fs, path::PathBuf, time::Duration};
 
 use antiphon_lab::{Gateway, Options, Relayed, http, relay::Direction, wait};
@@ -10,6 +13,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use serde_json::Value;
 use tokio::time::{Instant, interval, timeout};
 use tokio_util::sync::CancellationToken;
+
+pub(crate) use self::backup::Backup;
 
 const PATIENCE: Duration = Duration::from_secs(90);
 const HOME: &str = "eu";
@@ -45,13 +50,44 @@ pub(crate) async fn copy_config(fabric: &Fabric) -> kv::Store {
     home
 }
 
-async fn streams(fabric: &Fabric, region: &str) -> jetstream::Context {
+pub(crate) async fn streams(fabric: &Fabric, region: &str) -> jetstream::Context {
     Peer::connect(&fabric.lab, region).await.jetstream()
 }
 
 async fn create(fabric: &Fabric, region: &str, bucket: &str) -> kv::Store {
-    let config = kv::Config { bucket: bucket.to_owned(), ..Default::default() };
-    Box::pin(streams(fabric, region).await.create_key_value(config)).await.unwrap()
+    create_with_history(&streams(fabric, region).await, bucket, 1).await
+}
+
+/// Creates the stream directly, because `create_key_value` does not work with nats-server 2.9.
+async fn create_with_history(
+    streams: &jetstream::Context,
+    bucket: &str,
+    history: i64,
+) -> kv::Store {
+    let config = jetstream::stream::Config {
+        name: format!("KV_{bucket}"),
+        subjects: vec![format!("$KV.{bucket}.>")],
+        max_messages_per_subject: history,
+        allow_rollup: true,
+        ..Default::default()
+    };
+    streams.create_stream(config).await.unwrap();
+    streams.get_key_value(bucket).await.unwrap()
+}
+
+/// Waits until a gateway advises `replace`, and follows the advice.
+pub(crate) async fn consent(fabric: &Fabric, region: &str) {
+    let gateways = fabric.lab.region(region).unwrap().gateways();
+    let advice = wait::until(PATIENCE, async || {
+        let status = antiphon(&gateways[0], &["status"]).await;
+        Some(status.split_once("replace =")?.1.split('"').nth(1)?.to_owned())
+    });
+    let line = format!("from = 'eu', replace = '{}'", advice.await.expect("advice"));
+    for gateway in gateways {
+        let text = fs::read_to_string(gateway.config()).unwrap();
+        fs::write(gateway.config(), text.replace("from = 'eu'", &line)).unwrap();
+        antiphon(gateway, &["gateway", "reload"]).await;
+    }
 }
 
 /// Runs a command at a gateway, and returns what it prints.
@@ -63,7 +99,7 @@ async fn antiphon(gateway: &Gateway, command: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-async fn until_printed(gateway: &Gateway, command: &[&str], words: &str) {
+pub(crate) async fn until_printed(gateway: &Gateway, command: &[&str], words: &str) {
     let found = wait::until(PATIENCE, async || {
         antiphon(gateway, command).await.contains(words).then_some(())
     });
@@ -127,8 +163,7 @@ async fn survives_faults(regions: &[&str], keys: u64, changes: u64) {
     .await;
     // The history of each key shows whether it went back.
     for region in regions {
-        let config = kv::Config { bucket: "CONFIG".into(), history: 64, ..Default::default() };
-        Box::pin(streams(&fabric, region).await.create_key_value(config)).await.unwrap();
+        create_with_history(&streams(&fabric, region).await, "CONFIG", 64).await;
     }
     let home = copy_config(&fabric).await;
     for key in 0..keys {
@@ -207,8 +242,72 @@ async fn large_buckets_survive_faults() {
     Box::pin(survives_faults(&["us", "ap"], 10_000, 500)).await;
 }
 
-/// A change costs a notice, a pull and a page. An unchanged bucket costs the last two, 288 times a
-/// day. The link's own traffic is included, so the result is too high.
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_follows_while_its_home_gateway_drains() {
+    let mut fabric = Fabric::up(|options| {
+        with_jetstream(options);
+        options.regions = 2;
+    })
+    .await;
+    let home = copy_config(&fabric).await;
+    until_current(&fabric, "us", 0).await;
+    for name in ["eu-1", "eu-2"] {
+        let gateway = fabric.lab.gateway_mut(name).unwrap();
+        gateway.process().terminate();
+        let ended = wait::until(PATIENCE, async || {
+            home.put("key", "draining".into()).await.unwrap();
+            gateway.process_mut().end(Duration::from_millis(700)).await
+        });
+        assert!(ended.await.is_some(), "{name}");
+        until_current(&fabric, "us", home.put("key", "drained".into()).await.unwrap()).await;
+        fabric.lab.gateway_mut(name).unwrap().start().await.unwrap();
+        fabric.whole().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
+async fn previous_release_at_either_end_writes_each_value_once() {
+    let previous = PathBuf::from(std::env::var_os("PREVIOUS").expect("PREVIOUS is a program"));
+    let mut fabric = Fabric::up(|options| {
+        with_jetstream(options);
+        (options.regions, options.gateways) = (2, 1);
+    })
+    .await;
+    let (home, copy) = (copy_config(&fabric).await, streams(&fabric, "us").await);
+    let writes =
+        async || copy.get_stream("KV_CONFIG").await.unwrap().cached_info().state.last_sequence;
+    let present = antiphon_tests::program();
+    let steps = [("eu-1", &previous), ("us-1", &previous), ("eu-1", &present), ("us-1", &present)];
+    until_current(&fabric, "us", home.put("first", "1".into()).await.unwrap()).await;
+    for (number, (gateway, program)) in (1..).zip(steps) {
+        fabric.restart_as(gateway, program).await;
+        home.put(format!("key.{number}"), "1".into()).await.unwrap();
+        until_current(&fabric, "us", home.put("purged", "1".into()).await.unwrap()).await;
+        home.stream.purge().filter("$KV.CONFIG.purged").await.unwrap();
+        until_equal(&fabric, "us").await;
+        assert_eq!(writes().await, 1 + 3 * number, "after {gateway} became {}", program.display());
+    }
+
+    // The previous release keeps the keys of an earlier home bucket. So does this one after it.
+    fabric.restart_as("us-1", &previous).await;
+    streams(&fabric, HOME).await.delete_stream("KV_CONFIG").await.unwrap();
+    let home = create(&fabric, HOME, "CONFIG").await;
+    for _ in 0..20 {
+        home.put("first", "2".into()).await.unwrap();
+    }
+    until_current(&fabric, "us", 20).await;
+    let before = writes().await;
+    fabric.restart_as("us-1", &present).await;
+    until_printed(fabric.lab.gateway("us-1").unwrap(), &["status"], "differs in 4 keys").await;
+    assert_eq!(writes().await, before);
+    consent(&fabric, "us").await;
+    until_equal(&fabric, "us").await;
+}
+
+/// A change costs three messages: a notice, a pull and a page. An unchanged bucket costs the last
+/// two, 288 times a day, and all buckets of a home gateway cost 1,728 summaries, which are smaller.
+/// The link's own traffic is included, so the result is too high.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes half a minute: make test-buckets"]
 async fn unchanged_buckets_cost_less_than_a_megabyte_a_day() {
@@ -231,7 +330,9 @@ async fn unchanged_buckets_cost_less_than_a_megabyte_a_day() {
     }
     let bytes = relays.iter().map(both).sum::<u64>() - before;
     println!("288 exchanges took {bytes} bytes of TLS");
-    assert!(bytes < 1_000_000);
+    let summaries = bytes * 1728 / (3 * 288);
+    println!("so the summaries of a day take {summaries} bytes in each direction");
+    assert!(2 * summaries < 1_000_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]

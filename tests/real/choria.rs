@@ -350,3 +350,45 @@ async fn choria_starts_an_agent_once_for_each_value_of_another_region() {
         assert_eq!(fabric.metric(region, "antiphon_bucket_writes_total", &[]).await, 4);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Choria's commands: make test-choria"]
+async fn choria_goes_back_to_a_restored_value_only_with_consent() {
+    let program = PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
+    let mut fabric = Fabric::up(|options| {
+        buckets::with_jetstream(options);
+        (options.regions, options.gateways) = (2, 1);
+    })
+    .await;
+    let home = buckets::copy_config(&fabric).await;
+    let mut nodes = [Peer::connect(&fabric.lab, "us").await];
+    nodes[0].subscribe("choria.machine.transition").await;
+    let _server = start(&program, &fabric, "us", "deployer.us.example.net", ["server", "run"]);
+    let mut acts = async |times| {
+        for name in ["deploy", "done"].repeat(times) {
+            transitions(&mut nodes, name).await;
+        }
+        let more = nodes[0].message(Instant::now() + Duration::from_secs(3)).await;
+        assert!(more.is_none(), "{more:?}");
+    };
+    home.put("version", "1".into()).await.unwrap();
+    acts(1).await;
+
+    // After a restart, the backup has a later creation time than the bucket.
+    let server = &mut fabric.lab.region_mut(CENTRE).unwrap().broker_mut().servers_mut()[0];
+    server.process_mut().kill();
+    server.start().await.unwrap();
+    let streams = buckets::streams(&fabric, CENTRE).await;
+    let home = streams.get_key_value("CONFIG").await.unwrap();
+    let backup = buckets::Backup::take(&streams).await;
+    home.put("version", "2".into()).await.unwrap();
+    acts(1).await;
+
+    backup.restore(&streams).await;
+    buckets::until_printed(fabric.lab.gateway("us-1").unwrap(), &["status"], "newer here").await;
+    acts(0).await;
+    buckets::consent(&fabric, "us").await;
+    acts(1).await;
+    home.put("version", "3".into()).await.unwrap();
+    acts(1).await;
+}

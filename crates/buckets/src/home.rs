@@ -2,17 +2,24 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_core::{Creator, GatewayId, RegionId};
+use antiphon_core::{BucketName, Creator, GatewayId, RegionId};
 
 use crate::{
-    Entry, Input, Kind, Machine, Output, PAGE_BYTES, PAGE_KEYS_MAX, REFRESH, State, Status, Stored,
-    Trouble, Version,
+    Heads, Input, Kind, Machine, Output, PAGE_BYTES, PAGE_KEYS_MAX, REFRESH, State, Status, Stored,
+    Trouble, Values, Version,
+    heads::Share,
     index::{Index, PARTS, is_key, part},
     message::{Head, Message, Page, Pull},
 };
 
 /// Interval between the notices to a replica that does not pull.
 const NOTICE: Duration = Duration::from_secs(3);
+/// The number of notices after which the replica has probably turned to another gateway, and the
+/// interval between further ones.
+const NOTICES_QUICK: u32 = 20;
+const NOTICE_LATE: Duration = Duration::from_secs(30);
+/// Interval between the summaries for a gateway. Its replicas pull if they get none for 55 seconds.
+const SUMMARY: Duration = Duration::from_secs(50);
 /// Limit on the gateways of one region that get notices. A further one replaces the least recent.
 const REPLICAS_OF_REGION_MAX: usize = 8;
 
@@ -25,6 +32,7 @@ pub struct Home {
     /// The gateways that have pulled recently, by their verified region.
     replicas: BTreeMap<RegionId, BTreeMap<GatewayId, Subscriber>>,
     reading: Option<Reading>,
+    share: Share,
 }
 
 #[derive(Debug)]
@@ -35,6 +43,10 @@ struct Subscriber {
     head: Option<Head>,
     /// The earliest time of the next notice.
     notice: Duration,
+    /// The number of notices since its last pull.
+    notices: u32,
+    /// The time of the next summary.
+    summary: Duration,
 }
 
 /// An answer that waits for its values.
@@ -49,10 +61,18 @@ struct Reading {
 impl Home {
     /// Returns a machine whose bucket is not open yet.
     #[must_use]
-    #[expect(clippy::new_without_default, reason = "a machine is not a default value")]
-    pub fn new() -> Self {
-        let (index, replicas) = (Err(Trouble::Loading), BTreeMap::new());
-        Self { index, readable: Duration::ZERO, replicas, reading: None }
+    pub fn new(bucket: BucketName, heads: &Heads) -> Self {
+        Self {
+            index: Err(Trouble::Loading),
+            readable: Duration::ZERO,
+            replicas: BTreeMap::new(),
+            reading: None,
+            share: heads.of_home(bucket),
+        }
+    }
+
+    fn subscribers(&self) -> impl Iterator<Item = &Subscriber> + Clone {
+        self.replicas.values().flat_map(BTreeMap::values)
     }
 
     fn loaded(&self) -> Result<&Index, Trouble> {
@@ -62,14 +82,26 @@ impl Home {
 
     fn head(&self) -> Option<Head> {
         let index = self.loaded().ok()?;
-        let (created, digest) = (index.opened.created, index.digests.total());
-        Some(Head { created, revision: index.sequence, digest })
+        Some(Head {
+            created: index.created,
+            revision: index.sequence,
+            digest: index.digests.total(),
+        })
     }
 
     fn on_pull(&mut self, from: Creator, pull: &Pull, now: Duration) -> Output {
         let head = self.head();
         let region = self.replicas.entry(from.region.clone()).or_default();
-        let subscriber = Subscriber { gateway: from.clone(), pulled: now, head, notice: now };
+        // A pull does not delay the summary, because the gateway's other buckets may depend on it.
+        let summary = region.get(&from.gateway).map_or(now + SUMMARY, |known| known.summary);
+        let subscriber = Subscriber {
+            gateway: from.clone(),
+            pulled: now,
+            head,
+            notice: now,
+            notices: 0,
+            summary,
+        };
         region.insert(from.gateway.clone(), subscriber);
         if region.len() > REPLICAS_OF_REGION_MAX
             && let Some(oldest) = region.values().min_by_key(|subscriber| subscriber.pulled)
@@ -80,7 +112,7 @@ impl Home {
             Ok(index) => index,
             Err(trouble) => return refusal(pull.number, &trouble).send(&from),
         };
-        let after = if pull.created == index.opened.created { pull.after } else { 0 };
+        let after = if pull.created == index.created { pull.after } else { 0 };
         let changed = index.by_sequence.range(after.saturating_add(1)..).take(PAGE_KEYS_MAX);
         let (revisions, mut keys): (Vec<u64>, Vec<String>) =
             changed.map(|(revision, key)| (*revision, key.clone())).unzip();
@@ -89,20 +121,22 @@ impl Home {
                 keys.push(key.clone());
             }
         }
-        let mut page =
-            Page { number: pull.number, head, through: index.sequence, ..Page::default() };
+        let mut page = Page {
+            number: pull.number,
+            head,
+            through: index.sequence,
+            replicas: index.opened.replicas,
+            ..Page::default()
+        };
         list_differing(index, &pull.parts, &mut page);
-        if keys.is_empty() {
-            return Message::Page(page).send(&from);
-        }
         self.reading = Some(Reading { to: from, page, revisions });
         Output::Read(keys)
     }
 
-    fn on_read(&mut self, read: Result<Vec<Entry>, String>, now: Duration) -> Option<Output> {
+    fn on_read(&mut self, read: Result<Values, String>, now: Duration) -> Option<Output> {
         let Reading { to, mut page, revisions } = self.reading.take()?;
-        page.entries = match read {
-            Ok(entries) => entries,
+        (page.entries, page.last) = match read {
+            Ok(Values { entries, last }) => (entries, Some(last)),
             Err(reason) => {
                 let subscriber = self.replicas.get_mut(&to.region)?.get_mut(&to.gateway)?;
                 (subscriber.head, subscriber.notice) = (None, now + NOTICE);
@@ -120,21 +154,31 @@ impl Home {
         Some(Message::Page(page).send(&to))
     }
 
-    /// Notifies the replicas that lack changes, and forgets those that no longer pull.
+    /// Returns the notices and summaries that are due, and forgets the replicas that no longer pull.
     fn notify(&mut self, now: Duration) -> Vec<Output> {
-        let mut notices = Vec::new();
-        let head = self.head();
         self.replicas.retain(|_, region| {
             region.retain(|_, subscriber| now < subscriber.pulled + 2 * REFRESH);
-            for subscriber in region.values_mut().filter(|subscriber| subscriber.head != head) {
-                if subscriber.notice <= now {
-                    subscriber.notice = now + NOTICE;
-                    notices.push(Message::Changed(()).send(&subscriber.gateway));
-                }
-            }
             !region.is_empty()
         });
-        notices
+        let (head, mut messages) = (self.head(), Vec::new());
+        self.share.update(head, self.subscribers().map(|subscriber| &subscriber.gateway));
+        if self.is_loading() {
+            return messages;
+        }
+        for subscriber in self.replicas.values_mut().flat_map(BTreeMap::values_mut) {
+            let to = &subscriber.gateway;
+            if subscriber.head != head && subscriber.notice <= now {
+                subscriber.notices += 1;
+                let pause = if subscriber.notices < NOTICES_QUICK { NOTICE } else { NOTICE_LATE };
+                subscriber.notice = now + pause;
+                messages.push(Message::Changed(()).send(to));
+            }
+            if subscriber.summary <= now {
+                subscriber.summary = now + SUMMARY;
+                messages.extend(self.share.summary(to).map(|sum| Message::Summary(sum).send(to)));
+            }
+        }
+        messages
     }
 
     /// Returns true while the keys are read. Most often nothing has changed then.
@@ -154,7 +198,7 @@ impl Machine for Home {
             (Input::Closed(trouble), _) => self.index = Err(trouble),
             (Input::Loaded, Ok(index)) => index.on_loaded(),
             (Input::Stored(stored), Ok(index)) => {
-                let created = index.opened.created;
+                let created = index.created;
                 let version = Version { created, revision: stored.sequence, time: stored.time };
                 index.on_stored(Stored { version: Some(version), ..stored });
             }
@@ -164,31 +208,31 @@ impl Machine for Home {
             }
             (Input::Message { from, payload }, _) => match Message::read(payload) {
                 Some(Message::Pull(pull)) => output = Some(self.on_pull(from, &pull, now)),
-                Some(Message::Leave(())) => {
-                    self.replicas.get_mut(&from.region).map(|region| region.remove(&from.gateway));
-                }
-                Some(Message::Page(_) | Message::Changed(())) | None => {}
+                Some(Message::Page(_) | Message::Changed(()) | Message::Summary(_)) | None => {}
             },
             (Input::Read(read), _) => output = self.on_read(read, now),
             (Input::Loaded | Input::Stored(_) | Input::Counted(_), Err(_))
             | (Input::Tick | Input::Source(_) | Input::Written(_) | Input::NotCreated(_), _) => {}
         }
-        let mut outputs = if self.is_loading() { Vec::new() } else { self.notify(now) };
+        let mut outputs = self.notify(now);
         outputs.extend(output);
         outputs
     }
 
     fn next_deadline(&self) -> Option<Duration> {
         let head = self.head();
-        let subscribers = self.replicas.values().flat_map(BTreeMap::values);
-        let lacking = subscribers.filter(|subscriber| subscriber.head != head);
-        lacking.map(|subscriber| subscriber.notice).min().filter(|_| !self.is_loading())
+        let lacking = self.subscribers().filter(|subscriber| subscriber.head != head);
+        let notices = lacking.map(|subscriber| subscriber.notice);
+        let summaries = self.subscribers().map(|subscriber| subscriber.summary);
+        notices.chain(summaries).min().filter(|_| !self.is_loading())
     }
 
     fn status(&self, now: Duration) -> Status {
         let index = self.loaded();
         let differing = index.as_ref().map_or(0, |index| index.invalid.len() as u64);
-        let invalid = "a key has invalid characters, or more than 255";
+        let invalid = index.as_ref().ok().and_then(|index| index.invalid_example.as_ref());
+        let difference =
+            invalid.map(|key| format!("the key {key:?} has invalid characters, or more than 255"));
         Status {
             state: State::Home,
             keys: index.as_ref().map_or(0, |index| index.values),
@@ -196,7 +240,7 @@ impl Machine for Home {
             lag: if index.is_ok() { Duration::ZERO } else { now.saturating_sub(self.readable) },
             trouble: index.err().map(|trouble| trouble.to_string()),
             differing,
-            difference: (differing > 0).then(|| invalid.to_owned()),
+            difference,
             ..Status::default()
         }
     }
@@ -216,7 +260,7 @@ fn list_differing(index: &Index, theirs: &[u64], page: &mut Page) {
     let mut parts: BTreeMap<u8, Vec<_>> = differing.map(|(part, _)| (part, Vec::new())).collect();
     for (key, slot) in index.keys.iter().filter(|(_, slot)| slot.has_value) {
         if let Some(keys) = parts.get_mut(&part(key)) {
-            keys.push((key, slot.hash(key)));
+            keys.push((key, slot.hash(key, index.created)));
         }
     }
     let mut bytes = 0;

@@ -5,9 +5,13 @@
 //! lists of keys. That finds what leaves no trace in a stream: purged and expired keys, and writes
 //! that were lost. The home notifies each replica of a change until it pulls.
 //!
+//! No message has to arrive: a replica also pulls if nothing has confirmed its state for almost a
+//! minute. While buckets do not change, one summary confirms all that two gateways copy ([`Heads`]).
+//!
 //! Both ends keep only the keys and their revisions. The home reads each value from its broker when
 //! it is asked, so an answer is never older than its question.
 
+mod heads;
 mod home;
 mod index;
 mod message;
@@ -16,10 +20,13 @@ mod replica;
 mod status;
 
 pub use self::{
+    heads::Heads,
     home::Home,
     index::is_key,
     message::{Entry, Kind},
-    port::{Count, Input, Machine, Opened, Output, Stored, Version, Write, WriteError},
+    port::{
+        Count, Input, Machine, Opened, Output, Span, Stored, Values, Version, Write, WriteError,
+    },
     replica::Replica,
     status::{Changes, State, Status, Trouble},
 };

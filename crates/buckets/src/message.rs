@@ -5,11 +5,11 @@ use antiphon_core::Creator;
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::{Output, VALUE_BYTES_MAX};
+use crate::{Output, VALUE_BYTES_MAX, Version};
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct Envelope {
-    #[prost(oneof = "Message", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "Message", tags = "1, 2, 3, 5")]
     message: Option<Message>,
 }
 
@@ -22,9 +22,11 @@ pub(crate) enum Message {
     /// The home's notice that the bucket has changed since its last page.
     #[prost(message, tag = "3")]
     Changed(()),
-    /// A replica's request for no further notices.
-    #[prost(message, tag = "4")]
-    Leave(()),
+    // Tag 4 is the request of a replica of 0.2.0 for no further notices. It is ignored, because it
+    // can reach another gateway than the one for which it is meant.
+    /// The home's sum over all buckets that the receiver pulls from it.
+    #[prost(fixed64, tag = "5")]
+    Summary(u64),
 }
 
 /// The question of a replica.
@@ -33,7 +35,7 @@ pub(crate) struct Pull {
     /// A number that the answer repeats, so that an old answer is not taken for a new one.
     #[prost(uint64, tag = "1")]
     pub(crate) number: u64,
-    /// The home bucket that `after` refers to. Of another one, all keys are wanted.
+    /// The last [`Head::created`]. If the home has another one, it answers from its first key on.
     #[prost(uint64, tag = "2")]
     pub(crate) created: u64,
     /// The revision after which changes are wanted.
@@ -69,11 +71,18 @@ pub(crate) struct Page {
     /// The keys with values in these parts, with their hashes.
     #[prost(btree_map = "string, fixed64", tag = "7")]
     pub(crate) listed: std::collections::BTreeMap<String, u64>,
+    /// The last revision of the bucket after the entries were read. The head may be behind it, because
+    /// it comes from a watch. A home of 0.2.0 sends neither this field nor the next.
+    #[prost(uint64, optional, tag = "8")]
+    pub(crate) last: Option<u64>,
+    #[prost(uint32, tag = "9")]
+    pub(crate) replicas: u32,
 }
 
 /// The creation time of a home bucket, its latest revision, and the digest of its keys.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub(crate) struct Head {
+    /// See [`Version::created`].
     #[prost(uint64, tag = "1")]
     pub(crate) created: u64,
     #[prost(uint64, tag = "2")]
@@ -123,11 +132,15 @@ impl Entry {
         Self { key, revision, kind: kind.into(), value, time }
     }
 
-    /// Returns the entry of a key without a message. It may have expired at its own revision, so it
-    /// counts as later than that value.
+    /// Returns the entry of a key without a message. It has no time of its own.
     #[must_use]
     pub fn missing(key: String) -> Self {
         Self { key, kind: Kind::Missing.into(), time: u64::MAX, ..Self::default() }
+    }
+
+    /// Returns true if it is the message with this revision and time.
+    pub(crate) fn is(&self, version: Version) -> bool {
+        self.revision == version.revision && self.time == version.time
     }
 
     /// Returns its size in an answer, in bytes.

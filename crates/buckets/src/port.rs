@@ -39,8 +39,8 @@ pub enum Input {
     Closed(Trouble),
     /// [`Output::Create`] has failed for this reason.
     NotCreated(String),
-    /// The result of [`Output::Read`]: entries for the first keys, at least one.
-    Read(Result<Vec<Entry>, String>),
+    /// The result of [`Output::Read`].
+    Read(Result<Values, String>),
     /// The result of each [`Output::Write`]: the sequence number of the new message.
     Written(Vec<Result<u64, WriteError>>),
 }
@@ -55,8 +55,9 @@ pub enum Output {
     Read(Vec<String>),
     /// Write these messages.
     Write(Vec<Write>),
-    /// Create the bucket, marked as a copy, and open it.
-    Create,
+    /// Create the bucket, marked as a copy, and open it. It gets fewer replicas if the broker has
+    /// too few servers.
+    Create { replicas: u32 },
     /// Open the bucket again.
     Reopen,
     /// Write to the audit log.
@@ -74,6 +75,8 @@ pub struct Opened {
     pub is_marked: bool,
     /// True if the broker removes its values after some time.
     pub expires: bool,
+    /// The number of servers that store it; zero if the broker is not a cluster.
+    pub replicas: u32,
 }
 
 /// The first and the last sequence number of a bucket, and the number of its keys with messages.
@@ -81,7 +84,18 @@ pub struct Opened {
 pub struct Count {
     pub first: u64,
     pub last: u64,
+    /// The [time](Stored::time) of the last message.
+    pub last_time: u64,
     pub keys: u64,
+}
+
+/// The latest messages of some keys.
+#[derive(Clone, Debug)]
+pub struct Values {
+    /// The entries for the first keys: at least one, if any key was asked for.
+    pub entries: Vec<Entry>,
+    /// The last sequence number of the bucket after they were read.
+    pub last: u64,
 }
 
 /// A message in a bucket, without its value.
@@ -95,16 +109,33 @@ pub struct Stored {
     pub has_value: bool,
     /// The version that a gateway has written with it.
     pub version: Option<Version>,
+    /// The [`Write::doubted`] of that gateway.
+    pub doubted: Span,
 }
 
-/// The position of a value in the history of its home bucket. A greater one is newer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// The position of a value in the history of its home bucket. Revision and time identify it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Version {
-    /// The creation time of the home bucket, in nanoseconds since 1970-01-01 UTC.
+    /// The creation time that the home bucket reported, in nanoseconds since 1970-01-01 UTC. It can
+    /// differ between servers and after restarts, so it orders nothing. It is part of the digests,
+    /// and gateways of 0.2.0 need it.
     pub created: u64,
     pub revision: u64,
     /// When the value was stored. A broker that has lost messages gives their revisions to others.
     pub time: u64,
+}
+
+/// The times from `first` to `last`, in nanoseconds since 1970-01-01 UTC. The default is empty.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Span {
+    pub first: u64,
+    pub last: u64,
+}
+
+impl Span {
+    pub(crate) fn contains(self, time: u64) -> bool {
+        self.last > 0 && (self.first..=self.last).contains(&time)
+    }
 }
 
 /// A message for a copy.
@@ -114,6 +145,8 @@ pub struct Write {
     /// The value; `None` removes the key.
     pub value: Option<Bytes>,
     pub version: Version,
+    /// The times of the copy's values that the home may have lost.
+    pub doubted: Span,
     /// The sequence number that the key's last message must have; zero if it must have none.
     pub expected: u64,
 }

@@ -1,15 +1,17 @@
 //! The end of a copy that writes it: when it pulls, and from which gateway.
 
 mod contents;
+mod history;
 mod journal;
 
 use std::time::Duration;
 
-use antiphon_core::{BucketSource, Creator};
+use antiphon_core::{BucketName, BucketSource, Creator};
 
 use self::{contents::Contents, journal::Journal};
 use crate::{
-    Input, Machine, Opened, Output, REFRESH, State, Status, Trouble, Version, Write, WriteError,
+    Heads, Input, Machine, Opened, Output, REFRESH, State, Status, Trouble, Write, WriteError,
+    heads::Share,
     message::{Head, Message, Page, Pull},
 };
 
@@ -20,13 +22,17 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Shortest and longest time until a pull without an answer is repeated.
 const TIMEOUT_MIN: Duration = Duration::from_secs(3);
 const TIMEOUT_MAX: Duration = Duration::from_secs(30);
+/// The time for which a comparison with the home makes a copy current.
+const CURRENT: Duration = Duration::from_secs(60);
+/// The age of the last comparison at which the replica pulls, so that the copy stays current.
+const RECHECK: Duration = Duration::from_secs(55);
 /// Longest text of the home region that is kept, in characters.
 const TEXT_MAX: usize = 256;
 
 /// The state machine for a bucket that our region receives.
 #[derive(Debug)]
 pub struct Replica {
-    /// The creation time, in seconds, of the home bucket that may overwrite anything.
+    /// The time that the operator's consent names, in nanoseconds since 1970-01-01 UTC.
     replace: Option<u64>,
     contents: Result<Contents, Trouble>,
     /// The creation time of the last local bucket that was known to be a copy.
@@ -36,6 +42,10 @@ pub struct Replica {
     server: Option<Creator>,
     /// The state of the home bucket in the last answer.
     head: Option<Head>,
+    home_replicas: u32,
+    /// When the home last confirmed its state, by an answer or a summary.
+    confirmed: Duration,
+    share: Share,
     number: u64,
     asked: Option<Asked>,
     timeout: Duration,
@@ -47,7 +57,7 @@ pub struct Replica {
     /// The reason why the last pull failed, and the pause after it.
     failure: Option<(Trouble, Duration)>,
     /// The writes that the driver carries out, and the position of the copy after them.
-    writing: Option<(Vec<Write>, Version)>,
+    writing: Option<(Vec<Write>, u64)>,
     /// When the copy was last known to be current.
     current: Duration,
     journal: Journal,
@@ -66,7 +76,7 @@ impl Replica {
     /// Returns a machine whose bucket is not open yet. `number` must differ between machines by more
     /// than the number of their pulls. See the key `replace` in the manual.
     #[must_use]
-    pub fn new(replace: Option<u64>, number: u64) -> Self {
+    pub fn new(bucket: BucketName, heads: &Heads, replace: Option<u64>, number: u64) -> Self {
         Self {
             replace,
             contents: Err(Trouble::Loading),
@@ -74,6 +84,9 @@ impl Replica {
             source: BucketSource::Standby,
             server: None,
             head: None,
+            home_replicas: 0,
+            confirmed: Duration::ZERO,
+            share: heads.of_copy(bucket),
             number,
             asked: None,
             timeout: TIMEOUT_MIN,
@@ -99,7 +112,8 @@ impl Replica {
 
     /// Chooses the next gateway of the home region.
     fn rotate(&mut self) {
-        let mut rest = self.gateways().iter().skip_while(|one| Some(*one) != self.server.as_ref());
+        let mut rest =
+            self.gateways().iter().skip_while(|gateway| Some(*gateway) != self.server.as_ref());
         self.server = rest.nth(1).or(self.gateways().first()).cloned();
     }
 
@@ -118,22 +132,22 @@ impl Replica {
         match message {
             Message::Changed(()) => {
                 // After a failure, any gateway that has news is the best one to ask.
-                let is_ours = self.server.as_ref() == Some(&from) || self.failure.is_some();
-                if !is_ours || !self.can_pull() {
-                    return Some(Message::Leave(()).send(&from));
+                if self.failure.is_some() && self.gateways().contains(&from) {
+                    self.server = Some(from);
                 }
-                (self.server, self.is_wanted) = (Some(from), true);
+                self.is_wanted = true;
             }
+            Message::Summary(sum) => self.share.on_summary(&from, sum),
             Message::Page(page) => {
                 let asked = self.asked.take_if(|asked| asked.pull.number == page.number)?;
                 // Only a repetition lengthens the timeout. One late answer, as after a pause of the
                 // process, must not delay the repetition of the next pull.
                 self.timeout =
                     (now.saturating_sub(asked.since) * 2).clamp(TIMEOUT_MIN, self.timeout);
-                self.server = Some(from);
+                (self.server, self.confirmed) = (Some(from), asked.since);
                 return self.on_page(page, asked.seen);
             }
-            Message::Pull(_) | Message::Leave(()) => {}
+            Message::Pull(_) => {}
         }
         None
     }
@@ -145,22 +159,29 @@ impl Replica {
             self.rotate();
             return None;
         };
-        self.head = Some(head);
+        (self.head, self.home_replicas) = (Some(head), page.replicas);
         // A copy is created only now, so that there is no empty one of a bucket that does not exist.
-        let Ok(contents) = &mut self.contents else { return Some(Output::Create) };
-        let may_replace = self.replace == Some(Duration::from_nanos(head.created).as_secs());
-        if may_replace || (self.adopted.is_none() && contents.is_copy()) {
+        let Ok(contents) = &mut self.contents else {
+            return Some(Output::Create { replicas: page.replicas });
+        };
+        let last = page.last.unwrap_or(head.revision);
+        let answer = contents::Answer { head, last, seen, replace: self.replace };
+        if self.adopted.is_none() {
+            let oldest = contents.oldest_time();
+            if !contents.is_copy() && !answer.names_home() && self.replace != Some(oldest) {
+                contents.follow(&head);
+                contents.position = head.revision;
+                self.fail(Trouble::Occupied(oldest));
+                return None;
+            }
             self.adopted = Some(contents.index.opened.created);
         }
-        if self.adopted.is_none() {
-            contents.position = contents::version(&head, head.revision);
-            self.fail(Trouble::Occupied(head.created));
-            return None;
-        }
-        let position = contents::version(&head, page.through);
-        let writes = contents.plan(page, contents::Answer { head, seen, may_replace });
+        // A home that reports another creation time starts from its first key. Usually it is the
+        // same bucket. If not, the digests differ.
+        let position = page.through.max(contents.position.min(head.revision));
+        let writes = contents.plan(page, answer);
         if writes.is_empty() {
-            (contents.position, self.failure) = (position, None);
+            self.advance(position);
             return None;
         }
         self.writing = Some((writes.clone(), position));
@@ -185,7 +206,15 @@ impl Replica {
         }
         match failed {
             Some(reason) => self.fail(Trouble::Unwritable(reason)),
-            None => (contents.position, self.failure) = (position, None),
+            None => self.advance(position),
+        }
+    }
+
+    /// Ends the work on a page.
+    fn advance(&mut self, position: u64) {
+        self.failure = None;
+        if let (Ok(contents), Some(head)) = (&mut self.contents, &self.head) {
+            contents.advance(position, head);
         }
     }
 
@@ -209,10 +238,11 @@ impl Replica {
         is_ready && !self.gateways().is_empty()
     }
 
-    /// Returns true if the copy has all changes of the last answer, and the same digest.
-    fn is_current(&self) -> bool {
+    /// Returns true if the copy has all changes of a recent answer, and the same digest.
+    fn is_current(&self, now: Duration) -> bool {
         let (Ok(contents), Some(head)) = (&self.contents, &self.head) else { return false };
         self.can_pull()
+            && now < self.confirmed + CURRENT
             && self.failure.is_none()
             && !contents.lacks(head)
             && !contents.differs(head)
@@ -224,7 +254,7 @@ impl Replica {
         }
         let known = self.contents.as_ref().ok().zip(self.head.as_ref());
         let wait = match (&self.asked, &self.failure, known) {
-            (Some(_), ..) => self.timeout,
+            (Some(_), ..) => return Some(self.pulled + self.timeout),
             _ if self.is_wanted => PACE,
             (_, Some((_, pause)), _) => *pause,
             (.., Some((contents, head))) if contents.lacks(head) => PACE,
@@ -233,7 +263,7 @@ impl Replica {
             }
             _ => REFRESH,
         };
-        Some(self.pulled + wait)
+        Some((self.confirmed + RECHECK).clamp(self.pulled + PACE, self.pulled + wait))
     }
 
     /// Sends a pull, or repeats the open one, if that is due.
@@ -277,7 +307,11 @@ impl Replica {
 
 impl Machine for Replica {
     fn handle(&mut self, input: Input, now: Duration) -> Vec<Output> {
-        if self.is_current() || self.source == BucketSource::Standby {
+        // A summary that comes too late may have waited for long, as in a process that was paused.
+        if self.share.take_confirmation() && now < self.confirmed + CURRENT {
+            self.confirmed = now;
+        }
+        if self.is_current(now) || self.source == BucketSource::Standby {
             self.current = now;
         }
         let mut output = None;
@@ -316,8 +350,9 @@ impl Machine for Replica {
         }
         let summary = self.journal.summary(now).map(Output::Audit);
         // After a write, a creation or a new reading, the question would be another one.
-        let is_busy = !matches!(output, None | Some(Output::Send { .. }));
-        let pull = if is_busy { None } else { self.pull(now) };
+        let pull = if output.is_some() { None } else { self.pull(now) };
+        let is_refused = matches!(self.failure, Some((Trouble::AtHome(_), _)));
+        self.share.update(self.head.filter(|_| !is_refused), self.server.iter());
         [summary, pull, output].into_iter().flatten().collect()
     }
 
@@ -336,8 +371,9 @@ impl Machine for Replica {
         (status.revision, status.behind) = (head.revision, head.revision);
         if let (Ok(contents), Some(_)) = (&self.contents, self.adopted) {
             contents.describe(&head, &mut status);
+            status.home_replicas = self.home_replicas;
         }
-        status.state = if self.is_current() { State::Current } else { State::Behind };
+        status.state = if self.is_current(now) { State::Current } else { State::Behind };
         if status.state == State::Behind {
             status.lag = now.saturating_sub(self.current);
         }

@@ -30,6 +30,10 @@ pub struct Status {
     pub local_writes: u64,
     /// The key of the last of them, if it was in the last hour.
     pub local_write: Option<String>,
+    /// The number of servers that store the copy; zero outside of a cluster, or if it is unknown.
+    pub replicas: u32,
+    /// The same for the home bucket.
+    pub home_replicas: u32,
 }
 
 impl Status {
@@ -48,7 +52,7 @@ impl Status {
 pub enum State {
     /// It offers the bucket to other regions.
     Home,
-    /// The copy has all changes that the gateway knows of.
+    /// The copy was compared with its home in the last minute, and has all known changes.
     Current,
     /// The copy lacks changes, or the gateway cannot find out.
     Behind,
@@ -87,6 +91,8 @@ pub enum Trouble {
     Loading,
     #[error("the bucket has more than {} keys, including deleted ones", crate::KEYS_MAX)]
     TooManyKeys,
+    #[error("the broker has no JetStream, or not for the account of the gateway")]
+    NoJetStream,
     #[error("cannot read the bucket: {0}")]
     Unreadable(String),
     #[error("cannot write to the copy: {0}")]
@@ -111,8 +117,9 @@ pub enum Trouble {
     AtHome(String),
 }
 
-/// Returns the advice for an operator who wants the copy to equal the home bucket of this time.
-pub(crate) fn consent(created: u64) -> String {
-    let time = std::time::UNIX_EPOCH + Duration::from_nanos(created);
-    format!("add replace = \"{}\" in buckets.receive", humantime::format_rfc3339_seconds(time))
+/// Returns the advice for an operator who wants the copy to equal its home. The consent names the
+/// time of a message that it overwrites, which all servers agree on. So it is valid only once.
+pub(crate) fn consent(time: u64) -> String {
+    let time = std::time::UNIX_EPOCH + Duration::from_nanos(time);
+    format!("add replace = \"{}\" in buckets.receive", humantime::format_rfc3339_nanos(time))
 }

@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use antiphon_buckets::{
-    Entry, Home, Input, Machine, Opened, Output, Replica, State, Stored, Version, Write,
+    Entry, Heads, Home, Input, Machine, Opened, Output, Replica, Span, State, Stored, Values,
+    Version, Write,
 };
 use antiphon_core::{BucketSource, Creator, Incarnation};
 use bytes::Bytes;
@@ -26,8 +27,16 @@ fn gateway(region: &str) -> Creator {
 }
 
 fn stored(sequence: u64, revision: Option<u64>) -> Input {
-    let version = revision.map(|revision| Version { created: CREATED, revision, time: 9 });
-    Input::Stored(Stored { key: "k".to_owned(), sequence, time: 9, has_value: true, version })
+    let version =
+        revision.map(|revision| Version { created: CREATED, revision, time: 4 + revision });
+    Input::Stored(Stored {
+        key: "k".to_owned(),
+        sequence,
+        time: 9,
+        has_value: true,
+        version,
+        doubted: Span::default(),
+    })
 }
 
 fn sent(outputs: Vec<Output>) -> Option<Bytes> {
@@ -38,8 +47,13 @@ fn sent(outputs: Vec<Output>) -> Option<Bytes> {
 
 impl Pair {
     fn new() -> Self {
-        let (mut home, mut replica, now) =
-            (Home::new(), Replica::new(None, 0), Duration::from_secs(1));
+        Self::of("CONFIG", &Heads::default())
+    }
+
+    fn of(bucket: &str, heads: &Heads) -> Self {
+        let mut home = Home::new(bucket.parse().unwrap(), heads);
+        let mut replica = Replica::new(bucket.parse().unwrap(), heads, None, 0);
+        let now = Duration::from_secs(1);
         let opened = || Input::Opened(Opened { created: CREATED, ..Opened::default() });
         for input in [opened(), stored(5, None), Input::Loaded] {
             home.handle(input, now);
@@ -55,9 +69,10 @@ impl Pair {
     fn page(&mut self) -> Bytes {
         let pull = Input::Message { from: gateway("us"), payload: self.pull.clone() };
         let mut outputs = self.home.handle(pull, self.now);
-        if let [Output::Read(_)] = outputs.as_slice() {
-            let entry = Entry::found("k".to_owned(), 5, 9, Some("v".into()));
-            outputs = self.home.handle(Input::Read(Ok(vec![entry])), self.now);
+        if let Some(Output::Read(keys)) = outputs.pop() {
+            let entries = keys.into_iter().map(|key| Entry::found(key, 5, 9, Some("v".into())));
+            let values = Values { entries: entries.collect(), last: 5 };
+            outputs = self.home.handle(Input::Read(Ok(values)), self.now);
         }
         sent(outputs).unwrap()
     }
@@ -76,6 +91,13 @@ impl Pair {
         });
         self.pull = pull.unwrap();
     }
+
+    fn current(mut self) -> Self {
+        let page = self.page();
+        self.writes(page);
+        self.replica.handle(Input::Written(vec![Ok(1)]), self.now);
+        self
+    }
 }
 
 #[test]
@@ -92,13 +114,36 @@ fn a_late_answer_overwrites_only_what_is_known_to_be_older() {
 }
 
 #[test]
-fn a_revision_that_the_home_has_used_again_is_written() {
-    let mut pair = Pair::new();
-    let version = Some(Version { created: CREATED, revision: 5, time: 8 });
-    let lost = Stored { key: "k".to_owned(), sequence: 1, time: 0, has_value: true, version };
-    pair.replica.handle(Input::Stored(lost), pair.now);
-    let page = pair.page();
-    assert_eq!(pair.writes(page).len(), 1);
+fn revision_and_time_decide_and_creation_time_does_not() {
+    // The home has revision 5 with time 9. Each case has the writes after two answers.
+    let cases = [
+        ((5, 9), [0, 0]),
+        ((4, 20), [1, 0]),
+        ((5, 8), [0, 1]),
+        ((6, 8), [0, 1]),
+        ((6, 10), [0, 0]),
+    ];
+    for ((revision, time), expected) in cases {
+        for created in [CREATED - 1, CREATED, CREATED + 1] {
+            let mut pair = Pair::new();
+            let Input::Stored(own) = stored(1, None) else { unreachable!() };
+            let own = Stored { version: Some(Version { created, revision, time }), ..own };
+            pair.replica.handle(Input::Opened(Opened::default()), pair.now);
+            pair.replica.handle(Input::Stored(own), pair.now);
+            pair.replica.handle(Input::Loaded, pair.now);
+            let mut writes = Vec::new();
+            for _ in 0..5 {
+                pair.next_pull();
+                let page = pair.page();
+                let has_key = page.windows(3).any(|bytes| bytes == b"\x22\x01v");
+                let count = pair.writes(page).len();
+                writes.extend(has_key.then_some(count));
+                pair.replica.handle(Input::Written(vec![Ok(2); count]), pair.now);
+            }
+            writes.resize(writes.len().max(2), 0);
+            assert_eq!(writes, expected, "{created} {revision} {time}");
+        }
+    }
 }
 
 #[test]
@@ -113,21 +158,50 @@ fn an_answer_counts_only_for_its_own_question() {
 }
 
 #[test]
-fn an_unchanged_bucket_costs_a_small_exchange_every_five_minutes() {
-    let (mut pair, mut exchanges, mut bytes) = (Pair::new(), 0, 0);
-    let page = pair.page();
-    pair.writes(page);
-    pair.replica.handle(Input::Written(vec![Ok(1)]), pair.now);
-    while pair.now < Duration::from_secs(86_400) {
-        pair.next_pull();
-        let page = pair.page();
-        (exchanges, bytes) = (exchanges + 1, bytes + pair.pull.len() + page.len());
-        assert!(pair.writes(page).is_empty());
-        assert_eq!(pair.replica.status(pair.now).state, State::Current);
-        assert_eq!(pair.home.next_deadline(), None, "the home sends nothing by itself");
+fn one_summary_keeps_all_unchanged_buckets_current() {
+    let heads = Heads::default();
+    let pair = |number| Pair::of(&format!("B{number}"), &heads).current();
+    let mut pairs: Vec<Pair> = (0..64).map(pair).collect();
+    let (mut summaries, mut pulls) = (0, 0);
+    for now in (2..=620).map(Duration::from_secs) {
+        for pair in &mut pairs {
+            pair.now = now;
+            if let Some(summary) = sent(pair.home.handle(Input::Tick, now)) {
+                summaries += 1;
+                assert!(summary.len() < 10 && pair.writes(summary).is_empty());
+            }
+            if let Some(pull) = sent(pair.replica.handle(Input::Tick, now)) {
+                (pair.pull, pulls) = (pull, pulls + 1);
+                let page = pair.page();
+                assert!(pair.writes(page).is_empty());
+            }
+            assert_eq!(pair.replica.status(now).state, State::Current);
+        }
     }
-    assert_eq!(exchanges, 288);
-    assert!(bytes < 20_000, "{bytes}");
+    assert_eq!((summaries, pulls), (12, 64 * 2));
+}
+
+#[test]
+fn copy_is_current_only_for_a_minute_after_a_comparison() {
+    let heads = Heads::default();
+    let [mut first, mut second] = ["A", "B"].map(|name| Pair::of(name, &heads).current());
+    // The notice is lost, and the summary differs.
+    second.home.handle(stored(6, None), second.now);
+    first.now = first.home.next_deadline().unwrap();
+    let summary = sent(first.home.handle(Input::Tick, first.now)).unwrap();
+    first.writes(summary);
+    second.replica.handle(Input::Tick, first.now);
+    second.next_pull();
+    assert_eq!(second.now, Duration::from_secs(56));
+    assert_eq!(second.replica.status(Duration::from_secs(61)).state, State::Behind);
+}
+
+#[test]
+fn home_ignores_the_leave_of_an_earlier_release() {
+    let mut pair = Pair::new().current();
+    let leave = Input::Message { from: gateway("us"), payload: Bytes::from_static(&[0x22, 0]) };
+    pair.home.handle(leave, pair.now);
+    assert!(sent(pair.home.handle(stored(6, None), pair.now)).is_some());
 }
 
 /// Gateways of different releases exchange these bytes, and compare the digest in them.
@@ -137,8 +211,13 @@ fn messages_keep_their_form() {
     let hex = |bytes: &Bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     assert_eq!(
         [hex(&pair.pull), hex(&pair.page())],
-        ["0a020801", "12210801120d0807100519e3a2bc0ad481a57b220c0a016b1005180122017628092805"]
+        ["0a020801", "12230801120d0807100519e3a2bc0ad481a57b220c0a016b10051801220176280928054005"]
     );
+    // A page of 0.2.0 lacks the last field.
+    let mut earlier = pair.page().to_vec();
+    earlier.truncate(earlier.len() - 2);
+    earlier[1] -= 2;
+    assert_eq!(pair.writes(earlier.into()).len(), 1);
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use antiphon_buckets::{Entry, Home, Input, Machine, Opened, Output, Replica, Stored};
+use antiphon_buckets::{
+    Entry, Heads, Home, Input, Machine, Opened, Output, Replica, Span, Stored, Values,
+};
 use antiphon_core::{BucketSource, Creator, Incarnation};
 use bytes::Bytes;
 
@@ -34,14 +36,14 @@ pub(crate) fn message_seeds() -> Vec<Vec<u8>> {
 }
 
 fn home() -> Home {
-    let mut home = Home::new();
+    let mut home = Home::new("B".parse().unwrap(), &Heads::default());
     open(&mut home);
     home
 }
 
 /// Returns a copy, and the pull that it has sent.
 fn replica() -> (Replica, Vec<Bytes>) {
-    let mut replica = Replica::new(None, 0);
+    let mut replica = Replica::new("B".parse().unwrap(), &Heads::default(), None, 0);
     open(&mut replica);
     let pulls = run(&mut replica, Input::Source(BucketSource::Gateways(vec![peer()])), NOW);
     (replica, pulls)
@@ -49,8 +51,15 @@ fn replica() -> (Replica, Vec<Bytes>) {
 
 /// Opens a bucket with one key.
 fn open(end: &mut dyn Machine) {
-    let opened = Opened { created: 7, last: 5, is_marked: true, expires: false };
-    let key = Stored { key: "k".to_owned(), sequence: 5, time: 9, has_value: true, version: None };
+    let opened = Opened { created: 7, last: 5, is_marked: true, expires: false, replicas: 0 };
+    let key = Stored {
+        key: "k".to_owned(),
+        sequence: 5,
+        time: 9,
+        has_value: true,
+        version: None,
+        doubted: Span::default(),
+    };
     for input in [Input::Opened(opened), Input::Stored(key), Input::Loaded] {
         run(end, input, NOW);
     }
@@ -69,12 +78,13 @@ fn run(end: &mut dyn Machine, input: Input, now: Duration) -> Vec<Bytes> {
                 Output::Send { payload, .. } => sent.push(payload),
                 Output::Read(keys) => {
                     let found = |key| Entry::found(key, 5, 9, Some("v".into()));
-                    next = Some(Input::Read(Ok(keys.into_iter().map(found).collect())));
+                    let entries = keys.into_iter().map(found).collect();
+                    next = Some(Input::Read(Ok(Values { entries, last: 5 })));
                 }
                 Output::Write(writes) => {
                     next = Some(Input::Written((6..).take(writes.len()).map(Ok).collect()));
                 }
-                Output::Create | Output::Reopen | Output::Audit(_) => {}
+                Output::Create { .. } | Output::Reopen | Output::Audit(_) => {}
             }
         }
     }

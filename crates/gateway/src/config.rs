@@ -104,8 +104,7 @@ pub struct Config {
     pub drain_grace: Duration,
     /// Limit for messages from the broker that are held in memory, in bytes.
     pub intake_bytes: u64,
-    /// For copies of buckets, the creation time of the home bucket that may overwrite anything, in
-    /// seconds since 1970-01-01 UTC.
+    /// For copies of buckets, the time that `replace` names, in nanoseconds since 1970-01-01 UTC.
     pub replace: BTreeMap<antiphon_core::BucketName, u64>,
     /// Settings for the file of the audit log; `None`: there is no file.
     pub audit: Option<AuditFile>,

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use antiphon_buckets::{
-    Count, Entry, Input, KEYS_MAX, Opened, PAGE_BYTES, Stored, Trouble, Version, Write, WriteError,
+    Count, Entry, Input, KEYS_MAX, Opened, PAGE_BYTES, Span, Stored, Trouble, Values, Version,
+    Write, WriteError,
 };
 use antiphon_core::BucketName;
 use async_nats::{
@@ -12,16 +13,18 @@ use async_nats::{
     jetstream::{
         self, ErrorCode,
         consumer::{DeliverPolicy, push},
-        context::{GetStreamErrorKind, PublishError, PublishErrorKind},
-        kv,
-        stream::{Info, LastRawMessageErrorKind, Stream},
+        context::{
+            CreateStreamErrorKind, GetStreamError, GetStreamErrorKind, PublishError,
+            PublishErrorKind, RequestError, RequestErrorKind,
+        },
+        stream::{Config, DiscardPolicy, Info, LastRawMessageErrorKind, Stream},
     },
 };
 use futures_util::{StreamExt as _, stream};
 
 use crate::connection::{Connection, Session};
 
-/// The header of a copied value: the format, and the fields of its [`Version`].
+/// The header of a copied value: the format, and the fields of its [`Version`] and of a [`Span`].
 const VERSION: &str = "Antiphon-Copy";
 const FORMAT: &str = "1";
 const OPERATION: &str = "KV-Operation";
@@ -32,6 +35,12 @@ const READS_AT_ONCE: usize = 16;
 /// The same for writes. async-nats allows 5,000 for all buckets together.
 const WRITES_AT_ONCE: usize = 64;
 const LOST: &str = "the connection to the broker was lost";
+/// The errors of a broker that has too few servers for the replicas of a bucket.
+const TOO_FEW_SERVERS: [ErrorCode; 3] = [
+    ErrorCode::STREAM_REPLICAS_NOT_SUPPORTED,
+    ErrorCode::CLUSTER_NO_PEERS,
+    ErrorCode::INSUFFICIENT_RESOURCES,
+];
 
 pub(crate) struct Bucket {
     name: BucketName,
@@ -47,6 +56,8 @@ struct Open {
     watch: push::Ordered,
     /// The number of messages that the watch has yet to report; `None` after [`Input::Loaded`].
     unloaded: Option<u64>,
+    /// The number of messages that the watch has reported.
+    reported: u64,
 }
 
 impl Bucket {
@@ -66,14 +77,22 @@ impl Bucket {
             Some(None) | None => return self.close(Trouble::Unreadable(LOST.to_owned())),
         };
         let Ok(info) = message.info() else { return Input::Tick };
+        open.reported += 1;
+        if info.consumer_sequence != open.reported {
+            // async-nats has resumed a watch that the broker had lost. If the bucket was restored
+            // meanwhile, messages before that point have changed.
+            return self.close(Trouble::Loading);
+        }
         open.unloaded = open.unloaded.map(|_| info.pending);
         let (subject, headers) = (message.subject.as_str(), message.headers.as_ref());
+        let copied = headers.and_then(copied);
         Input::Stored(Stored {
             key: subject.strip_prefix(&self.prefix).unwrap_or_default().to_owned(),
             sequence: info.stream_sequence,
             time: nanoseconds(info.published),
             has_value: headers.is_none_or(has_value),
-            version: headers.and_then(version),
+            version: copied.map(|(version, _)| version),
+            doubted: copied.map(|(_, doubted)| doubted).unwrap_or_default(),
         })
     }
 
@@ -88,6 +107,7 @@ impl Bucket {
             Ok(Info { state, .. }) => Input::Counted(Count {
                 first: state.first_sequence,
                 last: state.last_sequence,
+                last_time: nanoseconds(state.last_timestamp),
                 keys: state.subjects_count,
             }),
             Err(_) => self.open().await,
@@ -99,12 +119,14 @@ impl Bucket {
             Ok(open) => self.open.insert(Box::new(open)),
             Err(trouble) => return self.close(trouble),
         };
-        let Info { config, created, state, .. } = open.stream.cached_info();
+        let Info { config, created, state, cluster, .. } = open.stream.cached_info();
+        let is_cluster = cluster.as_ref().is_some_and(|cluster| cluster.name.is_some());
         Input::Opened(Opened {
             created: nanoseconds(*created),
             last: state.last_sequence,
             is_marked: config.description.as_deref() == Some(MARK),
             expires: !config.max_age.is_zero(),
+            replicas: if is_cluster { u32::try_from(config.num_replicas).unwrap_or(0) } else { 0 },
         })
     }
 
@@ -120,6 +142,7 @@ impl Bucket {
             {
                 Trouble::Missing
             }
+            _ if lacks_jetstream(&error) => Trouble::NoJetStream,
             GetStreamErrorKind::JetStream(_)
             | GetStreamErrorKind::EmptyName
             | GetStreamErrorKind::Request
@@ -142,25 +165,46 @@ impl Bucket {
         let consumer = stream.create_consumer(config).await.map_err(|error| unreadable(&error))?;
         let unloaded = Some(consumer.cached_info().num_pending);
         let watch = consumer.messages().await.map_err(|error| unreadable(&error))?;
-        Ok(Open { session, stream, watch, unloaded })
+        Ok(Open { session, stream, watch, unloaded, reported: 0 })
     }
 
-    pub(crate) async fn create(&mut self) -> Input {
-        let created = async {
-            let session = self.connection.session().await?;
-            let (bucket, description) = (self.name.to_string(), MARK.to_owned());
-            let config = kv::Config { bucket, description, history: 1, ..kv::Config::default() };
-            let created = Box::pin(session.jetstream.create_key_value(config)).await;
-            created.map(drop).map_err(|error| session.explain(&error, self.name.as_str()))
-        };
-        match created.await {
+    pub(crate) async fn create(&mut self, replicas: u32) -> Input {
+        match self.create_stream(replicas).await {
             Ok(()) => self.open().await,
             Err(reason) => Input::NotCreated(reason),
         }
     }
 
+    /// Creates the stream directly. `create_key_value` first reads the limits of the account, and
+    /// async-nats cannot parse those of nats-server 2.9.
+    async fn create_stream(&mut self, replicas: u32) -> Result<(), String> {
+        let session = self.connection.session().await?;
+        let mut config = Config {
+            name: format!("KV_{}", self.name),
+            description: Some(MARK.to_owned()),
+            subjects: vec![format!("{}>", self.prefix)],
+            num_replicas: usize::try_from(replicas.clamp(1, 5)).unwrap_or(1),
+            max_messages_per_subject: 1,
+            discard: DiscardPolicy::New,
+            allow_rollup: true,
+            allow_direct: true,
+            deny_delete: true,
+            ..Config::default()
+        };
+        while let Err(error) = session.jetstream.create_stream(config.clone()).await {
+            let lacks_servers = matches!(error.kind(), CreateStreamErrorKind::JetStream(error)
+                if TOO_FEW_SERVERS.contains(&error.error_code()));
+            if !lacks_servers || config.num_replicas == 1 {
+                return Err(session.explain(&error, self.name.as_str()));
+            }
+            // Two replicas survive no more than one does.
+            config.num_replicas = if config.num_replicas > 3 { 3 } else { 1 };
+        }
+        Ok(())
+    }
+
     /// Reads keys from the leader of the stream, because a direct get may return an older value.
-    pub(crate) async fn read(&mut self, keys: Vec<String>) -> Result<Vec<Entry>, String> {
+    pub(crate) async fn read(&mut self, keys: Vec<String>) -> Result<Values, String> {
         let (open, prefix) = (self.open.as_mut().ok_or(LOST)?, &self.prefix);
         let (session, stream) = (&open.session, &open.stream);
         let read = |key: String| async move {
@@ -185,7 +229,7 @@ impl Bucket {
             entries.push(entry);
         }
         // A bucket that was created again in the meantime lacks keys, and has other revisions.
-        current_info(stream).await.map(|_| entries)
+        current_info(stream).await.map(|info| Values { entries, last: info.state.last_sequence })
     }
 
     pub(crate) async fn write(&mut self, writes: Vec<Write>) -> Vec<Result<u64, WriteError>> {
@@ -193,9 +237,10 @@ impl Bucket {
             return vec![Err(WriteError::Failed(LOST.to_owned())); writes.len()];
         };
         let (session, prefix, name) = (&session, &self.prefix, self.name.as_str());
-        let write = |Write { key, value, version, expected }| async move {
+        let write = |Write { key, value, version, doubted, expected }| async move {
             let (mut headers, Version { created, revision, time }) = (HeaderMap::new(), version);
-            headers.insert(VERSION, format!("{FORMAT} {created} {revision} {time}"));
+            let Span { first, last } = doubted;
+            headers.insert(VERSION, format!("{FORMAT} {created} {revision} {time} {first} {last}"));
             headers.insert(header::NATS_EXPECTED_LAST_SUBJECT_SEQUENCE, expected.to_string());
             if value.is_none() {
                 headers.insert(OPERATION, "PURGE");
@@ -214,12 +259,26 @@ impl Bucket {
     }
 }
 
-/// Returns the present state of a stream, unless it was created again since it was opened.
+/// Returns the present state of a stream, unless it has to be opened again.
 async fn current_info(stream: &Stream) -> Result<Info, String> {
     let info = stream.get_info().await.map_err(|error| error.to_string())?;
     let opened = stream.cached_info();
-    let is_same = info.created == opened.created && info.config.max_age == opened.config.max_age;
-    if is_same { Ok(info) } else { Err("it was created again, or its TTL has changed".to_owned()) }
+    let is_same = info.created == opened.created
+        && info.config.max_age == opened.config.max_age
+        && info.config.num_replicas == opened.config.num_replicas;
+    if is_same {
+        Ok(info)
+    } else {
+        Err("it was created again, or its settings have changed".to_owned())
+    }
+}
+
+/// Returns true if the broker reports that JetStream is off, or if no server listens for its API.
+fn lacks_jetstream(error: &GetStreamError) -> bool {
+    let codes = [ErrorCode::JETSTREAM_NOT_ENABLED, ErrorCode::JETSTREAM_NOT_ENABLED_FOR_ACCOUNT];
+    let request = std::error::Error::source(error).and_then(|it| it.downcast_ref::<RequestError>());
+    request.is_some_and(|request| request.kind() == RequestErrorKind::NoResponders)
+        || matches!(error.kind(), GetStreamErrorKind::JetStream(error) if codes.contains(&error.error_code()))
 }
 
 fn write_error(error: &PublishError, session: &Session, bucket: &str) -> WriteError {
@@ -252,9 +311,15 @@ fn has_value(headers: &HeaderMap) -> bool {
     !is_removal && headers.get(header::NATS_MARKER_REASON).is_none()
 }
 
-fn version(headers: &HeaderMap) -> Option<Version> {
+/// Parses the header of a copied value.
+fn copied(headers: &HeaderMap) -> Option<(Version, Span)> {
     let mut words = headers.get(VERSION)?.as_str().split(' ');
     words.next().filter(|format| *format == FORMAT)?;
     let mut number = || words.next()?.parse().ok();
-    Some(Version { created: number()?, revision: number()?, time: number()? })
+    let version = Version { created: number()?, revision: number()?, time: number()? };
+    // A gateway of 0.2.0 writes no span. It keeps the keys that are older than the home bucket.
+    Some((
+        version,
+        Span { first: number().unwrap_or(0), last: number().unwrap_or(version.created) },
+    ))
 }

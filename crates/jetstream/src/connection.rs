@@ -78,7 +78,7 @@ impl Session {
     /// added if it may be the cause.
     pub(crate) fn explain(&self, failure: &dyn std::fmt::Display, bucket: &str) -> String {
         let (failure, error) = (failure.to_string(), self.error.borrow());
-        let is_about = [bucket, "Subscription", "$JS.API.INFO"].iter().any(|it| error.contains(it));
+        let is_about = [bucket, "Subscription"].iter().any(|it| error.contains(it));
         if is_about && failure.contains("timed out") { error.clone() } else { failure }
     }
 }

@@ -85,7 +85,9 @@ impl<H: Host> Driver<H> {
                     Output::Write(all) => {
                         inputs.push_front(Input::Written(bucket.write(all).await))
                     }
-                    Output::Create => inputs.push_front(Box::pin(bucket.create()).await),
+                    Output::Create { replicas } => {
+                        inputs.push_front(Box::pin(bucket.create(replicas)).await);
+                    }
                     Output::Reopen => inputs.push_front(Box::pin(bucket.open()).await),
                 }
             }

@@ -16,7 +16,7 @@ pub(super) fn read(table: &Table<'_>, core: &mut Config) -> BTreeMap<BucketName,
         let name = entry.parsed::<BucketName>("name").required();
         let from = entry.parsed::<RegionId>("from");
         let from = from.check(|from| *from != core.region, "must be another region").required();
-        let created = entry.text("replace").try_map(seconds).optional();
+        let consent = entry.text("replace").try_map(nanoseconds).optional();
         let (Some(name), Some(from)) = (name, from) else { continue };
         if name.as_str() == ELECTIONS {
             entry.problem("name", "elections stay in their region: this bucket cannot be copied");
@@ -24,7 +24,7 @@ pub(super) fn read(table: &Table<'_>, core: &mut Config) -> BTreeMap<BucketName,
         if buckets.receive.insert(name.clone(), from).is_some() || buckets.send.contains(&name) {
             entry.problem("name", format_args!("{name} is named twice, but a bucket has one home"));
         }
-        replace.extend(created.map(|created| (name, created)));
+        replace.extend(consent.map(|time| (name, time)));
     }
     for (key, count) in [("send", buckets.send.len()), ("receive", buckets.receive.len())] {
         if count > BUCKETS_MAX {
@@ -34,10 +34,9 @@ pub(super) fn read(table: &Table<'_>, core: &mut Config) -> BTreeMap<BucketName,
     replace
 }
 
-fn seconds(text: String) -> Result<u64, &'static str> {
+fn nanoseconds(text: String) -> Result<u64, &'static str> {
     let time = humantime::parse_rfc3339(&text).ok();
-    time.and_then(|time| Some(time.duration_since(UNIX_EPOCH).ok()?.as_secs())).ok_or(
-        "expected the creation time of the home bucket as antiphon status shows it, such as \
-         \"2026-12-01T09:30:00Z\"",
+    time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()?.as_nanos().try_into().ok()).ok_or(
+        "expected the time that antiphon status advises, such as \"2026-12-01T09:30:00.123456789Z\"",
     )
 }

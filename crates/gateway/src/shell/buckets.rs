@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_broker::BrokerConfig;
-use antiphon_buckets::{Changes, Home, Machine, Replica, Status};
+use antiphon_buckets::{Changes, Heads, Home, Machine, Replica, Status};
 use antiphon_core::{BucketMessage, BucketName, BucketSource, Creator, Event, RegionId};
 use antiphon_jetstream::{Connection, Driver, Host};
 use bytes::Bytes;
@@ -25,6 +25,7 @@ pub(crate) struct Buckets {
     broker: Option<BrokerConfig>,
     shell: ShellHandle,
     audit: AuditLog,
+    heads: Heads,
     tasks: BTreeMap<BucketName, Task>,
 }
 
@@ -48,7 +49,7 @@ struct BucketHost {
 
 impl Buckets {
     pub(crate) fn new(broker: Option<BrokerConfig>, shell: ShellHandle, audit: AuditLog) -> Self {
-        Self { broker, shell, audit, tasks: BTreeMap::new() }
+        Self { broker, shell, audit, heads: Heads::default(), tasks: BTreeMap::new() }
     }
 
     pub(super) fn deliver(&self, from: Creator, message: BucketMessage) {
@@ -78,7 +79,8 @@ impl Shell {
     /// Starts and ends tasks as the configuration states. The others continue, because the copies of
     /// a home would not notice that it has forgotten them.
     pub(crate) fn configure_buckets(&mut self) {
-        let (config, Buckets { broker, shell, audit, tasks }) = (&self.config, &mut self.buckets);
+        let (config, Buckets { broker, shell, audit, heads, tasks }) =
+            (&self.config, &mut self.buckets);
         let Some(broker) = broker else { return };
         let sent = config.buckets.send.iter().map(|name| (name, None));
         let received = config.buckets.receive.iter();
@@ -99,8 +101,10 @@ impl Shell {
             }
             let number = u64::try_from(self.clock.now().unix.as_nanos()).unwrap_or_default();
             let (machine, waiting): (Box<dyn Machine>, _) = match &copy {
-                None => (Box::new(Home::new()), PULLS_MAX),
-                Some((_, replace)) => (Box::new(Replica::new(*replace, number)), PAGES_MAX),
+                None => (Box::new(Home::new(name.clone(), heads)), PULLS_MAX),
+                Some((_, replace)) => {
+                    (Box::new(Replica::new(name.clone(), heads, *replace, number)), PAGES_MAX)
+                }
             };
             let (sender, messages) = mpsc::channel(waiting);
             let (status, latest) = watch::channel(machine.status(Duration::ZERO));

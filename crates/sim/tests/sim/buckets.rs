@@ -1,18 +1,22 @@
 //! Simulations of copies of a bucket. Each gateway also runs its end of the copy, on a simulated
 //! JetStream that checks every write.
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+mod defect;
+mod streams;
+
+use std::{cell::RefCell, collections::VecDeque, time::Duration};
 
 use antiphon_buckets::{
-    Count, Entry, Home, Input, Opened, Output, Replica, Stored, Trouble, Version, Write, WriteError,
+    Entry, Heads, Home, Input, Opened, Output, Replica, State, Trouble, Values, WriteError,
 };
-use antiphon_core::{Action, BucketMessage, Config, Event, Gateway, Now, Snapshot};
+use antiphon_core::{Action, BucketMessage, Config, Creator, Event, Gateway, Now, Snapshot};
 use antiphon_sim::{BEGIN, Chance, Concern, Machine, Outcome, Scenario, run};
 use bytes::Bytes;
+
+use self::{
+    defect::Stalling,
+    streams::{Bucket, Load, Streams},
+};
 
 const HOME: &str = "eu";
 /// The time that an operation on a bucket takes, and the delay of its watch.
@@ -26,115 +30,20 @@ fn streams<T>(work: impl FnOnce(&mut Streams) -> T) -> T {
     STREAMS.with_borrow_mut(|streams| work(streams.as_mut().unwrap()))
 }
 
-/// The buckets of all regions, and the clients that write to them.
-struct Streams {
-    buckets: BTreeMap<String, Bucket>,
-    chance: Chance,
-    load: Load,
-    /// The time of the next change.
-    next: Duration,
-    /// The last time at which a copy differed from its home.
-    differed: Duration,
-    compared: Duration,
-}
-
-#[derive(Clone, Copy)]
-struct Load {
-    keys: usize,
-    /// The interval between changes, and the time of the last one.
-    every: Duration,
-    until: Duration,
-    /// True if clients also write to the copies, and purge their keys.
-    is_careless: bool,
-}
-
-#[derive(Default)]
-struct Bucket {
-    last: u64,
-    messages: BTreeMap<String, (u64, Option<Bytes>, Option<Version>)>,
-    keys: BTreeMap<u64, String>,
-    /// The latest version that a gateway has written for each key, and true for a removal.
-    written: BTreeMap<String, (Version, bool)>,
-    writes: usize,
-}
-
-impl Bucket {
-    fn store(&mut self, key: &str, value: Option<Bytes>, version: Option<Version>) -> u64 {
-        self.purge(key);
-        self.last += 1;
-        self.messages.insert(key.to_owned(), (self.last, value, version));
-        self.keys.insert(self.last, key.to_owned());
-        self.last
-    }
-
-    fn purge(&mut self, key: &str) {
-        if let Some((sequence, ..)) = self.messages.remove(key) {
-            self.keys.remove(&sequence);
-        }
-    }
-
-    fn write(&mut self, write: Write) -> Result<u64, WriteError> {
-        let Write { key, value, version, expected } = write;
-        let present = self.messages.get(&key);
-        if present.map_or(0, |(sequence, ..)| *sequence) != expected {
-            return Err(WriteError::Conflict);
-        }
-        // Only the correction of a local write or purge may repeat a version.
-        let is_correction = present.is_none_or(|(.., version)| version.is_none());
-        let new = (version, value.is_none());
-        if let Some(old) = self.written.insert(key.clone(), new) {
-            let is_removed_again = old.1 && new.1;
-            assert!(
-                old < new || (is_correction && (old == new || is_removed_again)),
-                "{key}: {old:?}, {new:?}"
-            );
-        }
-        self.writes += 1;
-        Ok(self.store(&key, value, Some(version)))
-    }
-
-    fn values(&self) -> impl Iterator<Item = (&String, &Bytes)> {
-        self.messages.iter().filter_map(|(key, (_, value, _))| Some((key, value.as_ref()?)))
-    }
-}
-
-impl Streams {
-    fn advance(&mut self, now: Duration) {
-        while self.next <= now.min(self.load.until) {
-            self.next += self.load.every;
-            let key = format!("key.{}", self.chance.below(self.load.keys));
-            let (what, value) = (self.chance.below(100), value(self.next.as_millis()));
-            let is_local = self.load.is_careless && self.chance.happens(0.05);
-            let bucket = self.buckets.get_mut(if is_local { "us" } else { HOME }).unwrap();
-            match what {
-                0..2 => bucket.purge(&key),
-                2..10 => drop(bucket.store(&key, None, None)),
-                _ => drop(bucket.store(&key, Some(value), None)),
-            }
-        }
-        if now >= self.load.until && now >= self.compared + 10 * STEP {
-            self.compared = now;
-            let home = &self.buckets[HOME];
-            if self.buckets.values().any(|copy| !copy.values().eq(home.values())) {
-                self.differed = now;
-            }
-        }
-    }
-}
-
-fn value(number: u128) -> Bytes {
-    format!("{number:0100}").into()
-}
-
 /// A gateway with its end of the copy.
 #[derive(Debug)]
 struct Copying {
     gateway: Gateway,
+    name: String,
     region: String,
     machine: Box<dyn antiphon_buckets::Machine>,
     has_broker: bool,
     /// The last message that the watch has reported; `None` while the bucket is closed.
     watched: Option<u64>,
+    /// The creation time that the bucket had when it was opened.
+    created: u64,
+    /// The messages that are about to leave, each with its time.
+    delayed: Vec<(Duration, Creator, Bytes)>,
     /// The operation that ends with the next step. Inputs wait for its result.
     operation: Option<Output>,
     inputs: VecDeque<Input>,
@@ -143,20 +52,27 @@ struct Copying {
 }
 
 fn copying(mut config: Config, seed: u64, now: Now) -> Box<dyn Machine> {
-    let (region, name) = (config.region.to_string(), "CONFIG".parse().unwrap());
-    let machine: Box<dyn antiphon_buckets::Machine> = if region == HOME {
-        config.buckets.send.insert(name);
-        Box::new(Home::new())
+    let (region, bucket) = (config.region.to_string(), || "CONFIG".parse().unwrap());
+    let mut machine: Box<dyn antiphon_buckets::Machine> = if region == HOME {
+        config.buckets.send.insert(bucket());
+        Box::new(Home::new(bucket(), &Heads::default()))
     } else {
-        config.buckets.receive.insert(name, HOME.parse().unwrap());
-        Box::new(Replica::new(None, now.unix.as_nanos().try_into().unwrap()))
+        config.buckets.receive.insert(bucket(), HOME.parse().unwrap());
+        let number = now.unix.as_nanos().try_into().unwrap();
+        Box::new(Replica::new(bucket(), &Heads::default(), None, number))
     };
+    if streams(|streams| streams.load.has_defect) {
+        machine = Box::new(Stalling::new(machine, region == HOME, now.mono));
+    }
     Box::new(Copying {
+        name: config.gateway.to_string(),
         gateway: Gateway::new(config, seed, now),
         region,
         machine,
         has_broker: false,
         watched: None,
+        created: 0,
+        delayed: Vec::new(),
         operation: None,
         inputs: VecDeque::new(),
         steps: 0,
@@ -181,11 +97,10 @@ impl Copying {
                 self.watched = None;
                 self.inputs.push_back(Input::Closed(Trouble::Unreadable("down".into())));
             }
+            Some(_) if is_due && self.created != bucket.created => self.open(bucket),
             Some(_) => {
                 self.watch(bucket);
-                let first = bucket.keys.keys().next().map_or(bucket.last + 1, |first| *first);
-                let count = Count { first, last: bucket.last, keys: bucket.keys.len() as u64 };
-                self.inputs.extend(is_due.then_some(Input::Counted(count)));
+                self.inputs.extend(is_due.then_some(Input::Counted(bucket.count())));
             }
             None if is_due && self.has_broker => self.open(bucket),
             None => {}
@@ -197,10 +112,13 @@ impl Copying {
             Output::Read(_) if !self.has_broker => Input::Read(Err("down".into())),
             Output::Read(keys) => {
                 let entry = |key: String| match bucket.messages.get(&key) {
-                    Some((revision, value, _)) => Entry::found(key, *revision, 0, value.clone()),
+                    Some((stored, value)) => {
+                        Entry::found(key, stored.sequence, stored.time, value.clone())
+                    }
                     None => Entry::missing(key),
                 };
-                Input::Read(Ok(keys.into_iter().take(500).map(entry).collect()))
+                let entries = keys.into_iter().take(500).map(entry).collect();
+                Input::Read(Ok(Values { entries, last: bucket.last }))
             }
             Output::Write(writes) => {
                 // A broker that stops has made the writes, and does not confirm them.
@@ -214,13 +132,21 @@ impl Copying {
                 self.inputs.retain(|input| !matches!(input, Input::Stored(_) | Input::Counted(_)));
                 return self.open(bucket);
             }
-            Output::Create | Output::Send { .. } | Output::Audit(_) => panic!("{operation:?}"),
+            Output::Create { .. } | Output::Send { .. } | Output::Audit(_) => {
+                panic!("{operation:?}")
+            }
         };
         self.inputs.push_front(result);
     }
 
     fn open(&mut self, bucket: &Bucket) {
-        let opened = Opened { created: 7, last: bucket.last, is_marked: true, expires: false };
+        self.created = bucket.created;
+        let opened = Opened {
+            created: self.created,
+            last: bucket.last,
+            is_marked: true,
+            ..Opened::default()
+        };
         self.inputs.push_back(Input::Opened(opened));
         self.watched = Some(0);
         self.watch(bucket);
@@ -229,16 +155,39 @@ impl Copying {
 
     fn watch(&mut self, bucket: &Bucket) {
         for (sequence, key) in bucket.keys.range(self.watched.unwrap() + 1..) {
-            let (_, value, version) = &bucket.messages[key];
-            let (key, sequence, has_value) = (key.clone(), *sequence, value.is_some());
-            self.inputs.push_back(Input::Stored(Stored {
-                key,
-                sequence,
-                time: 0,
-                has_value,
-                version: *version,
-            }));
-            self.watched = Some(sequence);
+            self.inputs.push_back(Input::Stored(bucket.messages[key].0.clone()));
+            self.watched = Some(*sequence);
+        }
+    }
+
+    /// Loses, delays or misdirects some messages, until the last fault.
+    fn send(&mut self, mut to: Creator, payload: Bytes, now: Duration) {
+        streams(|Streams { chance, load, .. }| {
+            let mut happens =
+                || now < load.until && load.mishaps > 0.0 && chance.happens(load.mishaps);
+            let [is_lost, is_misdirected, is_late] = [happens(), happens(), happens()];
+            if is_misdirected {
+                let sibling = if to.gateway.as_str().ends_with('1') { 2 } else { 1 };
+                to.gateway = format!("{}-{sibling}", to.region).parse().unwrap();
+            }
+            let mut due = now;
+            if is_late {
+                due = load.until.min(now + Duration::from_millis(chance.within(1..=10_000) as u64));
+            }
+            self.delayed.extend((!is_lost).then_some((due, to, payload)));
+        });
+    }
+
+    /// Checks the invariant: a minute after the last fault, a copy equals its home or reports that
+    /// it does not.
+    fn judge(&self, streams: &mut Streams, now: Now) {
+        let is_due = now.unix - BEGIN >= streams.load.until + Duration::from_secs(60);
+        if is_due && self.region != HOME && self.steps.is_multiple_of(20) {
+            let status = self.machine.status(now.mono);
+            let is_lie = status.state == State::Current
+                && status.differing == 0
+                && !streams.is_equal(&self.region);
+            *streams.lied.entry(self.name.clone()).or_default() |= is_lie;
         }
     }
 }
@@ -263,6 +212,7 @@ impl Machine for Copying {
             streams(|streams| {
                 streams.advance(now.unix - BEGIN);
                 self.step(streams.buckets.get_mut(&self.region).unwrap());
+                self.judge(streams, now);
             });
         }
         while self.operation.is_none()
@@ -270,13 +220,16 @@ impl Machine for Copying {
         {
             for output in self.machine.handle(input, now.mono) {
                 if let Output::Send { to, payload } = output {
-                    let (bucket, is_from_home) = ("CONFIG".parse().unwrap(), self.region == HOME);
-                    let message = BucketMessage { bucket, is_from_home, payload };
-                    actions.extend(self.gateway.handle(Event::AboutBucket { to, message }, now));
+                    self.send(to, payload, now.unix - BEGIN);
                 } else if !matches!(output, Output::Audit(_)) {
                     self.operation = Some(output);
                 }
             }
+        }
+        for (_, to, payload) in self.delayed.extract_if(.., |(due, ..)| *due <= now.unix - BEGIN) {
+            let (bucket, is_from_home) = ("CONFIG".parse().unwrap(), self.region == HOME);
+            let message = BucketMessage { bucket, is_from_home, payload };
+            actions.extend(self.gateway.handle(Event::AboutBucket { to, message }, now));
         }
         actions
     }
@@ -303,28 +256,22 @@ fn simulate(lines: &str, seed: u64, load: Load) -> (Outcome, Duration) {
         load.until.as_secs() + 15
     );
     let plan = Scenario::parse("buckets", &text).unwrap().plan("buckets", &text).unwrap();
-    let mut buckets: BTreeMap<String, Bucket> =
-        [HOME, "us", "ap"].map(|region| (region.to_owned(), Bucket::default())).into();
-    for key in 0..load.keys {
-        buckets.get_mut(HOME).unwrap().store(&format!("key.{key}"), Some(value(0)), None);
-    }
-    let (chance, zero) = (Chance::new(seed, Concern::Nodes), Duration::ZERO);
-    STREAMS.set(Some(Streams {
-        buckets,
-        chance,
-        load,
-        next: load.every,
-        differed: zero,
-        compared: zero,
-    }));
+    STREAMS.set(Some(Streams::new(seed, load)));
     let outcome = run(&plan, seed, copying);
     assert!(outcome.is_good(), "seed {seed}: {:?}", outcome.violations.first());
     (outcome, streams(|streams| streams.differed + 10 * STEP))
 }
 
+/// Returns the gateways that broke the invariant in the last simulation.
+fn liars() -> Vec<String> {
+    let lied = streams(|streams| std::mem::take(&mut streams.lied));
+    assert_eq!(lied.len(), 4, "all gateways with a copy are judged");
+    lied.into_iter().filter_map(|(gateway, has_lied)| has_lied.then_some(gateway)).collect()
+}
+
 fn load(keys: usize, every: u64, until: u64) -> Load {
     let (every, until) = (Duration::from_millis(every), Duration::from_secs(until));
-    Load { keys, every, until, is_careless: false }
+    Load { keys, every, until, ..Load::default() }
 }
 
 /// Faults that end at 60 s. While the gateways of `us` cannot reach each other, both write.
@@ -336,9 +283,11 @@ fn faults(seed: u64) -> String {
         "isolate = ['us']",
         "partition = ['us-1', 'us-2']",
         "kill = ['eu-1']",
+        "drain = ['eu-2']",
         "kill = ['us-1']",
         "power_off = ['ap-1']",
         "pause = ['us-1']",
+        "pause = ['eu-1']",
         "broker_down = ['eu']",
         "broker_down = ['us']",
     ];
@@ -352,8 +301,46 @@ fn faults(seed: u64) -> String {
 fn converges(seed: u64, load: Load) -> Duration {
     let (_, equal) = simulate(&faults(seed), seed, load);
     let late = equal.saturating_sub(load.until);
-    assert!(late <= Duration::from_secs(10), "seed {seed}: {late:?} after {}", faults(seed));
+    let limit = Duration::from_secs(if load.mishaps > 0.0 { 60 } else { 10 });
+    assert!(late <= limit, "seed {seed}: {late:?} after {}", faults(seed));
+    assert_eq!(liars(), [""; 0], "seed {seed}");
     late
+}
+
+fn unreliable() -> Load {
+    Load { mishaps: 0.1, ..load(50, 200, 60) }
+}
+
+/// Restores the home amid faults. Keys that it has lost differ, so the copies must report that.
+fn survives_restore(seed: u64) {
+    let mut chance = Chance::new(seed, Concern::Nodes);
+    let restore =
+        Some([10..=30, 35..=58].map(|range| Duration::from_secs(chance.within(range) as u64)));
+    simulate(&faults(seed), seed, Load { restore, keys: 200, ..unreliable() });
+    assert_eq!(liars(), [""; 0], "seed {seed}");
+}
+
+#[test]
+fn copies_converge_although_messages_are_lost_late_or_misdirected() {
+    converges(2, unreliable());
+}
+
+#[test]
+fn restored_home_turns_no_key_back_and_copies_report_it() {
+    survives_restore(1);
+    assert!(streams(|streams| !streams.is_equal("us")), "the restore has lost nothing");
+}
+
+#[test]
+fn planted_stall_breaks_the_invariant() {
+    // The drain waits for a peer that is frozen, so `eu-1` still notifies the copies.
+    let drain = "step = [{ at = '19s', for = '5s', pause = ['ap-2'] }, \
+                 { at = '20s', for = '15s', drain = ['eu-1'] }]";
+    let finds = |has_defect| {
+        simulate(drain, 1, Load { has_defect, ..load(5, 2100, 40) });
+        !liars().is_empty()
+    };
+    assert_eq!([finds(true), finds(false)], [true, false]);
 }
 
 #[test]
@@ -377,6 +364,9 @@ fn many_buckets_converge() {
     let seeds = (1..=20)
         .map(|seed| converges(seed, Load { is_careless: seed % 2 == 0, ..load(50, 10, 60) }));
     println!("20 random orders of faults: equal after at most {:?}", seeds.max().unwrap());
+    let seeds = (1..=20).map(|seed| converges(seed, unreliable()));
+    println!("with lost, late and misdirected messages: after at most {:?}", seeds.max().unwrap());
+    (1..=20).for_each(survives_restore);
     println!("10,000 keys: equal after {:?}", converges(1, load(10_000, 10, 60)));
 }
 

@@ -90,14 +90,15 @@ fn a_root_above_the_ca_of_callers_is_open_until_other_cas_are_rejected() {
 fn buckets_are_read_and_their_mistakes_are_named() {
     let authority = authority();
     let check = |lines: &str| check_text(&authority, &format!("{SMALLEST}[buckets]\n{lines}"));
-    let copy = "receive = [{ name = 'A', from = 'us', replace = '1970-01-01T00:01:00Z' }]\n";
+    let copy =
+        "receive = [{ name = 'A', from = 'us', replace = '1970-01-01T00:01:00.000000007Z' }]\n";
     let config = check(&format!("{copy}send = ['B']")).unwrap();
-    assert_eq!((config.buckets.receive["A"].as_str(), config.replace["A"]), ("us", 60));
+    assert_eq!((config.buckets.receive["A"].as_str(), config.replace["A"]), ("us", 60_000_000_007));
     assert!(config.buckets.send.contains("B"));
     for (lines, expected) in [
         (format!("{copy}send = ['A']"), "buckets.receive.0.name: A is named twice"),
         (copy.replace("'us'", "'eu'"), "buckets.receive.0.from: must be another region"),
-        (copy.replace("1970", "yes"), "buckets.receive.0.replace: expected the creation time"),
+        (copy.replace("1970", "yes"), "buckets.receive.0.replace: expected the time that"),
         (copy.replace("'A'", "'CHORIA_LEADER_ELECTION'"), "elections stay in their region"),
         ("send = ['a.>']".to_owned(), "is not a bucket"),
     ] {

@@ -1,16 +1,25 @@
 //! Tests of copies between two real brokers. The two ends talk to each other without a gateway.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
-use std::{sync::Arc, time::Duration};
+mod backup;
+mod restores;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
 
 use antiphon_broker::{Auth, Secret};
-use antiphon_buckets::{Changes, Home, Machine, Replica, State, Status};
+use antiphon_buckets::{Changes, Heads, Home, Machine, Replica, State, Status};
 use antiphon_core::{BucketSource, Creator, Incarnation};
 use antiphon_jetstream::{Connection, Driver, Host};
-use antiphon_lab::wait;
+use antiphon_lab::{ports, wait};
 use antiphon_testkit::{adapter, nats::NatsServer};
-use async_nats::jetstream::{self, kv};
+use async_nats::jetstream::{self, kv, stream};
 use bytes::Bytes;
 use tempfile::TempDir;
 use tokio::sync::{mpsc, watch};
@@ -24,34 +33,69 @@ const PUBLIC: &str = "UDXU4RCSJNZOIQHZNWXHXORDPRTGNJAHAHFRGZNEEJCPQTT2M7NLCNF4";
 const BOTH: &str = r#""$JS.API.STREAM.INFO.KV_CONFIG", "$JS.API.CONSUMER.*.KV_CONFIG",
     "$JS.API.CONSUMER.*.KV_CONFIG.>", "$JS.FC.>""#;
 const SEND: &str = r#""$JS.API.STREAM.MSG.GET.KV_CONFIG""#;
-const RECEIVE: &str = r#""$KV.CONFIG.>", "$JS.API.INFO", "$JS.API.STREAM.CREATE.KV_CONFIG""#;
+const RECEIVE: &str = r#""$KV.CONFIG.>", "$JS.API.STREAM.CREATE.KV_CONFIG""#;
 
 /// A broker, and a client with all rights. The gateway logs in with an nkey.
 struct Region {
-    server: NatsServer,
+    servers: Vec<NatsServer>,
     jetstream: jetstream::Context,
     _folder: TempDir,
 }
 
 impl Region {
     async fn start(permitted: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let server = NatsServer::start(&format!(
-            "jetstream {{ store_dir: {:?} }}\nauthorization {{ users: [{{ user: admin, password: p }},
-             {{ nkey: {PUBLIC}, permissions: {{ subscribe: \"antiphon.buckets.>\",
-                publish: [{BOTH}, {permitted}] }} }}] }}",
-            folder.path()
-        ))
-        .await;
+        Box::pin(Self::with_servers(permitted, &[String::new()])).await
+    }
+
+    async fn cluster(permitted: &str) -> Self {
+        let routes = [(); 3].map(|()| ports::local(ports::free().unwrap()));
+        let urls = routes.map(|route| format!("nats://{route}"));
+        let lines = routes.map(|route| {
+            let cluster = format!("name: c, listen: \"{route}\", routes: {urls:?}");
+            format!("server_name: n{}\ncluster {{ {cluster} }}", route.port())
+        });
+        Box::pin(Self::with_servers(permitted, &lines)).await
+    }
+
+    /// Starts a server with each of these further settings.
+    async fn with_servers(permitted: &str, settings: &[String]) -> Self {
+        let (folder, mut servers) = (tempfile::tempdir().unwrap(), Vec::new());
+        for lines in settings {
+            let config = format!(
+                "jetstream {{ store_dir: {:?} }}\n{lines}\n{}",
+                folder.path().join(servers.len().to_string()),
+                users(permitted)
+            );
+            servers.push(NatsServer::start(&config).await);
+        }
         let options =
             async_nats::ConnectOptions::with_user_and_password("admin".into(), "p".into());
-        let client = Box::pin(options.connect(server.url())).await.unwrap();
-        Self { server, jetstream: jetstream::new(client), _folder: folder }
+        let jetstream = jetstream::new(Box::pin(options.connect(servers[0].url())).await.unwrap());
+        // A cluster takes streams only when its servers have found each other.
+        let probe = stream::Config {
+            name: "PROBE".into(),
+            num_replicas: servers.len(),
+            ..Default::default()
+        };
+        let is_ready = async || jetstream.create_stream(probe.clone()).await.ok();
+        Box::pin(wait::until(PATIENCE, is_ready)).await.unwrap();
+        Self { servers, jetstream, _folder: folder }
     }
 
     async fn create(&self, config: kv::Config, values: &[(&str, &str)]) -> kv::Store {
-        let config = kv::Config { bucket: "CONFIG".into(), ..config };
-        let store = Box::pin(self.jetstream.create_key_value(config)).await.unwrap();
+        // `create_key_value` does not work with nats-server 2.9.
+        let config = stream::Config {
+            name: "KV_CONFIG".into(),
+            subjects: vec!["$KV.CONFIG.>".into()],
+            max_messages_per_subject: config.history.max(1),
+            max_age: config.max_age,
+            max_message_size: config.max_value_size,
+            num_replicas: config.num_replicas,
+            allow_rollup: true,
+            ..Default::default()
+        };
+        self.jetstream.create_stream(config).await.unwrap();
+        let store = self.store().await;
         for (key, value) in values {
             store.put(key, value.to_string().into()).await.unwrap();
         }
@@ -76,7 +120,15 @@ impl Region {
     }
 }
 
-struct Other(mpsc::Sender<(Creator, Bytes)>);
+fn users(permitted: &str) -> String {
+    format!(
+        "authorization {{ users: [{{ user: admin, password: p }}, {{ nkey: {PUBLIC}, permissions: {{
+           subscribe: \"antiphon.buckets.>\", publish: [{BOTH}, {permitted}] }} }}] }}"
+    )
+}
+
+/// The other ends. The second one gets as many messages as the number states, the first all others.
+struct Other(Vec<mpsc::Sender<(Creator, Bytes)>>, Arc<AtomicU32>);
 
 fn gateway() -> Creator {
     let (region, gateway) = ("eu".parse().unwrap(), "eu-1".parse().unwrap());
@@ -85,7 +137,9 @@ fn gateway() -> Creator {
 
 impl Host for Other {
     async fn send(&self, to: Creator, payload: Bytes) {
-        self.0.send((to, payload)).await.unwrap();
+        let count =
+            self.1.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |it| it.checked_sub(1));
+        self.0[usize::from(count.is_ok())].send((to, payload)).await.unwrap();
     }
 
     async fn source(&self) -> BucketSource {
@@ -98,24 +152,50 @@ impl Host for Other {
 /// Both ends of a copy, until this is dropped.
 struct Copying {
     status: watch::Receiver<Status>,
-    _tasks: [AbortOnDropHandle<()>; 2],
+    /// The number of the next pulls that the second home answers.
+    stale_pulls: Arc<AtomicU32>,
+    _tasks: Vec<AbortOnDropHandle<()>>,
+}
+
+/// Runs one end of a copy on a broker.
+fn drive(
+    server: &NatsServer,
+    machine: Box<dyn Machine>,
+    host: Other,
+    messages: mpsc::Receiver<(Creator, Bytes)>,
+) -> (AbortOnDropHandle<()>, watch::Receiver<Status>) {
+    let mut config = adapter::config(&[server.url()]);
+    config.auth = Auth::Nkey { seed: Secret::Text(SEED.to_owned()) };
+    let connection = Arc::new(Connection::new(config, "antiphon.buckets.eu-1".to_owned()));
+    let (status, latest) = watch::channel(Status::default());
+    let driver =
+        Driver { name: "CONFIG".parse().unwrap(), machine, connection, host, messages, status };
+    (AbortOnDropHandle::new(tokio::spawn(Box::pin(driver.run()))), latest)
+}
+
+fn home_machine() -> Box<dyn Machine> {
+    Box::new(Home::new("CONFIG".parse().unwrap(), &Heads::default()))
 }
 
 impl Copying {
     fn start(home: &Region, copy: &Region, replace: Option<u64>) -> Self {
-        let ((to_home, pulls), (to_copy, pages)) = (mpsc::channel(64), mpsc::channel(64));
-        let start = |region: &Region, machine: Box<dyn Machine>, other, messages| {
-            let mut config = adapter::config(&[region.server.url()]);
-            config.auth = Auth::Nkey { seed: Secret::Text(SEED.to_owned()) };
-            let connection = Arc::new(Connection::new(config, "antiphon.buckets.eu-1".to_owned()));
-            let (name, (status, latest)) =
-                ("CONFIG".parse().unwrap(), watch::channel(Status::default()));
-            let driver = Driver { name, machine, connection, host: Other(other), messages, status };
-            (AbortOnDropHandle::new(tokio::spawn(Box::pin(driver.run()))), latest)
+        Self::of_leaders(&[home], copy, replace)
+    }
+
+    fn of_leaders(homes: &[&Region], copy: &Region, replace: Option<u64>) -> Self {
+        let (to_copy, pages) = mpsc::channel(64);
+        let start = |home: &&Region| {
+            let (to_home, pulls) = mpsc::channel(64);
+            let other = Other(vec![to_copy.clone()], Arc::default());
+            (to_home, drive(&home.servers[0], home_machine(), other, pulls).0)
         };
-        let (home, _) = start(home, Box::new(Home::new()), to_copy, pulls);
-        let (copy, status) = start(copy, Box::new(Replica::new(replace, 0)), to_home, pages);
-        Self { status, _tasks: [home, copy] }
+        let (to_homes, mut tasks): (_, Vec<_>) = homes.iter().map(start).unzip();
+        let stale_pulls = Arc::default();
+        let replica = Replica::new("CONFIG".parse().unwrap(), &Heads::default(), replace, 0);
+        let other = Other(to_homes, Arc::clone(&stale_pulls));
+        let (task, status) = drive(&copy.servers[0], Box::new(replica), other, pages);
+        tasks.push(task);
+        Self { status, stale_pulls, _tasks: tasks }
     }
 
     async fn until(&mut self, is_so: impl FnMut(&Status) -> bool) -> Status {
@@ -138,7 +218,7 @@ async fn regions() -> (Region, Region) {
 /// Returns the value of `replace` that a text advises.
 fn advised(text: &str) -> Option<u64> {
     let time = humantime::parse_rfc3339(text.split('"').nth(1).unwrap()).unwrap();
-    Some(time.duration_since(std::time::UNIX_EPOCH).unwrap().as_secs())
+    time.duration_since(std::time::UNIX_EPOCH).unwrap().as_nanos().try_into().ok()
 }
 
 #[tokio::test]
@@ -157,8 +237,8 @@ async fn values_and_removals_arrive_once_also_after_restarts() {
     copy.has(&[("a", "1"), ("deleted", ""), ("purged", ""), ("no.trace", "")]).await;
     copying.until(|status| status.state == State::Current && status.written == 8).await;
 
-    home.server.restart().await;
-    copy.server.restart().await;
+    home.servers[0].restart().await;
+    copy.servers[0].restart().await;
     let put = wait::until(PATIENCE, async || store.put("b", "2".into()).await.ok());
     put.await.unwrap();
     copy.has(&[("a", "1"), ("b", "2")]).await;
@@ -232,7 +312,7 @@ async fn a_home_that_is_missing_or_new_does_not_empty_the_copy() {
     copying.until(|status| status.state == State::Current && status.differing == 2).await;
     copy.has(&[("a", "new"), ("b", "old"), ("c", "old")]).await;
     store.delete("b").await.unwrap();
-    let advice = copying.reports("c is from an earlier home bucket").await;
+    let advice = copying.reports("c is missing in a restored or new home bucket").await;
     copy.has(&[("b", ""), ("c", "old")]).await;
     drop(copying);
     let _copying = Copying::start(&home, &copy, advised(&advice));
@@ -257,10 +337,37 @@ async fn unfit_brokers_and_buckets_are_named() {
     let (home, denying) = (Region::start(SEND).await, Region::start(SEND).await);
     home.create(kv::Config::default(), &[("a", "1")]).await;
     let mut copying = Copying::start(&home, &denying, None);
-    copying.reports("Permissions Violation for Publish to \"$JS.API.INFO\"").await;
+    copying
+        .reports("Permissions Violation for Publish to \"$JS.API.STREAM.CREATE.KV_CONFIG\"")
+        .await;
     denying.create(kv::Config::default(), &[]).await;
     copying.reports("Permissions Violation for Publish to \"$KV.CONFIG.a\"").await;
     denying.jetstream.delete_key_value("CONFIG").await.unwrap();
     denying.create(kv::Config { max_age: PATIENCE, ..Default::default() }, &[]).await;
     copying.reports("TTL").await;
+}
+
+#[tokio::test]
+async fn broker_without_jetstream_and_invalid_key_are_named() {
+    let (home, plain) = (Region::start(SEND).await, NatsServer::start(&users(SEND)).await);
+    home.create(kv::Config::default(), &[]).await;
+    home.jetstream.publish("$KV.CONFIG.in:valid", "1".into()).await.unwrap().await.unwrap();
+    for (server, words) in
+        [(&plain, "has no JetStream"), (&home.servers[0], "\"in:valid\" has invalid")]
+    {
+        let (_sender, messages) = mpsc::channel(1);
+        let (task, status) =
+            drive(server, home_machine(), Other(Vec::new(), Arc::default()), messages);
+        Copying { status, stale_pulls: Arc::default(), _tasks: vec![task] }.reports(words).await;
+    }
+}
+
+#[tokio::test]
+async fn consent_may_name_the_creation_time_of_the_home() {
+    let (home, copy) = regions().await;
+    let store = home.create(kv::Config::default(), &[("a", "home")]).await;
+    copy.create(kv::Config::default(), &[("b", "own")]).await;
+    let seconds = u64::try_from(store.stream.cached_info().created.unix_timestamp()).unwrap();
+    let _copying = Copying::start(&home, &copy, Some(seconds * 1_000_000_000));
+    copy.has(&[("a", "home"), ("b", "")]).await;
 }
