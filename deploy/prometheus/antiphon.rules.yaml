@@ -331,6 +331,26 @@ groups:
         annotations:
           summary: 'Gateway {{ $labels.gateway }} cannot read all servers of its broker'
           description: 'Until it can, requests for one node go to every region, and requests to service agents stay in theirs. antiphon check shows the reason (BROK-022).'
+      - alert: AntiphonBucketBehind
+        expr: |-
+          (antiphon_bucket_lag_seconds > 60)
+          * on (instance, job) group_left (fabric, region, gateway) antiphon_info
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Bucket {{ $labels.bucket }} is not up to date at gateway {{ $labels.gateway }}'
+          description: 'Nodes keep reading the values that their region has. antiphon status shows the reason.'
+      - alert: AntiphonBucketDiffers
+        expr: |-
+          (antiphon_bucket_differing_keys > 0)
+          * on (instance, job) group_left (fabric, region, gateway) antiphon_info
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Some keys of bucket {{ $labels.bucket }} are not copied at gateway {{ $labels.gateway }}'
+          description: 'antiphon status names one of them, with the reason. After a restore, the copy waits for your consent.'
       - alert: AntiphonOutOfFiles
         expr: |-
           (process_open_fds / process_max_fds > 0.8)

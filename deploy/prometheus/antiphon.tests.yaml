@@ -761,6 +761,42 @@ tests:
             exp_annotations:
               summary: 'Gateway eu-1 cannot read all servers of its broker'
               description: 'Until it can, requests for one node go to every region, and requests to service agents stay in theirs. antiphon check shows the reason (BROK-022).'
+  - name: AntiphonBucketBehind
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="us-1:7442", job="antiphon", fabric="acme", region="us", gateway="us-1", version="0.3.0", incarnation="7"}'
+        values: '1+0x20'
+      - series: 'antiphon_bucket_lag_seconds{instance="us-1:7442", job="antiphon", bucket="CONFIG"}'
+        values: '0 40 0 0 30+60x10'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: AntiphonBucketBehind
+        exp_alerts: []
+      - eval_time: 7m
+        alertname: AntiphonBucketBehind
+        exp_alerts:
+          - exp_labels: {bucket: CONFIG, fabric: acme, gateway: us-1, instance: 'us-1:7442', job: antiphon, region: us, severity: warning}
+            exp_annotations:
+              summary: 'Bucket CONFIG is not up to date at gateway us-1'
+              description: 'Nodes keep reading the values that their region has. antiphon status shows the reason.'
+  - name: AntiphonBucketDiffers
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="us-1:7442", job="antiphon", fabric="acme", region="us", gateway="us-1", version="0.3.0", incarnation="7"}'
+        values: '1+0x20'
+      - series: 'antiphon_bucket_differing_keys{instance="us-1:7442", job="antiphon", bucket="CONFIG"}'
+        values: '0 0 2+0x10'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: AntiphonBucketDiffers
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: AntiphonBucketDiffers
+        exp_alerts:
+          - exp_labels: {bucket: CONFIG, fabric: acme, gateway: us-1, instance: 'us-1:7442', job: antiphon, region: us, severity: warning}
+            exp_annotations:
+              summary: 'Some keys of bucket CONFIG are not copied at gateway us-1'
+              description: 'antiphon status names one of them, with the reason. After a restore, the copy waits for your consent.'
   - name: AntiphonOutOfFiles
     # Targets of other jobs do not count.
     interval: 1m

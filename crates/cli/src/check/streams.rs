@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::Fault;
+use antiphon_admin::{Fault, Report};
+use antiphon_core::{
+    BUCKETS_AGENT,
+    policy::{Effect, Pattern, Rule},
+};
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, neighbours::differences};
 use crate::output::human;
@@ -42,6 +46,22 @@ pub(super) const CHECKS: &[Check] = &[
         ),
         test: Test::Running(governors),
     },
+    Check {
+        code: "STRM-005",
+        title: "Copies of buckets have as many replicas as their home",
+        meaning: "A cluster stores a copy on fewer servers than the home region does. With one \
+                  replica, nodes cannot read the bucket while that server is down.",
+        next: Advice::hint("raise the replicas of the copy: nats stream edit KV_NAME --replicas 3"),
+        test: Test::Running(replicas),
+    },
+    Check {
+        code: "STRM-006",
+        title: "Other teams read only the buckets that are meant for them",
+        meaning: "Any region can read every bucket in buckets.send, also with separate_teams = true, \
+                  unless a rule of the policy limits that.",
+        next: Advice::hint("add [[export]] rules with agents = [\"buckets\"]: see docs/buckets.md"),
+        test: Test::Running(readers),
+    },
 ];
 
 fn current(evidence: &Evidence) -> Outcome {
@@ -60,6 +80,58 @@ fn equal(evidence: &Evidence) -> Outcome {
         Some(coverage::names(sent.chain(received)).unwrap_or_else(|| "none".to_owned()))
     });
     Outcome::of(keys.chain(settings), "no gateway reports a difference")
+}
+
+fn replicas(evidence: &Evidence) -> Outcome {
+    let findings = evidence.reports().flat_map(|report| {
+        let copies = report.daemon.buckets.iter();
+        let fewer =
+            copies.filter(|(_, status)| (1..status.home_replicas).contains(&status.replicas));
+        fewer.map(|(name, status)| {
+            Finding::warning(format!(
+                "the copy of bucket {name} in region {} has {}, but its home has {}",
+                report.core.region,
+                human::count(status.replicas.into(), "replica"),
+                status.home_replicas
+            ))
+        })
+    });
+    Outcome::of(findings, "no gateway reports fewer")
+}
+
+fn readers(evidence: &Evidence) -> Outcome {
+    let open = evidence.reports().filter(|report| report.daemon.settings.separate_teams);
+    let findings = open.filter(|report| !limits_buckets(report)).filter_map(|report| {
+        let sent =
+            coverage::names(report.daemon.settings.buckets.send.iter().map(ToString::to_string))?;
+        let region = &report.core.region;
+        Some(Finding::warning(format!(
+            "any region can read the buckets that {region} sends: {sent}"
+        )))
+    });
+    Outcome::of(findings, "no region with separate_teams sends buckets without a rule")
+}
+
+/// Returns true if the policy denies buckets to some region, or if a rule names them: then the
+/// operator has decided who gets them.
+fn limits_buckets(report: &Report) -> bool {
+    let export = &report.core.policy.policy.export;
+    let concerns = |rule: &&Rule| {
+        let fits = |patterns: &[Pattern], text| {
+            patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(text))
+        };
+        fits(&rule.agents, BUCKETS_AGENT)
+            && fits(&rule.collectives, "")
+            && rule.actions.is_empty()
+            && rule.callers.is_empty()
+    };
+    let is_limit = |rule: &Rule| {
+        rule.effect == Effect::Deny
+            || rule.agents.iter().any(|agent| agent.as_str() == BUCKETS_AGENT)
+    };
+    let decisive =
+        export.rules.iter().filter(concerns).find(|rule| is_limit(rule) || rule.to.is_empty());
+    decisive.map_or(export.otherwise == Effect::Deny, is_limit)
 }
 
 fn buckets(evidence: &Evidence) -> Outcome {

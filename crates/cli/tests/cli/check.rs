@@ -70,6 +70,26 @@ fn a_healthy_fabric_passes_every_check() {
 }
 
 #[test]
+fn bucket_advice_ends_with_a_rule_that_concerns_buckets() {
+    use antiphon_core::policy::{Effect, Rule};
+
+    for (agent, effect, is_advised) in [
+        ("buckets", Effect::Allow, false),
+        ("*", Effect::Deny, false),
+        ("*", Effect::Allow, true),
+        ("shell", Effect::Deny, true),
+    ] {
+        let mut evidence = good::evidence();
+        let report = cases::first(&mut evidence);
+        report.daemon.settings.separate_teams = true;
+        report.daemon.settings.buckets.send.insert("CONFIG".parse().unwrap());
+        let rule = Rule { agents: vec![agent.parse().unwrap()], effect, ..Rule::default() };
+        report.core.policy.policy.export.rules.push(rule);
+        assert_eq!(failed(&check::run(&evidence)).contains("STRM-006"), is_advised, "{agent}");
+    }
+}
+
+#[test]
 fn every_check_has_evidence_that_fails_it_and_no_other() {
     let mut wrong = Vec::new();
     for (code, broken) in cases::running() {

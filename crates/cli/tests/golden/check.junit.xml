@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="137" failures="4" errors="0" skipped="108">
+<testsuites name="antiphon check" tests="139" failures="4" errors="0" skipped="110">
   <testsuite name="identity" tests="18" failures="0" errors="0" skipped="18">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -118,11 +118,13 @@
     <testcase classname="antiphon.check.policy" name="POLI-024 [events.receive] names regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-027 Gateways of one region agree on separate_teams"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
   </testsuite>
-  <testsuite name="streams" tests="4" failures="0" errors="0" skipped="4">
+  <testsuite name="streams" tests="6" failures="0" errors="0" skipped="6">
     <testcase classname="antiphon.check.streams" name="STRM-001 Copies of buckets are up to date"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a delay)"/></testcase>
     <testcase classname="antiphon.check.streams" name="STRM-002 Copies of buckets equal their home"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a difference)"/></testcase>
     <testcase classname="antiphon.check.streams" name="STRM-003 A bucket in several regions is copied"><skipped message="not checked at us-2, which did not answer (the rest: 0 buckets)"/></testcase>
     <testcase classname="antiphon.check.streams" name="STRM-004 No governor is in several regions"><skipped message="not checked at us-2, which did not answer (the rest: 0 governors)"/></testcase>
+    <testcase classname="antiphon.check.streams" name="STRM-005 Copies of buckets have as many replicas as their home"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports fewer)"/></testcase>
+    <testcase classname="antiphon.check.streams" name="STRM-006 Other teams read only the buckets that are meant for them"><skipped message="not checked at us-2, which did not answer (the rest: no region with separate_teams sends buckets without a rule)"/></testcase>
   </testsuite>
   <testsuite name="runtime" tests="12" failures="0" errors="0" skipped="12">
     <testcase classname="antiphon.check.runtime" name="RUNT-001 Gateways may open enough files"><skipped message="not checked at us-2, which did not answer (the rest: 60 open at most)"/></testcase>

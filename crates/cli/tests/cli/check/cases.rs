@@ -669,6 +669,16 @@ fn policy() -> Vec<(&'static str, Break)> {
                 of(evidence, gateway).daemon.streams = Some(["GOVERNOR_backup".to_owned()].into());
             }
         }),
+        ("STRM-005", |evidence| {
+            let status = BucketStatus { replicas: 1, home_replicas: 3, ..Default::default() };
+            first(evidence).daemon.buckets.insert("CONFIG".parse().unwrap(), status);
+        }),
+        ("STRM-006", |evidence| {
+            settings(evidence, |settings| {
+                settings.separate_teams = true;
+                settings.buckets.send.insert("CONFIG".parse().unwrap());
+            });
+        }),
         ("POLI-023", |evidence| {
             let events = first(evidence).daemon.settings.events.as_mut();
             events.unwrap().receive.kinds.clear();
