@@ -171,10 +171,12 @@ test-network: ## test: Test links behind firewalls, through a proxy, without IPv
 
 .PHONY: test-upgrade
 # Gets PREVIOUS from a package: dpkg-deb --fsys-tarfile antiphon_OLD.deb | tar -x ./usr/bin/antiphon
+# With OUTDATED, a binary of 0.1.0, it also tests that such a gateway is refused.
 test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of the last release, and downgrade it
 	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of the previous release))
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
-	  && PREVIOUS="$(abspath $(PREVIOUS))" $(CARGO) test --locked --workspace --test workspace -- --ignored real::upgrade buckets::previous_release --nocapture
+	  && PREVIOUS="$(abspath $(PREVIOUS))" OUTDATED="$(abspath $(OUTDATED))" $(CARGO) test --locked --workspace --test workspace \
+	  -- --ignored real::upgrade buckets::previous_release --nocapture --test-threads 1 $(if $(OUTDATED),,--skip outdated)
 
 .PHONY: test-regions
 # At 100 requests a second. PROFILE=dev sends 20, because two processors carry only some 50 without

@@ -89,7 +89,7 @@ fn origins(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("link: one frame through a third region");
     group.throughput(Throughput::Elements(1));
     let end = Recorded::v1().frames(1, 1).remove(0).end;
-    let pair = OriginPair::generate().unwrap();
+    let pair = OriginPair::generate();
     group.bench_function("signed", |timer| timer.iter(|| pair.sign(black_box(&end).clone())));
     let signed = pair.sign(end);
     group.bench_function("proved", |timer| {

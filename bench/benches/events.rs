@@ -8,15 +8,18 @@ use std::{collections::BTreeMap, hint::black_box, time::Duration};
 
 use antiphon_core::{
     Accept, Ack, Action, Advert, AdvertContent, AdvertDraft, Body, BrokerInfo, Config, Connection,
-    Control, Creator, EndToEnd, Epoch, Event, Frame, FromBroker, Gateway, GatewayState, Hello, Hop,
-    Incarnation, LinkFact, LinkId, LinkOrder, Now, Offer, Open, Outcome, Receipt, Receipts,
-    ReplyBody, RequestBody, Sequenced, Stamp, Target, Topology, UnitId,
+    Contact, Control, Creator, EndToEnd, Epoch, Event, Frame, FromBroker, Gateway, GatewayState,
+    Hello, Hop, Incarnation, LinkFact, LinkId, LinkOrder, Now, Offer, Open, OriginKey, Outcome,
+    Presence, Reach, Receipt, Receipts, ReplyBody, RequestBody, Sequenced, Stamp, Target, Topology,
+    UnitId,
 };
 use antiphon_wire::{Federation, Transport};
 use bytes::Bytes;
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 
 const VECTORS: &str = include_str!("../../crates/wire/tests/vectors/v1-rpc-replies.json");
+/// The start of the gateway. Until [`NOW`], it listens for beacons on its broker.
+const BEGIN: Now = Now { mono: Duration::ZERO, ..NOW };
 const NOW: Now = Now { mono: Duration::from_secs(1), unix: Duration::from_secs(1_795_478_400) };
 const THEIR_EPOCH: Epoch = Epoch(77);
 const GRANTED: u64 = 1 << 60;
@@ -40,13 +43,14 @@ const AP: LinkId = LinkId(2);
 impl World {
     fn new() -> Self {
         let (numbers, units, settled) = ([(US, 0), (AP, 0)].into(), 1, 1);
-        let mut world = Self { gateway: Gateway::new(config(), 1, NOW), numbers, units, settled };
-        world.handle(Event::BrokerUp(BrokerInfo {
+        let mut world = Self { gateway: Gateway::new(config(), 1, BEGIN), numbers, units, settled };
+        let broker = BrokerInfo {
             url: "nats://localhost:4222".to_owned(),
             name: "b".to_owned(),
             version: "2.15.1".to_owned(),
             max_payload: 1 << 20,
-        }));
+        };
+        world.handle_at(Event::BrokerUp(broker), BEGIN);
         world.link(US, "us-1", "us");
         world.link(AP, "ap-1", "ap");
         world
@@ -57,9 +61,8 @@ impl World {
             region: region.parse().unwrap(),
             gateway: gateway.parse().unwrap(),
             incarnation: Incarnation(5),
-            version: "0.1.0".to_owned(),
+            version: Contact::default().version,
             endpoint: "localhost:7440".parse().unwrap(),
-            grouped_replies: true,
         };
         self.handle(Event::LinkUp { link, peer, dialed: None });
         let open = Open { epoch: THEIR_EPOCH, base: 0, fresh: true };
@@ -75,9 +78,13 @@ impl World {
     /// Handles one event and answers the resulting actions. Returns the number of messages that
     /// were sent.
     fn handle(&mut self, event: Event) -> u64 {
+        self.handle_at(event, NOW)
+    }
+
+    fn handle_at(&mut self, event: Event, now: Now) -> u64 {
         let mut went = 0;
         let mut acks = BTreeMap::new();
-        for action in black_box(self.gateway.handle(event, NOW)) {
+        for action in black_box(self.gateway.handle(event, now)) {
             let answer = match action {
                 Action::Link(LinkOrder::Send {
                     link,
@@ -105,7 +112,7 @@ impl World {
                 Action::Barrier { barrier } => Event::BarrierPassed { barrier },
                 _ => continue,
             };
-            went += self.handle(answer);
+            went += self.handle_at(answer, now);
         }
         for (link, ack) in acks {
             self.tell(link, Control::Ack(ack));
@@ -177,7 +184,6 @@ fn config() -> Config {
     Config {
         export: ["mcollective".parse().unwrap()].into(),
         transit: true,
-        grouped_replies: true,
         ..Config::new(
             "acme".parse().unwrap(),
             "eu".parse().unwrap(),
@@ -194,10 +200,14 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
         transit: true,
         transit_ruled: false,
         silent: Default::default(),
-        origin_key: None,
+        origin_key: Some(OriginKey([1; 32])),
         grouped_replies: true,
         carriers: Default::default(),
-        presence: None,
+        presence: Some(Presence {
+            contact: Contact::default(),
+            reach: Reach::All,
+            unrouted: [].into(),
+        }),
         hub: false,
         adjacencies: [("eu-1".parse().unwrap(), 1)].into(),
         native: [].into(),
@@ -211,7 +221,7 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
                 gateway: gateway.parse().unwrap(),
                 region: region.parse().unwrap(),
                 stamp: Stamp { incarnation: Incarnation(5), version: 1 },
-                made: None,
+                made: Some(NOW.unix),
                 content,
             },
             sealed: Bytes::from_static(b"sealed"),

@@ -14,10 +14,10 @@ use std::{
 };
 
 use antiphon_core::{
-    Accept, Ack, Action, Advert, AdvertContent, AdvertDraft, Body, Config, Control, Creator,
-    EndToEnd, Epoch, Event, Frame, Gateway, GatewayId, GatewayState, Hello, Hop, Incarnation,
-    LinkFact, LinkId, LinkOrder, Now, Open, RegionId, ReplyBody, Sequenced, Stamp, Topology,
-    UnitId,
+    Accept, Ack, Action, Advert, AdvertContent, AdvertDraft, Body, Config, Contact, Control,
+    Creator, EndToEnd, Epoch, Event, Frame, Gateway, GatewayId, GatewayState, Hello, Hop,
+    Incarnation, LinkFact, LinkId, LinkOrder, Now, Open, OriginKey, Presence, Reach, RegionId,
+    ReplyBody, Sequenced, Stamp, Topology, UnitId,
 };
 use bytes::Bytes;
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -94,10 +94,14 @@ impl Fabric {
             transit: self.home(gateway) != OPAQUE && self.unwilling != Some(gateway),
             transit_ruled: false,
             silent: Default::default(),
-            origin_key: None,
+            origin_key: Some(key(self.home(gateway))),
             grouped_replies: true,
             carriers: Default::default(),
-            presence: None,
+            presence: Some(Presence {
+                contact: Contact::default(),
+                reach: Reach::All,
+                unrouted: [].into(),
+            }),
             hub: false,
             adjacencies: linked.iter().map(|(to, cost)| (name(*to), *cost)).collect(),
             native: BTreeSet::new(),
@@ -106,7 +110,7 @@ impl Fabric {
             gateway: name(gateway),
             region: region(self.home(gateway)),
             stamp: Stamp { incarnation: Incarnation(1), version },
-            made: None,
+            made: Some(NOW.unix),
             content: AdvertContent::Topology(topology.into()),
         };
         Advert { draft, sealed: Bytes::from_static(b"sealed") }
@@ -129,6 +133,11 @@ fn name(gateway: usize) -> GatewayId {
 
 fn region(number: usize) -> RegionId {
     format!("r{number:02}").parse().unwrap()
+}
+
+/// Returns the key with which the gateways of a region sign.
+fn key(region: usize) -> OriginKey {
+    OriginKey([u8::try_from(region).unwrap(); 32])
 }
 
 /// The change in an advert.
@@ -225,9 +234,8 @@ fn bring_up(gateway: &mut Gateway, fabric: &Fabric, peer: usize) {
         region: region(fabric.home(peer)),
         gateway: name(peer),
         incarnation: Incarnation(1),
-        version: "0.1.0".to_owned(),
+        version: Contact::default().version,
         endpoint: "localhost:7440".parse().unwrap(),
-        grouped_replies: true,
     };
     let actions = gateway.handle(Event::LinkUp { link, peer: hello, dialed: None }, NOW);
     for action in actions {
@@ -268,7 +276,7 @@ fn frame(from: usize, to: usize, number: u64) -> Frame {
             body: Body::Reply(body),
         },
         verbatim: None,
-        origin: None,
+        origin: Some(key(from)),
     }
 }
 

@@ -97,7 +97,6 @@ impl Hostile {
         let region = region.parse().expect("a region");
         let mut config = Config::new(fabric.clone(), region, gateway.clone(), clock.incarnation());
         config.origin_key = notary.origin_key();
-        config.grouped_replies = true;
         config.export = ["mcollective".parse().expect("a collective")].into();
         // Its own link is the cheapest route to each of them.
         config.costs =
@@ -107,13 +106,13 @@ impl Hostile {
 
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let endpoint = local(listener.local_addr().expect("an address").port());
+        config.contact.endpoint.clone_from(&endpoint);
         let hello = Hello {
             region: config.region.clone(),
             gateway,
             incarnation: config.incarnation,
-            version: "0.1.0".to_owned(),
+            version: config.contact.version.clone(),
             endpoint,
-            grouped_replies: true,
         };
         let (renew, tls) = watch::channel(tls);
         let links = Links {
@@ -338,7 +337,7 @@ impl Driver {
     fn said(&self, link: LinkId) -> Option<Said<'_>> {
         let to = self.peers.get(&link)?;
         let other = self.peers.values().find(|peer| peer.region != to.region)?;
-        Some(Said { to, other, own: &self.own, key: self.notary.origin_key()? })
+        Some(Said { to, other, own: &self.own, key: self.notary.origin_key() })
     }
 }
 

@@ -7,9 +7,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use antiphon_core::{
-    Advert, AdvertContent, AdvertDraft, Answer, AnswerPart, Body, Control, Frame, Hello,
-    IdentityHash, Incarnation, NodeQuery, Outcome, Probe, ProbeEnd, QueriedNode, Question,
-    QuestionKey, Receipt, Receipts, Relayed, Sequenced, Stamp, Topology, UnitId,
+    Advert, AdvertContent, AdvertDraft, Answer, AnswerPart, Body, Contact, Control, Frame, Hello,
+    IdentityHash, Incarnation, NodeQuery, Outcome, Presence, Probe, ProbeEnd, QueriedNode,
+    Question, QuestionKey, Reach, Receipt, Receipts, Relayed, Sequenced, Stamp, Topology, UnitId,
 };
 use antiphon_lab::{Gateway, http, wait};
 use antiphon_tests::{Caller, Fabric, Hostile, Peer, Said, drops, even_costs, memory_kib};
@@ -222,12 +222,14 @@ async fn adverts(hostile: &Hostile, others: &[&Gateway; 2]) {
         .await;
 }
 
-fn topology_of(gateway: &Hello, topology: Topology) -> AdvertDraft {
+fn topology_of(gateway: &Hello, mut topology: Topology) -> AdvertDraft {
+    let contact = Contact { endpoint: gateway.endpoint.clone(), version: gateway.version.clone() };
+    topology.presence = Some(Presence { contact, reach: Reach::All, unrouted: [].into() });
     AdvertDraft {
         gateway: gateway.gateway.clone(),
         region: gateway.region.clone(),
         stamp: Stamp { incarnation: gateway.incarnation, version: 1 << 40 },
-        made: None,
+        made: std::time::UNIX_EPOCH.elapsed().ok(),
         content: AdvertContent::Topology(Arc::new(topology)),
     }
 }

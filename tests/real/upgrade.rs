@@ -1,20 +1,28 @@
-//! Test with gateways of two releases in one fabric: this build and the previous release.
+//! Tests with real gateways of earlier releases in the fabric of this build.
 
-use std::{env, path::PathBuf};
+use std::{env, fs, path::PathBuf, time::Duration};
 
-use antiphon_tests::{Fabric, Load, program};
+use antiphon_lab::wait;
+use antiphon_tests::{Fabric, Load, program, run};
 
 use crate::real::rolling::RATE;
 
 /// The environment variable with the path of the previous release's `antiphon` binary.
 const PREVIOUS: &str = "PREVIOUS";
+/// The same for a binary of 0.1.0.
+const OUTDATED: &str = "OUTDATED";
+const PATIENCE: Duration = Duration::from_secs(30);
 const GATEWAYS: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
+
+fn program_in(variable: &str) -> PathBuf {
+    env::var_os(variable).unwrap_or_else(|| panic!("{variable} is the path of a program")).into()
+}
 
 /// Under load, this tests every mixture of the two releases, within a region and between regions.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
 async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
-    let previous = PathBuf::from(env::var_os(PREVIOUS).expect("PREVIOUS is the path of a program"));
+    let previous = program_in(PREVIOUS);
     let mut fabric = Fabric::up(|options| options.regions = 2).await;
     for (what, to) in [("back", &previous), ("forth", &program())] {
         let load = Load::begin(&fabric, "eu", RATE).await;
@@ -27,4 +35,47 @@ async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
         answered.is_whole(&fabric).await;
     }
     fabric.conserved().await;
+}
+
+/// `ap-1` dials `eu-1`, and its adverts also arrive there through `us-1`, which links with both.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs two earlier releases: make test-upgrade PREVIOUS=FILE OUTDATED=FILE"]
+async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
+    const ADVICE: &str = "runs 0.1.0: upgrade it to 0.2.0 first";
+    let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (3, 1)).await;
+    fabric.restart_as("us-1", &program_in(PREVIOUS)).await;
+    fabric.whole().await;
+    let seed = format!("localhost:{}", fabric.lab.gateway("us-1").unwrap().link().port());
+    let file = fabric.lab.gateway("ap-1").unwrap().config();
+    let mut settings: toml::Table = fs::read_to_string(file).unwrap().parse().unwrap();
+    settings["link"]["seeds"].as_array_mut().unwrap().push(seed.into());
+    fs::write(file, settings.to_string()).unwrap();
+    fabric.restart_as("ap-1", &program_in(OUTDATED)).await;
+
+    for place in ["place=\"link\"", "place=\"advert\""] {
+        let labels = [place, "kind=\"version\""];
+        let refused = wait::until(PATIENCE, async || {
+            (fabric.metric("eu", "antiphon_identity_refusals_total", &labels).await > 0)
+                .then_some(())
+        });
+        assert!(refused.await.is_some(), "{place}");
+    }
+    let current = fabric.lab.gateway("eu-1").unwrap();
+    let log = fs::read_to_string(current.process().log()).unwrap();
+    assert!(log.contains(&format!("refused: ap-1 {ADVICE}")), "{log}");
+    let admin = current.admin();
+    let words_of = async |command: &str| {
+        let output = run(&[command, "--admin", &admin]).await;
+        String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    for command in ["status", "check"] {
+        let shown = words_of(command).await;
+        assert!(shown.contains(&format!("refuses ap-1, which {ADVICE}")), "{shown}");
+    }
+
+    fabric.restart_as("ap-1", &program_in(PREVIOUS)).await;
+    fabric.whole().await;
+    let gone =
+        wait::until(PATIENCE, async || (!words_of("status").await.contains(ADVICE)).then_some(()));
+    assert!(gone.await.is_some(), "the advice outlasts the upgrade");
 }

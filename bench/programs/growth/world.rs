@@ -4,9 +4,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_core::{
     Accept, Ack, Action, Advert, AdvertContent, AdvertDraft, BrokerInfo, CollectiveHints, Config,
-    Control, Epoch, Event, Filter, FromBroker, Gateway, GatewayState, Hello, Hints, HintsPart,
-    IdentityHash, Incarnation, LinkFact, LinkId, LinkOrder, NameList, Now, Offer, Open, Outcome,
-    Receipt, Receipts, Sequenced, Slice, Stamp, Topology, UnitId,
+    Contact, Control, Epoch, Event, Filter, FromBroker, Gateway, GatewayState, Hello, Hints,
+    HintsPart, IdentityHash, Incarnation, LinkFact, LinkId, LinkOrder, NameList, Now, Offer, Open,
+    OriginKey, Outcome, Presence, Reach, Receipt, Receipts, Sequenced, Slice, Stamp, Topology,
+    UnitId,
 };
 use antiphon_gateway::notary::Notary;
 use antiphon_identity::{CommonName, Credentials, Names};
@@ -14,6 +15,8 @@ use antiphon_lab::pki::{Pki, Profile};
 use antiphon_wire::{Collective, Federation, Transport};
 use bytes::Bytes;
 
+/// The start of the gateway. Until [`NOW`], it listens for beacons on its broker.
+const BEGIN: Now = Now { mono: Duration::ZERO, ..NOW };
 const NOW: Now = Now { mono: Duration::from_secs(1), unix: Duration::from_secs(1_795_478_400) };
 const VECTORS: &str = include_str!("../../../crates/wire/tests/vectors/v1-rpc-replies.json");
 const GRANTED: u64 = 1 << 60;
@@ -43,17 +46,18 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new(shape: &Shape) -> Self {
         let (request, echoing) = recorded();
-        let gateway = Gateway::new(config(), 1, NOW);
+        let gateway = Gateway::new(config(), 1, BEGIN);
         let shape_of = (shape.regions, shape.collectives);
         let (version, units) = (1, (1, 1));
         let mut world =
             Self { gateway, shape: shape_of, request, echoing, version, units, frames: 0 };
-        world.handle(Event::BrokerUp(BrokerInfo {
+        let broker = BrokerInfo {
             url: "nats://localhost:4222".to_owned(),
             name: "b".to_owned(),
             version: "2.11.0".to_owned(),
             max_payload: 1 << 20,
-        }));
+        };
+        world.handle_at(Event::BrokerUp(broker), BEGIN);
         for region in 1..shape.regions {
             world.link(region, shape);
         }
@@ -66,9 +70,8 @@ impl World {
             region: name(region).parse().expect("a region"),
             gateway: format!("{}-1", name(region)).parse().expect("a gateway"),
             incarnation: Incarnation(5),
-            version: "0.1.0".to_owned(),
+            version: Contact::default().version,
             endpoint: "localhost:7440".parse().expect("an endpoint"),
-            grouped_replies: true,
         };
         self.handle(Event::LinkUp { link, peer, dialed: None });
         self.tell(link, Control::Open(Open { epoch: Epoch(77), base: 0, fresh: true }));
@@ -104,8 +107,12 @@ impl World {
 
     /// Handles one event, and answers its actions as the broker and the peers would.
     pub(crate) fn handle(&mut self, event: Event) {
+        self.handle_at(event, NOW);
+    }
+
+    fn handle_at(&mut self, event: Event, now: Now) {
         let mut acks = BTreeMap::new();
-        for action in self.gateway.handle(event, NOW) {
+        for action in self.gateway.handle(event, now) {
             let answer = match action {
                 Action::Link(LinkOrder::Send {
                     link,
@@ -127,7 +134,7 @@ impl World {
                 Action::Barrier { barrier } => Event::BarrierPassed { barrier },
                 _ => continue,
             };
-            self.handle(answer);
+            self.handle_at(answer, now);
         }
         for (link, ack) in acks {
             self.tell(link, Control::Ack(ack));
@@ -222,7 +229,6 @@ fn config() -> Config {
     Config {
         export: ["mcollective".parse().expect("a collective")].into(),
         transit: true,
-        grouped_replies: true,
         ..Config::new(
             "acme".parse().expect("a name"),
             name(0).parse().expect("a name"),
@@ -237,7 +243,7 @@ fn advert(region: usize, version: u64, content: AdvertContent) -> Advert {
         gateway: format!("{}-1", name(region)).parse().expect("a name"),
         region: name(region).parse().expect("a name"),
         stamp: Stamp { incarnation: Incarnation(5), version },
-        made: None,
+        made: Some(NOW.unix),
         content,
     };
     Advert { draft, sealed: Bytes::from_static(b"sealed") }
@@ -253,10 +259,14 @@ fn topology(region: usize, regions: usize, cost: u32) -> AdvertContent {
         transit: true,
         transit_ruled: false,
         silent: Default::default(),
-        origin_key: None,
+        origin_key: Some(OriginKey([1; 32])),
         grouped_replies: true,
         carriers: Default::default(),
-        presence: None,
+        presence: Some(Presence {
+            contact: Contact::default(),
+            reach: Reach::All,
+            unrouted: [].into(),
+        }),
         hub: false,
         adjacencies: others.map(adjacency).collect(),
         native: [].into(),

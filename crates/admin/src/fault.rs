@@ -17,6 +17,9 @@ use serde::Serialize;
 pub use self::{find::usable_gateways, line::LineFault};
 use crate::{BucketStatus, CaInUse, ListFault, UnappliedConfig, Use};
 
+/// The advice that follows the name of a gateway that is refused for its release.
+pub const OUTDATED: &str = "runs 0.1.0: upgrade it to 0.2.0 first";
+
 /// A fault that [`Report::faults`](crate::Report::faults) has found.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Fault<'a> {
@@ -40,6 +43,8 @@ pub enum Fault<'a> {
     RevocationListExpired { issuer: &'a str, late: Duration },
     /// These links are not up.
     LinksDown(Vec<&'a LinkView>),
+    /// This gateway runs 0.1.0, so its links and adverts are refused.
+    Outdated(&'a GatewayId),
     /// The network between the gateway and this peer has a fault.
     BadLine { peer: &'a GatewayId, fault: LineFault },
     /// The gateway's own queues could not take this number of commands, which is a bug.
@@ -129,6 +134,7 @@ impl Fault<'_> {
             | Self::CertificateUnused { .. }
             | Self::RevocationListExpired { .. }
             | Self::LinksDown(_)
+            | Self::Outdated(_)
             | Self::BadLine { .. }
             | Self::Overflows(_)
             | Self::RecentLosses(_)
@@ -156,6 +162,7 @@ impl Fault<'_> {
             Self::NotRenewed { lasted, left, .. } if lasted >= left => Severity::Problem,
             Self::BrokerDown { .. }
             | Self::NotJoined
+            | Self::Outdated(_)
             | Self::NoRoute(_)
             | Self::MonitorSlow(_)
             | Self::List(ListFault::Excluded(_) | ListFault::OwnRejection(_))

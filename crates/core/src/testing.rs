@@ -7,8 +7,8 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
 
 use crate::{
-    Beacon, Body, Config, Creator, EndToEnd, Frame, GatewayState, Hello, Hop, Incarnation, Member,
-    Now, Reach, Release, ReplyBody, UnitId,
+    Beacon, Body, Config, Contact, Creator, EndToEnd, Frame, GatewayState, Hello, Hop, Incarnation,
+    Member, Now, OriginKey, Reach, Release, ReplyBody, UnitId,
 };
 
 /// Returns the time `seconds` after the start. The wall clock starts at 2026-11-24.
@@ -20,6 +20,8 @@ pub(crate) fn config(region: &str, gateway: &str) -> Config {
     Config {
         export: ["mcollective".parse().unwrap()].into(),
         transit: true,
+        origin_key: key(gateway),
+        contact: contact(gateway),
         ..Config::new(
             "acme".parse().unwrap(),
             region.parse().unwrap(),
@@ -27,6 +29,18 @@ pub(crate) fn config(region: &str, gateway: &str) -> Config {
             Incarnation(1),
         )
     }
+}
+
+/// Returns the key that a gateway advertises.
+pub(crate) fn key(gateway: &str) -> OriginKey {
+    let mut key = OriginKey::default();
+    key.0.iter_mut().zip(gateway.bytes()).for_each(|(byte, of_name)| *byte = of_name);
+    key
+}
+
+pub(crate) fn contact(gateway: &str) -> Contact {
+    let endpoint = format!("{gateway}.example.net:7440").parse().unwrap();
+    Contact { endpoint, ..Contact::default() }
 }
 
 pub(crate) fn member(region: &str, gateway: &str) -> Member {
@@ -49,7 +63,6 @@ pub(crate) fn hello(region: &str, gateway: &str, incarnation: u64) -> Hello {
         incarnation: Incarnation(incarnation),
         version: Release::Current.version().to_owned(),
         endpoint: format!("{gateway}.example.net:7440").parse().unwrap(),
-        grouped_replies: true,
     }
 }
 

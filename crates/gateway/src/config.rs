@@ -267,13 +267,10 @@ impl Config {
         let vouch = self.vouch.as_ref().map(|vouching| vouching.settings());
         antiphon_core::Config {
             incarnation,
-            grouped_replies: true,
-            refuses_replays: true,
-            contact: Some(antiphon_core::Contact {
+            contact: antiphon_core::Contact {
                 endpoint: self.link.advertise.clone(),
                 version: env!("CARGO_PKG_VERSION").to_owned(),
-            }),
-            beacon_wait: antiphon_core::BEACON_WAIT,
+            },
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
             vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),
             audit: self.audit.as_ref().map(|audit| AuditSettings { inputs: audit.inputs }),

@@ -296,8 +296,7 @@ impl Shell {
         let reviews = self.core.member_reviews();
         if std::mem::replace(&mut self.state.member_reviews, reviews) != reviews {
             let members = self.core.advertised_members();
-            let needs_gossip = self.core.has_earlier_release();
-            self.gossip.follow(Advertised { members, needs_gossip });
+            self.gossip.follow(Advertised { members, needs_gossip: false });
         }
     }
 

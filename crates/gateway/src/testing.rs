@@ -92,7 +92,6 @@ pub(crate) fn hello(gateway: &str) -> Hello {
         incarnation: Incarnation(1),
         version: "0.1.0".to_owned(),
         endpoint: format!("{gateway}.example.net:7440").parse().unwrap(),
-        grouped_replies: true,
     }
 }
 

@@ -19,8 +19,9 @@ pub const PROTOCOL_OLDEST: u32 = 1;
 /// The feature of gateways that read compressed batches. See `Batch` in the schema.
 pub const BATCH_ZSTD: &str = "batch-zstd";
 /// The feature of gateways that keep the certificates of adverts. See `AdvertChain` in the schema.
+/// A peer without it runs 0.1.0.
 pub const ADVERT_CHAINS: &str = "advert-chains";
-/// The feature of gateways that read frames with several replies. See [`Hello::grouped_replies`].
+/// The feature of gateways that read frames with several replies. Gateways of 0.2.0 require it.
 const GROUPED_REPLIES: &str = "grouped-replies";
 /// Length of a [`Token`], in bytes.
 pub const TOKEN_BYTES: usize = 16;
@@ -39,8 +40,8 @@ pub struct Greeting {
     pub protocol: u32,
     /// The oldest version of the protocol that the gateway supports.
     pub protocol_oldest: u32,
-    /// Features that are not part of the protocol version. Together with those in `hello`, there
-    /// are at most 64 features of at most 64 bytes each.
+    /// Features that are not part of the protocol version. There are at most 64, of at most 64 bytes
+    /// each.
     pub features: BTreeSet<String>,
 }
 
@@ -53,7 +54,9 @@ impl Greeting {
             hello,
             protocol: PROTOCOL,
             protocol_oldest: PROTOCOL_OLDEST,
-            features: BTreeSet::from([ADVERT_CHAINS, BATCH_ZSTD].map(str::to_owned)),
+            features: BTreeSet::from(
+                [ADVERT_CHAINS, BATCH_ZSTD, GROUPED_REPLIES].map(str::to_owned),
+            ),
         }
     }
 
@@ -73,9 +76,7 @@ impl Greeting {
 
 impl From<&Greeting> for v1::Hello {
     fn from(greeting: &Greeting) -> Self {
-        let Hello { region, gateway, incarnation, version, endpoint, grouped_replies } =
-            &greeting.hello;
-        let grouped = grouped_replies.then(|| GROUPED_REPLIES.to_owned());
+        let Hello { region, gateway, incarnation, version, endpoint } = &greeting.hello;
         Self {
             fabric: greeting.fabric.to_string(),
             region: region.to_string(),
@@ -84,7 +85,7 @@ impl From<&Greeting> for v1::Hello {
             version: version.clone(),
             protocol: greeting.protocol,
             protocol_oldest: greeting.protocol_oldest,
-            features: greeting.features.iter().cloned().chain(grouped).collect(),
+            features: greeting.features.iter().cloned().collect(),
             endpoint: endpoint.to_string(),
             padding: bytes::Bytes::new(),
         }
@@ -95,11 +96,10 @@ impl TryFrom<v1::Hello> for Greeting {
     type Error = FieldError;
 
     fn try_from(message: v1::Hello) -> Result<Self, FieldError> {
-        let mut features: BTreeSet<String> = list("features", message.features, FEATURES_MAX)?
+        let features: BTreeSet<String> = list("features", message.features, FEATURES_MAX)?
             .into_iter()
             .map(|word| text("features", word, VERSION_BYTES_MAX))
             .collect::<Result<_, _>>()?;
-        let grouped_replies = features.remove(GROUPED_REPLIES);
         Ok(Self {
             fabric: name("fabric", &message.fabric)?,
             hello: Hello {
@@ -108,7 +108,6 @@ impl TryFrom<v1::Hello> for Greeting {
                 incarnation: Incarnation(message.incarnation),
                 version: text("version", message.version, VERSION_BYTES_MAX)?,
                 endpoint: endpoint("endpoint", message.endpoint)?,
-                grouped_replies,
             },
             protocol: message.protocol,
             protocol_oldest: message.protocol_oldest,
@@ -167,7 +166,6 @@ mod tests {
             incarnation: Incarnation(1),
             version: "0.1.0".into(),
             endpoint: "localhost:7440".parse().unwrap(),
-            grouped_replies: true,
         };
         let own = Greeting::own("acme".parse().unwrap(), hello);
         Greeting { protocol: newest, protocol_oldest: oldest, ..own }

@@ -118,9 +118,7 @@ pub struct RegionSpec {
     /// The release that its gateways imitate. Default: this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<antiphon_core::Release>,
-    /// True if its gateways support frames with several replies, and events. Default: true. The
-    /// first release supports neither. While such a gateway is in the fabric, no gateway sends
-    /// frames with several replies.
+    /// The former way to select a release: `false` stands for `release = "0.2.0"`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grouped_replies: Option<bool>,
     /// The service agents that all of its nodes run.

@@ -50,7 +50,7 @@ pub struct Settings {
     pub common_name: bool,
     /// True if this gateway carries traffic between other regions.
     pub transit: bool,
-    /// `[transit] trust`: regions whose unsigned messages are accepted. `None`: the release does not
+    /// `[transit] trust`: regions whose unsigned messages are accepted. Only gateways of 0.2.0
     /// report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transit_trust: Option<BTreeSet<RegionId>>,
@@ -93,7 +93,7 @@ impl From<Config> for Settings {
             reach: config.reach,
             costs: config.costs,
             transit: config.transit,
-            transit_trust: config.transit_trust,
+            transit_trust: None,
             joined: Some(joined(config.joinable.as_ref())),
             events: Some(config.events),
             buckets: config.buckets,

@@ -14,6 +14,9 @@ pub struct TroubleFacts {
     /// Gateways that this one cannot reach, although they have opened a link to it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub one_way: Vec<DialFacts>,
+    /// Gateways that are refused because they run 0.1.0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outdated: Vec<GatewayId>,
     /// The latest certificate or statement of each kind that was rejected.
     pub refusals: Vec<RefusalFacts>,
     /// Jumps of the system's clock.

@@ -24,7 +24,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "VERS-002",
         title: "No gateway is more than one release behind",
-        meaning: "Gateways are more than one release apart. This combination is not tested.",
+        meaning: "Gateways are more than one release apart. A release links only with the one \
+                  before it, so upgrade a gateway of 0.1.0 to 0.2.0 first.",
         next: Advice::hint("upgrade the oldest gateways first"),
         test: Test::Running(neighbours),
     },
@@ -115,7 +116,8 @@ fn neighbours(evidence: &Evidence) -> Outcome {
         ))
         .next(Advice::hint("upgrade ").value(gateway))
     });
-    Outcome::of(findings, format!("the newest is {}.{}", newest.0, newest.1))
+    let refused = evidence.findings(|fault| matches!(fault, Fault::Outdated(_)));
+    Outcome::of(findings.chain(refused), format!("the newest is {}.{}", newest.0, newest.1))
 }
 
 fn ours(evidence: &Evidence) -> Outcome {

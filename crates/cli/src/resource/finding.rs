@@ -4,7 +4,8 @@ mod advice;
 mod brief;
 
 use antiphon_admin::{
-    Fault, LineFault, ListFault, Report, Severity, UnappliedConfig, Use, regions::Exclusion,
+    Fault, LineFault, ListFault, OUTDATED, Report, Severity, UnappliedConfig, Use,
+    regions::Exclusion,
 };
 use antiphon_core::Alarm;
 use schemars::JsonSchema;
@@ -120,6 +121,7 @@ fn describe(fault: &Fault<'_>) -> String {
             let peers = human::list(links.iter().map(|link| &link.gateway));
             format!("{} not up: {peers}", count(links.len() as u64, "link"))
         }
+        Fault::Outdated(gateway) => format!("refuses {gateway}, which {OUTDATED}"),
         Fault::BadLine { peer, fault } => format!("the line to {peer} {}", describe_line(fault)),
         Fault::Overflows(lost) => {
             format!(

@@ -24,8 +24,7 @@ struct Reading {
 }
 
 impl PeerClock {
-    /// Handles the nonce of a ping from the peer. Earlier releases count their pings instead, but
-    /// they also ignore the time in a request.
+    /// Handles the nonce of a ping from the peer.
     pub(crate) fn on_ping(&mut self, nonce: u64, now: Duration) {
         let theirs = Duration::from_micros(nonce);
         let is_old = self.0.is_some_and(|reading| reading.ours + KEPT_FOR <= now);

@@ -53,9 +53,6 @@ pub(crate) struct BatchLimits {
 }
 
 impl BatchLimits {
-    /// The capacity for a single reply.
-    pub(crate) const ONE: Self = Self { replies: 1, bytes: 0 };
-
     /// Returns the capacity for several replies, in a frame of at most `frame_bytes_max` bytes.
     pub(crate) fn for_several(frame_bytes_max: u64) -> Self {
         Self { replies: REPLIES_MAX, bytes: BYTES_MAX.min(frame_bytes_max) }
@@ -179,15 +176,6 @@ mod tests {
         let room = BatchLimits::for_several(1 << 20);
         let left: Vec<_> = (0..300).flat_map(|_| add(&mut collector, 3, 1, room)).collect();
         assert_eq!(left.iter().map(|(_, sizes)| sizes.len()).collect::<Vec<_>>(), [128, 128]);
-    }
-
-    #[test]
-    fn without_batching_every_reply_is_sent_at_once() {
-        let mut collector = ReplyBatches::new();
-        add(&mut collector, 1, 5, BatchLimits::for_several(100));
-        assert_eq!(add(&mut collector, 1, 6, BatchLimits::ONE), [(1, vec![5]), (1, vec![6])]);
-        assert_eq!(add(&mut collector, 1, 7, BatchLimits::ONE), [(1, vec![7])]);
-        assert!(collector.is_empty());
     }
 
     #[test]

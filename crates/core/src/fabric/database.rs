@@ -52,8 +52,6 @@ pub(crate) struct Database {
     regions: BTreeMap<RegionId, Share>,
     bytes: usize,
     keys: OriginKeys,
-    /// The number of gateways that take frames but cannot read frames with several replies.
-    ungrouped: usize,
     /// True if an advert was removed to make room since the last call of `expire`.
     displaced: bool,
     gateways_max: usize,
@@ -122,7 +120,6 @@ impl Database {
             regions: BTreeMap::new(),
             bytes: 0,
             keys: OriginKeys::new(gateways_max, periods.lifetime_max),
-            ungrouped: 0,
             displaced: false,
             gateways_max,
             expiry: periods.advert_expiry,
@@ -158,9 +155,6 @@ impl Database {
     }
 
     fn store(&mut self, advert: &Advert, now: Duration) -> Taken {
-        if key_of(advert).is_some() {
-            self.keys.note_signing(&advert.draft.region);
-        }
         let key = advert.draft.key();
         let Some(entry) = self.entries.get(&key) else { return self.enter(key, advert, now) };
         let taken = Taken::compare(&advert.draft, &entry.advert.draft);
@@ -185,8 +179,6 @@ impl Database {
         let same = taken != Taken::Changed;
         let restarted = entry.advert.draft.stamp.incarnation != advert.draft.stamp.incarnation;
         self.changes += u64::from(!same || restarted);
-        let counted = is_ungrouped(&entry.advert);
-        self.ungrouped = self.ungrouped - usize::from(counted) + usize::from(is_ungrouped(advert));
         let before = std::mem::replace(&mut entry.refreshed, now);
         // The content is copied only if it has changed.
         if same {
@@ -234,7 +226,6 @@ impl Database {
         share.bytes += size;
         share.gateways.insert(key.gateway.clone());
         self.add_key(advert);
-        self.ungrouped += usize::from(is_ungrouped(advert));
         self.deadlines.insert((now + self.expiry, key.clone()));
         self.entries.insert(key, Entry { advert: advert.clone(), refreshed: now });
         Taken::Changed
@@ -349,7 +340,6 @@ impl Database {
         let size = entry.advert.sealed.len();
         self.changes += 1;
         self.bytes -= size;
-        self.ungrouped -= usize::from(is_ungrouped(&entry.advert));
         if let Some(origin_key) = key_of(&entry.advert) {
             self.keys.remove(origin_key, &key.gateway);
         }
@@ -371,13 +361,10 @@ impl Database {
         if matches!(key.kind, AdvertKind::Topology | AdvertKind::Offer) {
             self.expect_back(&key.gateway);
         }
-        let refreshes = self.topology(&key.gateway).is_some_and(|(_, it)| it.presence.is_none());
         let Some(entry) = self.remove(&key) else { return };
         let mut stamp = entry.advert.draft.stamp;
-        if !refreshes && entry.advert.draft.made.is_some() {
-            // After a partition, the gateway returns with the very same advert.
-            stamp.version = stamp.version.saturating_sub(1);
-        }
+        // After a partition, the gateway returns with the very same advert.
+        stamp.version = stamp.version.saturating_sub(1);
         self.buried.expire(now);
         if self.buried.len() < self.gateways_max * KINDS {
             let key = (entry.advert.draft.region, key);
@@ -485,16 +472,6 @@ impl Database {
         current.chain(lost)
     }
 
-    /// Returns true if a gateway can read events of nodes.
-    pub(crate) fn reads_events(&self, gateway: &GatewayId) -> bool {
-        self.offer(gateway).is_some_and(|offer| offer.events.is_some())
-    }
-
-    /// Returns true if a gateway can read messages about buckets.
-    pub(crate) fn reads_buckets(&self, gateway: &GatewayId) -> bool {
-        self.offer(gateway).is_some_and(|offer| offer.buckets.is_some())
-    }
-
     /// Returns a hub's links with spokes, if they are from the same incarnation as its topology.
     pub(crate) fn spoke_links(&self, hub: &GatewayId) -> Option<&crate::SpokeLinks> {
         let draft = &self.get(hub, AdvertKind::SpokeLinks)?.advert.draft;
@@ -548,11 +525,6 @@ impl Database {
         }
     }
 
-    /// Returns true if every gateway that takes frames can read frames with several replies.
-    pub(crate) fn reads_grouped_replies(&self) -> bool {
-        self.ungrouped == 0
-    }
-
     /// Returns the regions of all gateways that advertise this key, or did until recently. Only one
     /// of them has made it, but any gateway can advertise it too.
     pub(crate) fn regions_of_key(
@@ -562,17 +534,6 @@ impl Database {
     ) -> impl Iterator<Item = &RegionId> {
         let current = self.keys.gateways(key).filter_map(|gateway| self.topology(gateway));
         current.map(|(region, _)| region).chain(self.keys.former_regions(key, now))
-    }
-
-    /// Returns true if a gateway of this region has ever advertised a key.
-    pub(crate) fn has_signed(&self, region: &RegionId) -> bool {
-        self.keys.has_signed(region)
-    }
-
-    /// Returns true if any gateway of this region dates its adverts.
-    pub(crate) fn has_dated(&self, region: &RegionId) -> bool {
-        let mut drafts = self.entries.values().map(|entry| &entry.advert.draft);
-        drafts.any(|draft| draft.region == *region && draft.made.is_some())
     }
 
     fn stays(&self, gateway: &GatewayId) -> bool {
@@ -590,19 +551,6 @@ impl Database {
 
     fn get(&self, gateway: &GatewayId, kind: AdvertKind) -> Option<&Entry> {
         self.entries.get(&AdvertKey { gateway: gateway.clone(), kind })
-    }
-}
-
-/// Returns true for the topology of a gateway that takes frames but cannot read frames with several
-/// replies.
-fn is_ungrouped(advert: &Advert) -> bool {
-    match &advert.draft.content {
-        AdvertContent::Topology(place) => !place.grouped_replies && place.state.takes_frames(),
-        AdvertContent::Offer(_)
-        | AdvertContent::Hints(_)
-        | AdvertContent::HintsPart(_)
-        | AdvertContent::Orders(_)
-        | AdvertContent::SpokeLinks(_) => false,
     }
 }
 
@@ -712,31 +660,6 @@ mod tests {
         database.hold(BTreeMap::new(), at(500).mono);
         assert!(!database.expire(at(599).mono));
         assert!(database.expire(at(600).mono));
-    }
-
-    #[test]
-    fn reply_batches_are_used_only_while_all_gateways_can_read_them() {
-        let place = |gateway: &str, version, grouped_replies, state| {
-            let mut advert = advert(gateway, 1, version, true);
-            let place = Topology { grouped_replies, state, ..Topology::default() };
-            advert.draft.content = AdvertContent::Topology(place.into());
-            advert
-        };
-        let ours = "eu".parse().unwrap();
-        let mut database = Database::new(ours, 9, &Periods::default());
-        database.take(&place("a", 1, true, GatewayState::Active), at(0).mono);
-        assert!(database.reads_grouped_replies());
-        database.take(&place("b", 1, false, GatewayState::Active), at(0).mono);
-        database.take(&place("c", 1, false, GatewayState::Active), at(50).mono);
-        assert!(!database.reads_grouped_replies());
-        database.take(&place("b", 2, true, GatewayState::Active), at(50).mono);
-        assert!(!database.reads_grouped_replies(), "c cannot read them");
-        database.take(&place("c", 2, false, GatewayState::Draining), at(50).mono);
-        assert!(database.reads_grouped_replies(), "c is draining");
-        database.take(&place("a", 2, false, GatewayState::Active), at(60).mono);
-        assert!(!database.reads_grouped_replies());
-        database.expire(at(160).mono);
-        assert!(database.reads_grouped_replies(), "the advert of a has expired");
     }
 
     #[test]

@@ -13,16 +13,14 @@ use crate::model::{
 
 /// The current and the replaced keys of all gateways.
 ///
-/// Limits: a current key for each gateway in the database; as many replaced keys, and as many
-/// regions, as the database may have gateways.
+/// Limits: a current key for each gateway in the database; as many replaced keys as the database
+/// may have gateways.
 #[derive(Debug)]
 pub(super) struct OriginKeys {
     /// The gateways that advertise each key.
     current: BTreeMap<OriginKey, BTreeSet<GatewayId>>,
     /// Keys that gateways have replaced, with their regions.
     retired: ExpiringMap<(OriginKey, RegionId), ()>,
-    /// The regions whose gateways have advertised a key since this gateway started.
-    signing: BTreeSet<RegionId>,
     gateways_max: usize,
     /// The longest lifetime of a frame. For so long, a replaced key still proves what was signed
     /// with it. A gateway has a new key after each restart.
@@ -34,7 +32,6 @@ impl OriginKeys {
         Self {
             current: BTreeMap::new(),
             retired: ExpiringMap::default(),
-            signing: BTreeSet::new(),
             gateways_max,
             lifetime_max,
         }
@@ -42,17 +39,6 @@ impl OriginKeys {
 
     pub(super) fn set_limit(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
-    }
-
-    /// Notes that a gateway of this region has advertised a key.
-    pub(super) fn note_signing(&mut self, region: &RegionId) {
-        if !self.signing.contains(region) && self.signing.len() < self.gateways_max {
-            self.signing.insert(region.clone());
-        }
-    }
-
-    pub(super) fn has_signed(&self, region: &RegionId) -> bool {
-        self.signing.contains(region)
     }
 
     pub(super) fn add(&mut self, key: OriginKey, gateway: &GatewayId) {

@@ -9,7 +9,8 @@ use super::*;
 use crate::{
     Accept, AdvertContent, AdvertDraft, Alarm, Body, BrokerInfo, Connection, Control, DialTarget,
     DropReason, Epoch, Frame, FromBroker, GatewayId, Hello, Incarnation, LinkFact, LinkOrder,
-    Offer, Open, Outcome, Receipt, Receipts, Sequenced, Stamp, Tally, Target, Topology, UnitId,
+    Offer, Open, Outcome, Presence, Reach, Receipt, Receipts, Sequenced, Stamp, Tally, Target,
+    Topology, UnitId,
     model::advert::Advert,
     testing::{self, at, config, hello, reply_frame},
 };
@@ -77,6 +78,8 @@ fn golden(file: &str, index: usize) -> (String, Bytes) {
 struct Bench {
     gateway: Gateway,
     seconds: u64,
+    /// The time that the gateway has spent listening for beacons, in addition to `seconds`.
+    listened: Duration,
     sent: Vec<Frame>,
 }
 
@@ -95,8 +98,8 @@ impl Bench {
     }
 
     fn unlinked(config: Config) -> Self {
-        let mut bench =
-            Self { gateway: Gateway::new(config, 1, at(0)), seconds: 0, sent: Vec::new() };
+        let gateway = Gateway::new(config, 1, at(0));
+        let mut bench = Self { gateway, seconds: 0, listened: Duration::ZERO, sent: Vec::new() };
         bench.handle(Event::BrokerUp(broker()));
         bench
     }
@@ -113,6 +116,27 @@ impl Bench {
     }
 
     fn greet_over(&mut self, link: LinkId, peer: Hello, adverts: Vec<Advert>) -> Vec<Action> {
+        let mut actions = self.open(link, peer, adverts);
+        actions.extend(self.listen());
+        actions
+    }
+
+    /// Lets the time pass for which the gateway listens for beacons on a new broker connection.
+    fn listen(&mut self) -> Vec<Action> {
+        if !self.gateway.local.joins.is_listening() {
+            return Vec::new();
+        }
+        self.listened += region::joins::BEACON_WAIT;
+        self.handle(Event::Tick)
+    }
+
+    fn now(&self) -> Now {
+        let now = at(self.seconds);
+        Now { mono: now.mono + self.listened, ..now }
+    }
+
+    /// Opens a link and its session, without letting time pass.
+    fn open(&mut self, link: LinkId, peer: Hello, adverts: Vec<Advert>) -> Vec<Action> {
         let mut actions = self.handle(Event::LinkUp { link, peer, dialed: None });
         let epoch = opened(&actions).unwrap();
         for message in [
@@ -132,11 +156,11 @@ impl Bench {
     }
 
     fn handle(&mut self, event: Event) -> Vec<Action> {
-        let mut actions = self.gateway.handle(event, at(self.seconds));
+        let mut actions = self.gateway.handle(event, self.now());
         for draft in actions.clone() {
             if let Action::Originate { draft } = draft {
                 let advert = Advert { draft, sealed: Bytes::new() };
-                actions.extend(self.gateway.handle(Event::Originated { advert }, at(self.seconds)));
+                actions.extend(self.gateway.handle(Event::Originated { advert }, self.now()));
             }
         }
         self.sent.extend(actions.iter().filter_map(|action| match action {
@@ -146,6 +170,13 @@ impl Bench {
             _ => None,
         }));
         actions
+    }
+
+    /// Delivers the topology of `ap-1`, with its key. No working link leads there.
+    fn learn_of_ap(&mut self) {
+        let adverts = vec![topology_of("ap-1", "ap", "us-1")];
+        let message = Control::Adverts { adverts, answered: false };
+        self.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
     }
 
     fn wait(&mut self, seconds: u64) -> Vec<Action> {
@@ -239,23 +270,25 @@ fn advert(gateway: &str, region: &str, content: AdvertContent) -> Advert {
         gateway: gateway.parse().unwrap(),
         region: region.parse().unwrap(),
         stamp: Stamp { incarnation: Incarnation(5), version: 1 },
-        made: None,
+        made: Some(at(0).unix),
         content,
     };
     Advert { draft, sealed: Bytes::new() }
 }
 
 fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
+    let contact = testing::contact(gateway);
+    let presence = Presence { contact, reach: Reach::All, unrouted: [].into() };
     let topology = Topology {
         state: GatewayState::Active,
         broker: true,
         transit: true,
         transit_ruled: false,
         silent: Default::default(),
-        origin_key: None,
+        origin_key: Some(testing::key(gateway)),
         grouped_replies: true,
         carriers: Default::default(),
-        presence: None,
+        presence: Some(presence),
         hub: false,
         adjacencies: [(adjacent.parse().unwrap(), 1)].into(),
         native: [].into(),
@@ -271,7 +304,9 @@ fn place_of(advert: &mut Advert) -> &mut Topology {
 
 fn offer_of(gateway: &str, region: &str) -> Advert {
     let collectives = ["mcollective".parse().unwrap()].into();
-    advert(gateway, region, AdvertContent::Offer(Offer { collectives, ..Offer::default() }))
+    let (events, buckets) = (Some(Default::default()), Some(Default::default()));
+    let offer = Offer { collectives, events, buckets, ..Offer::default() };
+    advert(gateway, region, AdvertContent::Offer(offer))
 }
 
 fn dropped(actions: &[Action]) -> Vec<DropReason> {
@@ -319,6 +354,11 @@ fn request_frame(unit: u64, target: Target, federated: Option<&str>) -> Frame {
         payload,
     });
     frame
+}
+
+/// Returns a frame with the signature of `ap-1`.
+fn signed_by_ap(frame: Frame) -> Frame {
+    Frame { origin: Some(testing::key("ap-1")), ..frame }
 }
 
 fn broadcast() -> Target {

@@ -278,7 +278,7 @@ pub enum Alarm {
         region: RegionId,
     },
     /// Messages of a region arrived through a third region without a signature and were accepted,
-    /// because one of the gateways involved runs a release that does not sign.
+    /// because one of the gateways involved does not sign. Only gateways of 0.2.0 report this.
     OriginUnsigned {
         /// The region.
         region: RegionId,

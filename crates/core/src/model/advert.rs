@@ -43,8 +43,8 @@ pub struct AdvertDraft {
     pub region: RegionId,
     /// The version of the advert.
     pub stamp: Stamp,
-    /// The time when the advert was made, by the gateway's wall clock. `None` from a release that
-    /// does not date adverts.
+    /// The time when the advert was made, by the gateway's wall clock. `None` from early builds of
+    /// 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub made: Option<Duration>,
     /// The content.
@@ -112,12 +112,12 @@ pub struct Topology {
     /// route too.
     #[serde(default)]
     pub transit_ruled: bool,
-    /// The public key for what its region sends through other regions. `None` for a release that
-    /// does not sign.
+    /// The public key for what its region sends through other regions. `None` from early builds of
+    /// 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin_key: Option<OriginKey>,
-    /// True if it can read frames with several replies. Such frames are created only while all
-    /// gateways can read them, because any gateway may have to pass one on.
+    /// True if it can read frames with several replies. All gateways can, but those of 0.2.0 create
+    /// such frames only while all advertise it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub grouped_replies: bool,
     /// Its open links with their costs. A link is used only if both ends advertise it. A link that
@@ -132,7 +132,7 @@ pub struct Topology {
     /// The regions that may carry messages from and to its region.
     #[serde(default, skip_serializing_if = "Carriers::is_all")]
     pub carriers: Carriers,
-    /// `None` for a release that refreshes its adverts, and needs refreshes and gossip from others.
+    /// Its address and its release; `None` from 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub presence: Option<Presence>,
     /// True if links with spokes may be missing here. [`AdvertContent::SpokeLinks`] has them.
@@ -171,15 +171,15 @@ impl Topology {
 pub struct Offer {
     /// The exported collectives.
     pub collectives: BTreeSet<Collective>,
-    /// The events that the region wants from others. `None` for a release that cannot read events.
+    /// The events that the region wants from others. Without it, 0.2.0 sends none this way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<WantedEvents>,
     /// The collectives that the gateway would export, but only observes. Requests of other regions
     /// are not accepted for them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub observed: BTreeSet<Collective>,
-    /// The buckets that the gateway copies. `None` for a release that cannot read messages about
-    /// buckets.
+    /// The buckets that the gateway copies. Without it, 0.2.0 sends no messages about buckets this
+    /// way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub buckets: Option<CopiedBuckets>,
 }
@@ -249,6 +249,13 @@ pub struct AdvertKey {
 }
 
 impl AdvertDraft {
+    /// Returns true if the advert shows that its gateway runs 0.1.0, which is refused.
+    #[must_use]
+    pub fn is_of_release_0_1(&self) -> bool {
+        self.made.is_none()
+            || matches!(&self.content, AdvertContent::Topology(it) if it.presence.is_none())
+    }
+
     /// Returns the key of the advert that this is a version of.
     #[must_use]
     pub fn key(&self) -> AdvertKey {

@@ -24,9 +24,6 @@ use crate::model::{
 /// The default of [`Config::reply_template`].
 pub const REPLY_TEMPLATE_DEFAULT: &str = "choria.federation.{region}.collective";
 
-/// The value of [`Config::beacon_wait`] for real brokers: several round trips to the broker.
-pub const BEACON_WAIT: Duration = Duration::from_millis(250);
-
 /// The configuration of the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Config {
@@ -55,10 +52,6 @@ pub struct Config {
     /// raise an alarm.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joinable: Option<BTreeSet<RegionId>>,
-    /// The time for which the gateway listens for beacons on a new broker connection, before other
-    /// regions may send it requests. Zero, as in recordings of earlier releases: it does not wait.
-    #[serde(default, skip_serializing_if = "Duration::is_zero")]
-    pub beacon_wait: Duration,
     /// True if this gateway carries traffic between other regions.
     pub transit: bool,
     /// Exported collectives that this gateway only observes: it decides about their requests and
@@ -84,22 +77,12 @@ pub struct Config {
     /// Settings for hints and for requests to service agents.
     #[serde(default)]
     pub hints: HintsConfig,
-    /// The public key for signing what our region sends through other regions. If it is set, the
-    /// gateway also requires such signatures from other regions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub origin_key: Option<OriginKey>,
-    /// True if several replies to one request may share a frame. Gateways of the first release can
-    /// neither create nor read such frames.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub grouped_replies: bool,
-    /// True if requests of other regions cannot enter the fabric again in ours. False in recordings
-    /// of earlier releases.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub refuses_replays: bool,
-    /// The address and the release that this gateway advertises. `None`, as in recordings of earlier
-    /// releases: it relies on gossip, refreshes its adverts, and keeps only those that are refreshed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub contact: Option<Contact>,
+    /// The public key for signing what our region sends through other regions. The driver makes it.
+    #[serde(default)]
+    pub origin_key: OriginKey,
+    /// The address and the release that this gateway advertises. Recordings of 0.1.0 have neither.
+    #[serde(default)]
+    pub contact: Contact,
     /// Regions with their own CA whose callers our region vouches for: their requests are signed
     /// again for our nodes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -107,11 +90,6 @@ pub struct Config {
     /// The rate at which such requests are signed, for each of these regions.
     #[serde(default = "vouch_rate")]
     pub vouch_rate: Rate,
-    /// Regions whose unsigned messages are accepted although a third region carried them, until one
-    /// of their gateways advertises a key. `None` for all regions, as in recordings of earlier
-    /// releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub transit_trust: Option<BTreeSet<RegionId>>,
     /// Questions that are answered only for gateways of our region and of these regions, by topic.
     /// All other questions are answered for every gateway of the fabric.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -168,7 +146,6 @@ impl Config {
             reply_subjects: Vec::new(),
             federation: BTreeMap::new(),
             joinable: None,
-            beacon_wait: Duration::ZERO,
             transit: false,
             observe: None,
             seeds: Vec::new(),
@@ -177,13 +154,10 @@ impl Config {
             spokes: Spokes::default(),
             costs: BTreeMap::new(),
             hints: HintsConfig::default(),
-            origin_key: None,
-            grouped_replies: false,
-            refuses_replays: false,
-            contact: None,
+            origin_key: OriginKey::default(),
+            contact: Contact::default(),
             vouch_for: BTreeSet::new(),
             vouch_rate: VOUCH_RATE_DEFAULT,
-            transit_trust: Some(BTreeSet::new()),
             answer: BTreeMap::new(),
             shows_only_involved: false,
             audit: None,
@@ -199,15 +173,13 @@ impl Config {
     /// Returns the release that this gateway behaves like.
     #[must_use]
     pub fn release(&self) -> Release {
-        self.contact.as_ref().map_or(Release::Current, |contact| Release::of(&contact.version))
+        Release::of(&self.contact.version)
     }
 
     /// Makes this gateway behave like one of a release, and advertise its version. This is for tests
     /// and simulations.
     pub fn imitate(&mut self, release: Release) {
-        if let Some(contact) = &mut self.contact {
-            release.version().clone_into(&mut contact.version);
-        }
+        release.version().clone_into(&mut self.contact.version);
     }
 }
 
@@ -218,6 +190,13 @@ pub struct Contact {
     pub endpoint: Endpoint,
     /// Its version: see [`Release::of`].
     pub version: String,
+}
+
+impl Default for Contact {
+    fn default() -> Self {
+        let endpoint = "localhost:7440".parse().expect("a host and a port");
+        Self { endpoint, version: Release::Current.version().to_owned() }
+    }
 }
 
 /// The gateways that can dial a gateway.
@@ -330,8 +309,7 @@ pub struct Periods {
     pub resume: Duration,
     /// The longest delay before received frames are acknowledged.
     pub ack_delay: Duration,
-    /// The interval at which peers compare their adverts. While a gateway of an earlier release is
-    /// known, unchanged adverts are refreshed at this interval instead.
+    /// The interval at which peers compare their adverts.
     pub advert_refresh: Duration,
     /// The time after which an advert expires, if it is not refreshed and no links lead to its
     /// gateway.

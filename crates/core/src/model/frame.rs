@@ -35,7 +35,7 @@ pub struct Frame {
 ///
 /// On a received frame, this is the key of the valid signature. On a frame to be sent, it is the
 /// key to sign with. The state machine only compares keys: the driver signs and verifies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct OriginKey(pub [u8; 32]);
 
 /// The hop header.
@@ -152,8 +152,7 @@ pub struct ReplyBody {
     pub federated: Option<String>,
     /// The node's transport message without its `federation` header.
     pub payload: Bytes,
-    /// The replies of other nodes, fewer than [`crate::REPLIES_MAX`]. Only gateways with
-    /// [`crate::Topology::grouped_replies`] can read a frame that has some.
+    /// The replies of other nodes, fewer than [`crate::REPLIES_MAX`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub more: Vec<Bytes>,
 }
@@ -201,13 +200,7 @@ impl Frame {
         matches!(self.end.body, Body::NodeEvent(_) | Body::Bucket(_))
     }
 
-    /// Returns true if the frame is about a key-value bucket.
-    #[must_use]
-    pub fn is_about_bucket(&self) -> bool {
-        matches!(self.end.body, Body::Bucket(_))
-    }
-
-    /// Returns true if the frame contains several replies, which some releases cannot read.
+    /// Returns true if the frame contains several replies.
     #[must_use]
     pub fn has_grouped_replies(&self) -> bool {
         matches!(&self.end.body, Body::Reply(reply) if !reply.more.is_empty())
@@ -329,9 +322,6 @@ pub struct Hello {
     pub version: String,
     /// The address for the data connection, and for other gateways that dial the peer.
     pub endpoint: Endpoint,
-    /// True if the peer can read frames with several replies.
-    #[serde(default)]
-    pub grouped_replies: bool,
 }
 
 impl Hello {

@@ -50,7 +50,9 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
 
     let transit = root.section("transit");
     transit.flag("allow").assign(&mut core.transit);
-    transit.each("trust").map(Some).assign(&mut core.transit_trust);
+    if transit.each::<RegionId, Vec<_>>("trust").optional().is_some() {
+        transit.warn("trust", "has no effect, because all gateways sign their messages: remove it");
+    }
 
     let names = root.section("federation").texts_by_name("names").parse_keys::<Cluster>();
     let names = names.parse_values().or_default().into_iter();

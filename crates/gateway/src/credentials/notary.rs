@@ -49,7 +49,7 @@ pub struct Notary {
     renewals: AtomicU64,
     /// `None` if the system provides no random numbers. Our messages are then unsigned, and other
     /// regions may reject them if a third region carries them.
-    origin: Option<OriginPair>,
+    origin: OriginPair,
 }
 
 #[derive(Debug)]
@@ -124,8 +124,8 @@ impl Notary {
 
     /// Returns the public key for the messages of our region that other regions carry.
     #[must_use]
-    pub fn origin_key(&self) -> Option<OriginKey> {
-        self.origin.as_ref().map(OriginPair::key)
+    pub fn origin_key(&self) -> OriginKey {
+        self.origin.key()
     }
 
     /// Returns the rules by which certificates name regions.
@@ -288,10 +288,7 @@ impl Notary {
 
 impl port::Notary for Notary {
     fn sign_origin(&self, end: Bytes) -> Bytes {
-        match &self.origin {
-            Some(pair) => pair.sign(end),
-            None => end,
-        }
+        self.origin.sign(end)
     }
 
     fn origin_of(&self, end: &Bytes) -> Option<OriginKey> {
@@ -299,10 +296,7 @@ impl port::Notary for Notary {
     }
 
     fn sign_relayed(&self, relayed: v1::Relayed) -> v1::Relayed {
-        match &self.origin {
-            Some(pair) => pair.sign_relayed(relayed),
-            None => relayed,
-        }
+        self.origin.sign_relayed(relayed)
     }
 
     fn origin_of_relayed(&self, relayed: &Relayed) -> Option<OriginKey> {

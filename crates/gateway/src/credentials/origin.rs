@@ -18,13 +18,17 @@ pub struct OriginPair {
 }
 
 impl OriginPair {
-    /// Creates a new key, or returns `None` if the system provides no random numbers.
+    /// Creates a new key.
+    ///
+    /// # Panics
+    /// Panics if the system provides no random numbers. TLS cannot work then either.
     #[must_use]
-    pub fn generate() -> Option<Self> {
-        let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).ok()?;
-        let pair = Ed25519KeyPair::from_pkcs8(document.as_ref()).ok()?;
-        let key = OriginKey(<[u8; 32]>::try_from(pair.public_key().as_ref()).ok()?);
-        Some(Self { pair, key })
+    pub fn generate() -> Self {
+        let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new());
+        let document = document.expect("the system provides random numbers");
+        let pair = Ed25519KeyPair::from_pkcs8(document.as_ref()).expect("a new key is valid");
+        let key = OriginKey(pair.public_key().as_ref().try_into().expect("a key has 32 bytes"));
+        Self { pair, key }
     }
 
     pub(crate) fn key(&self) -> OriginKey {
@@ -73,7 +77,7 @@ mod tests {
 
     #[test]
     fn a_signature_is_valid_only_for_the_signed_bytes() {
-        let pair = OriginPair::generate().unwrap();
+        let pair = OriginPair::generate();
         let end = Bytes::from(vec![0x10; 40]);
         let signed = pair.sign(end.clone());
         assert_eq!(verified(&signed), Some(pair.key()));
@@ -86,7 +90,7 @@ mod tests {
 
     #[test]
     fn a_signed_message_is_for_one_gateway() {
-        let pair = OriginPair::generate().unwrap();
+        let pair = OriginPair::generate();
         let message = v1::ControlMessage {
             body: Some(v1::control_message::Body::Receipts(v1::Receipts::default())),
         };

@@ -275,7 +275,6 @@ impl Builder {
             incarnation: self.member.incarnation,
             version: self.member.version.clone(),
             endpoint: self.member.endpoint.clone(),
-            grouped_replies: true,
         };
         let own = Greeting::own(self.config.fabric.clone(), hello);
         let notary = Arc::clone(&self.notary) as Arc<dyn link::Notary>;

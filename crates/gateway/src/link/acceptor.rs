@@ -136,7 +136,6 @@ impl Acceptor {
         let hello = Some(v1::Hello { padding, ..(&context.own).into() });
         let welcome = control_message::Body::Welcome(v1::Welcome { hello, token: token.into() });
         let outbox = ControlOutbox::new(welcome, control_queue, Arc::clone(&context.notary));
-        outbox.features().agree(&context.own, &peer);
         let stop_on_drop = self.stop.clone().drop_guard();
         let control = ControlSide { inbound, queue, stop_on_drop };
         let waiting = Waiting {

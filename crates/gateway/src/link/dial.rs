@@ -220,7 +220,6 @@ impl Dial {
         let hello = v1::Hello { padding: wire.socket.padding(), ..(&context.own).into() };
         let hello = control_message::Body::Hello(hello);
         let outbox = ControlOutbox::new(hello, waiting, Arc::clone(&context.notary));
-        let features = outbox.features();
         let (answer, inbound) = first(client.control(outbox), &wire).await?;
         let welcome = match answer {
             ControlMessage { body: Some(control_message::Body::Welcome(welcome)) } => welcome,
@@ -234,7 +233,6 @@ impl Dial {
         let hello = welcome.hello.unwrap_or_default();
         let peer = accept_hello(&context.own, hello, &identity)?;
         accept_answer(&self.target, &peer)?;
-        features.agree(&context.own, &peer);
         Token::try_from(&welcome.token)
             .map_err(|error| SetupError::refused("malformed-hello", error.to_string()))?;
         let control = ControlSide { inbound, queue, stop_on_drop };

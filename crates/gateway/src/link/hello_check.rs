@@ -2,7 +2,7 @@
 
 use antiphon_core::DialTarget;
 use antiphon_identity::PeerIdentity;
-use antiphon_proto::{Greeting, v1};
+use antiphon_proto::{ADVERT_CHAINS, Greeting, v1};
 
 use super::setup_error::SetupError;
 
@@ -28,6 +28,9 @@ pub(crate) fn accept_hello(
             peer.protocol_oldest, peer.protocol, own.protocol_oldest, own.protocol
         );
         return Err(SetupError::refused("version", detail));
+    }
+    if !peer.features.contains(ADVERT_CHAINS) {
+        return Err(SetupError::Outdated { gateway: peer.hello.gateway });
     }
     other_than_us(own, &peer)?;
     Ok(peer)

@@ -4,13 +4,13 @@ use std::{
     collections::VecDeque,
     future::Future as _,
     pin::Pin,
-    sync::{Arc, OnceLock},
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use antiphon_core::{Compressed, Control, Frame, Sequenced};
 use antiphon_proto::{
-    ADVERT_CHAINS, Greeting, OutgoingFrame,
+    OutgoingFrame,
     v1::{self, ControlMessage, DataMessage, control_message, data_message},
 };
 use bytes::Bytes;
@@ -54,20 +54,6 @@ pub(crate) struct ControlOutbox {
     queue: mpsc::Receiver<ControlItem>,
     notary: Arc<dyn Notary>,
     chains: SentChains,
-    features: ControlFeatures,
-}
-
-/// The features of a control connection. The dialling side learns them after its outbox has begun.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ControlFeatures {
-    keeps_chains: Arc<OnceLock<bool>>,
-}
-
-impl ControlFeatures {
-    /// Turns on the features that both gateways have.
-    pub(crate) fn agree(&self, own: &Greeting, peer: &Greeting) {
-        self.keeps_chains.get_or_init(|| own.shares(peer, ADVERT_CHAINS));
-    }
 }
 
 impl ControlOutbox {
@@ -81,22 +67,16 @@ impl ControlOutbox {
             queue,
             notary,
             chains: SentChains::default(),
-            features: ControlFeatures::default(),
         }
-    }
-
-    pub(crate) fn features(&self) -> ControlFeatures {
-        self.features.clone()
     }
 
     /// Encodes a message, and signs it if a third region carries it for us.
     fn encode(&mut self, message: &Control) -> ControlMessage {
-        let keeps_chains = self.features.keeps_chains.get() == Some(&true);
         let body = match antiphon_proto::encode_control(message).body {
             Some(control_message::Body::Relayed(relayed)) if relayed.origin.is_none() => {
                 Some(control_message::Body::Relayed(self.notary.sign_relayed(relayed)))
             }
-            Some(control_message::Body::Adverts(mut adverts)) if keeps_chains => {
+            Some(control_message::Body::Adverts(mut adverts)) => {
                 self.chains.cut(&mut adverts);
                 Some(control_message::Body::Adverts(adverts))
             }

@@ -103,6 +103,11 @@ pub enum LinkEvent {
         /// Details, for people: address and certificate names.
         detail: String,
     },
+    /// This gateway rejected an authenticated peer, because it runs 0.1.0.
+    Outdated {
+        /// The peer.
+        gateway: GatewayId,
+    },
     /// An incoming connection ended before it presented a certificate, as health checks do.
     Anonymous,
     /// An event for the core. Adverts in control messages have been verified; invalid ones are

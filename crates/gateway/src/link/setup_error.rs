@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use antiphon_core::DialFailure;
+use antiphon_admin::OUTDATED;
+use antiphon_core::{DialFailure, GatewayId};
 use antiphon_identity::{Credentials, IdentityError, UnixTime};
 use antiphon_proto::v1;
 
@@ -38,6 +39,12 @@ pub(crate) enum SetupError {
         /// Details, for people.
         detail: String,
     },
+    /// This gateway rejected the peer, because it runs 0.1.0.
+    #[error("{VERSION}: {gateway} {OUTDATED}")]
+    Outdated {
+        /// The peer.
+        gateway: GatewayId,
+    },
     /// The peer rejected this gateway.
     #[error("rejected by the peer: {reason}")]
     Rejected {
@@ -66,6 +73,7 @@ impl SetupError {
             | Self::Hung { .. }
             | Self::Abandoned
             | Self::Refused { .. }
+            | Self::Outdated { .. }
             | Self::Rejected { .. }) => other,
         }
     }
@@ -104,7 +112,9 @@ impl SetupError {
                 [NOT_TLS, IdentityError::NoCertificate.kind()].contains(kind)
             }
             Self::Unreachable { .. } | Self::Hung { .. } => true,
-            Self::Ourselves | Self::Abandoned | Self::Rejected { .. } => false,
+            Self::Ourselves | Self::Abandoned | Self::Outdated { .. } | Self::Rejected { .. } => {
+                false
+            }
         }
     }
 
@@ -123,6 +133,7 @@ impl SetupError {
         let (kind, detail) = match self {
             Self::Ourselves => (OURSELVES, String::new()),
             Self::Refused { kind, detail } => (*kind, detail.clone()),
+            Self::Outdated { gateway } => (VERSION, format!("{gateway} {OUTDATED}")),
             Self::Unreachable { reason } | Self::Rejected { reason } => ("setup", reason.clone()),
             Self::Hung { .. } | Self::Abandoned => ("setup", self.to_string()),
         };
@@ -137,7 +148,7 @@ impl SetupError {
             Self::Unreachable { .. } | Self::Hung { .. } => {
                 DialFailure::Unreachable { reason: self.to_string() }
             }
-            Self::Refused { .. } | Self::Rejected { .. } => {
+            Self::Refused { .. } | Self::Outdated { .. } | Self::Rejected { .. } => {
                 DialFailure::Refused { reason: self.to_string() }
             }
         }
@@ -150,6 +161,7 @@ impl SetupError {
                 kind: (*kind).to_owned(),
                 detail: format!("{address}: {detail}"),
             }),
+            Self::Outdated { gateway } => Some(LinkEvent::Outdated { gateway: gateway.clone() }),
             Self::Ourselves
             | Self::Unreachable { .. }
             | Self::Hung { .. }
@@ -159,6 +171,8 @@ impl SetupError {
     }
 }
 
+/// The kind of refusal for a peer whose release does not work with ours.
+const VERSION: &str = "version";
 /// The kind of refusal for a peer that does not speak TLS 1.3 with HTTP/2.
 const NOT_TLS: &str = "tls";
 /// The kind of refusal that a gateway sends if it has dialled itself.

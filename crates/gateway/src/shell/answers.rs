@@ -235,10 +235,6 @@ impl Shell {
         if *asker != Asker::OwnRegion {
             return Err("only a gateway of its region that has a link to it may request a reload");
         }
-        // That release passes on unknown topics for every operator who may read.
-        if self.state.open_links.version_of(from).is_some_and(|version| version == "0.1.0") {
-            return Err("a gateway of release 0.1.0 may not request a reload");
-        }
         if *from != self.member.gateway {
             query.by = format!("{}, through {from}", query.by.escape_debug());
         }

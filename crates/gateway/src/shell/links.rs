@@ -1,6 +1,9 @@
 //! Translates between the links and the core.
 
-use antiphon_core::{DialFailure, DialTarget, Event, GatewayId, LinkOrder};
+use antiphon_admin::OUTDATED;
+use antiphon_core::{
+    Advert, AdvertKind, Control, DialFailure, DialTarget, Event, GatewayId, LinkFact, LinkOrder,
+};
 
 use super::{Shell, facts::News};
 use crate::link::{LinkCommand, LinkEvent};
@@ -54,7 +57,15 @@ impl Shell {
             }
             LinkEvent::Refused { kind, detail } => self.refused("link", &kind, &detail),
             LinkEvent::Anonymous => self.state.counters.anonymous_connections += 1,
-            LinkEvent::Fact(fact) => self.drive(Event::Link(fact)),
+            LinkEvent::Outdated { gateway } => self.refuse_outdated("link", &gateway),
+            LinkEvent::Fact(mut fact) => {
+                if let LinkFact::FromPeer { message: Control::Adverts { adverts, .. }, .. } =
+                    &mut fact
+                {
+                    adverts.retain(|advert| self.accepts_release_of(advert));
+                }
+                self.drive(Event::Link(fact));
+            }
             LinkEvent::AdvertsRefused { link, kinds } => {
                 for kind in kinds {
                     self.refused("advert", &kind, &format!("received on link {link}"));
@@ -63,6 +74,25 @@ impl Shell {
             // An answer would name the other spokes. Without one, a spoke gets no records at all.
             LinkEvent::Gossip { gateway, .. } if self.core.is_hub_of(&gateway) => {}
             LinkEvent::Gossip { gateway, message } => self.gossip.receive(gateway, message),
+        }
+    }
+
+    /// Returns false for an advert of 0.1.0, which a gateway of 0.2.0 may relay.
+    fn accepts_release_of(&mut self, Advert { draft, .. }: &Advert) -> bool {
+        let is_outdated = draft.is_of_release_0_1();
+        if is_outdated {
+            self.refuse_outdated("advert", &draft.gateway);
+        } else if draft.content.kind() == AdvertKind::Topology {
+            self.state.troubles.upgraded(&draft.gateway);
+        }
+        !is_outdated
+    }
+
+    /// Reports that a link or an advert of a gateway of 0.1.0 is refused.
+    fn refuse_outdated(&mut self, place: &'static str, gateway: &GatewayId) {
+        self.state.counters.count_refusal(place, "version");
+        if self.state.troubles.outdated(gateway, self.clock.now().mono) == News::New {
+            tracing::warn!(place, "refused: {gateway} {OUTDATED}");
         }
     }
 

@@ -102,12 +102,6 @@ impl OpenLinks {
         peers.find(|hello| hello.gateway == *gateway).map(|hello| &hello.region)
     }
 
-    /// Returns the release of a gateway, or `None` if no link to it is up.
-    pub(super) fn version_of(&self, gateway: &GatewayId) -> Option<&str> {
-        let mut peers = self.links.values().map(|peer| &peer.hello);
-        peers.find(|hello| hello.gateway == *gateway).map(|hello| hello.version.as_str())
-    }
-
     /// Returns how often a link came up beside another one to the same gateway.
     pub(super) fn handovers(&self) -> u64 {
         self.handovers

@@ -53,17 +53,23 @@ impl ReportCounters {
     /// Counts a certificate or statement that was rejected. The first of each kind is logged at
     /// WARN and the others at DEBUG, because any host that can connect can cause them.
     pub(super) fn refused(&mut self, place: &'static str, kind: &str, detail: &str) {
+        let count = self.count_refusal(place, kind);
+        // A setup that took too long shows a bad line or a monitoring system, not a bad certificate.
+        if count == 1 && !kind.ends_with("-timeout") {
+            tracing::warn!(place, kind, detail, "certificate or signature rejected");
+        } else {
+            tracing::debug!(place, kind, detail, count, "certificate or signature rejected");
+        }
+    }
+
+    /// Counts a refusal, and returns the number of those of its kind.
+    pub(super) fn count_refusal(&mut self, place: &'static str, kind: &str) -> u64 {
         let kinds = self.refusals.entry(place.to_owned()).or_default();
         let has_room = kinds.len() < KINDS_MAX || kinds.contains_key(kind);
         let kind = if has_room { kind } else { "other" };
         let count = kinds.entry(kind.to_owned()).or_default();
         *count += 1;
-        // A setup that took too long shows a bad line or a monitoring system, not a bad certificate.
-        if *count == 1 && !kind.ends_with("-timeout") {
-            tracing::warn!(place, kind, detail, "certificate or signature rejected");
-        } else {
-            tracing::debug!(place, kind, detail, count, "certificate or signature rejected");
-        }
+        *count
     }
 
     /// Counts a request that was signed for a caller of this region.
@@ -155,6 +161,7 @@ impl Shell {
     fn trouble_facts(&self) -> TroubleFacts {
         let mut facts = self.state.troubles.facts();
         facts.one_way = self.state.one_way.facts();
+        facts.outdated = self.state.troubles.still_outdated(self.clock.now().mono);
         let is_closed = |dial: &DialFacts| {
             dial.gateway.is_none()
                 && dial

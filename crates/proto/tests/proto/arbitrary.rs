@@ -451,11 +451,14 @@ pub(crate) fn beacon() -> impl Strategy<Value = Beacon> {
 }
 
 pub(crate) fn greeting() -> impl Strategy<Value = Greeting> {
-    let names = (region(), gateway(), incarnation(), "[0-9.]{0,20}", endpoint(), any::<bool>());
-    let hello =
-        names.prop_map(|(region, gateway, incarnation, version, endpoint, grouped_replies)| {
-            Hello { region, gateway, incarnation, version, endpoint, grouped_replies }
-        });
+    let names = (region(), gateway(), incarnation(), "[0-9.]{0,20}", endpoint());
+    let hello = names.prop_map(|(region, gateway, incarnation, version, endpoint)| Hello {
+        region,
+        gateway,
+        incarnation,
+        version,
+        endpoint,
+    });
     let features = btree_set("[a-z]{1,64}", 0..5);
     (region(), hello, any::<u32>(), any::<u32>(), features).prop_map(
         |(fabric, hello, protocol, protocol_oldest, features)| Greeting {

@@ -394,8 +394,7 @@ fn beacon() -> Beacon {
 fn greeting() -> Greeting {
     let Creator { region, gateway, incarnation } = creator();
     let endpoint = "eu-1.example.net:7440".parse().unwrap();
-    let (version, grouped_replies) = ("0.1.0".into(), false);
-    let hello = Hello { region, gateway, incarnation, version, endpoint, grouped_replies };
+    let hello = Hello { region, gateway, incarnation, version: "0.1.0".into(), endpoint };
     let features = ["compression".to_owned()].into();
     Greeting { fabric: "acme".parse().unwrap(), hello, protocol: 1, protocol_oldest: 1, features }
 }

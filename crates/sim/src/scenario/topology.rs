@@ -6,8 +6,8 @@ use std::{
 };
 
 use antiphon_core::{
-    Config, GatewayId, HintsConfig, Incarnation, Limits, NodeEventsConfig, OriginKey, Periods,
-    RegionId, Spokes, WantedEvents,
+    Config, Contact, GatewayId, HintsConfig, Incarnation, Limits, NodeEventsConfig, OriginKey,
+    Periods, RegionId, Release, Spokes, WantedEvents,
 };
 
 use super::{GatewaySpec, RegionSpec, Scenario, error::Fault};
@@ -119,7 +119,8 @@ impl Topology {
         if vouch_for.contains(&id) {
             return Err(fault(span, format!("vouches: {region} cannot vouch for its own callers")));
         }
-        let is_current = spec.grouped_replies.unwrap_or(true);
+        let former = (spec.grouped_replies == Some(false)).then_some(Release::V0_2);
+        let version = spec.release.or(former).unwrap_or_default().version().to_owned();
         let receive = WantedEvents { kinds: spec.receives, ..WantedEvents::default() };
         let events = NodeEventsConfig { send: spec.sends, receive, ..NodeEventsConfig::default() };
         let is_spoke = self.spokes.contains(&id);
@@ -135,9 +136,8 @@ impl Topology {
         let federation = reached.map(|(name, other)| (name.clone(), other.clone())).collect();
         let name = |error| fault(span, format!("{gateway:?}: {error}"));
         let fabric = "acme".parse().expect("a plain token");
-        let endpoint = format!("{gateway}:7440").parse().ok().filter(|_| is_current);
-        let version = spec.release.unwrap_or_default().version().to_owned();
-        let contact = endpoint.map(|endpoint| antiphon_core::Contact { endpoint, version });
+        let endpoint = format!("{gateway}:7440").parse();
+        let endpoint = endpoint.map_err(|error| fault(span, format!("{gateway:?}: {error}")));
         let gateway = gateway.parse().map_err(name)?;
         let export = BTreeSet::from(["mcollective".parse().expect("a plain token")]);
         Ok(Config {
@@ -152,13 +152,10 @@ impl Topology {
             hints: hints(&scenario.gateway, spec.monitored),
             limits,
             periods,
-            origin_key: Some(key(&gateway)),
+            origin_key: key(&gateway),
             vouch_for,
-            beacon_wait: antiphon_core::BEACON_WAIT,
-            grouped_replies: is_current,
-            refuses_replays: is_current,
-            contact,
-            events: if is_current { events } else { NodeEventsConfig::default() },
+            contact: Contact { endpoint: endpoint?, version },
+            events,
             ..Config::new(fabric, id, gateway, Incarnation(0))
         })
     }

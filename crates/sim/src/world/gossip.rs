@@ -120,7 +120,6 @@ impl World {
             incarnation: process.config.incarnation,
             version: process.config.release().version().to_owned(),
             endpoint,
-            grouped_replies: process.config.grouped_replies,
         })
     }
 }

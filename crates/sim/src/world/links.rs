@@ -219,15 +219,11 @@ impl World {
             && !self.watch.is_in_malicious_region(slot)
         {
             let config = &self.process(slot).config;
-            let (receiver, reads) = (config.gateway.clone(), config.grouped_replies);
+            let receiver = config.gateway.clone();
             if frame.end.to == config.region && self.process(from).config.region != config.region {
                 self.watch.routed(self.now, &self.network, frame, slot);
             }
             self.watch.arrived(self.now, &receiver, (from, *epoch, *number), frame);
-            if (frame.has_grouped_replies() || frame.has_event()) && !reads {
-                let what = format!("{receiver} got a frame that its release cannot read");
-                self.watch.violated(self.now, Invariant::Behaviour, what);
-            }
         }
         let lied = is_too_light(&event);
         let before = if lied { self.frames_taken(slot) } else { 0 };

@@ -33,8 +33,8 @@ impl Liar {
     /// Creates a malicious gateway. Half of them advertise no key. It carries no transit traffic,
     /// because the test does not cover frames of other regions that it would drop.
     pub(crate) fn make(config: Config, seed: u64, now: Now, outcome: Outcome) -> Box<dyn Machine> {
-        let key = config.origin_key.filter(|_| seed.is_multiple_of(2));
-        let config = Config { transit: false, origin_key: key, ..config };
+        let key = seed.is_multiple_of(2).then_some(config.origin_key);
+        let config = Config { transit: false, ..config };
         let machine = Gateway::new(config, seed, now);
         let (peers, known) = (BTreeMap::new(), BTreeMap::new());
         Box::new(Self { machine, key, peers, known, outcome, said: 0 })
@@ -84,6 +84,7 @@ impl Liar {
     fn embellish(&mut self, mut draft: AdvertDraft) -> AdvertDraft {
         if let AdvertContent::Topology(topology) = &mut draft.content {
             let topology = Arc::make_mut(topology);
+            topology.origin_key = self.key;
             topology.adjacencies.extend(self.known.keys().map(|gateway| (gateway.clone(), 1)));
             if self.every(7) {
                 topology.native.extend(self.known.values().map(|peer| peer.region.clone()));

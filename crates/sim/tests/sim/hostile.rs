@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Config, DropReason, OrderGiven, RequestsQuery, Stop,
+    Action, Control, DropReason, Event, Gateway, LinkFact, Now, OrderGiven, RequestsQuery,
+    Snapshot, Stop,
     policy::{Direction, Effect, Policy, Rule},
 };
-use antiphon_sim::{Invariant, Make, Question, Recipients, Scenario, Slot, World, build, gateway};
+use antiphon_sim::{
+    Invariant, Machine, Make, Question, Recipients, Scenario, Slot, World, build, gateway,
+};
 use antiphon_wire::Identity;
 
 /// The siblings of `us` learn of a request later than a node could publish it again.
@@ -72,12 +75,35 @@ fn bad_node_harms_no_other_region_and_displaces_no_records() {
     assert_eq!(entry.requests(&query, now).requests.len(), 11);
 }
 
+/// A gateway that ignores what its siblings report to have published.
+#[derive(Debug)]
+struct Uninformed(Gateway);
+
+impl Machine for Uninformed {
+    fn handle(&mut self, mut event: Event, now: Now) -> Vec<Action> {
+        if let Event::Link(LinkFact::FromPeer { message: Control::Arrived(all), .. }) = &mut event {
+            all.clear();
+        }
+        self.0.handle(event, now)
+    }
+
+    fn next_deadline(&self) -> Option<Duration> {
+        self.0.next_deadline()
+    }
+
+    fn snapshot(&self, now: Now) -> Snapshot {
+        self.0.snapshot(now)
+    }
+}
+
 #[test]
 fn replay_that_a_gateway_carries_violates_an_invariant() {
-    let mut world = with_bad_node(|config, seed, now| {
-        gateway(Config { refuses_replays: false, ..config }, seed, now)
-    });
-    is_answered(&mut world, "us");
+    let mut world =
+        with_bad_node(|config, seed, now| Box::new(Uninformed(Gateway::new(config, seed, now))));
+    // The broker gives the replay to either gateway.
+    for _ in 0..9 {
+        is_answered(&mut world, "us");
+    }
     let violations = world.watch().violations();
     assert!(violations.iter().any(|found| found.invariant == Invariant::Policy), "{violations:?}");
 }

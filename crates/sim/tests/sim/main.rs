@@ -6,7 +6,6 @@ mod buckets;
 mod expected;
 mod folding;
 mod hostile;
-mod mixed_releases;
 mod registrations;
 mod scenarios;
 mod slow_region;

@@ -807,6 +807,11 @@ fn runtime() -> Vec<(&'static str, Break)> {
             everywhere(evidence, "us-2", |member| member.version = "0.1.0".to_owned());
             of(evidence, "us-2").daemon.version = "0.1.0".to_owned();
         }),
+        ("VERS-002", |evidence| {
+            everywhere(evidence, "us-2", |member| member.version = "0.1.1".to_owned());
+            of(evidence, "us-2").daemon.version = "0.1.1".to_owned();
+            first(evidence).daemon.troubles.outdated.push("za-1".parse().unwrap());
+        }),
         ("VERS-003", |evidence| evidence.version = "0.1.1".to_owned()),
         ("VERS-004", |evidence| {
             for asked in &mut evidence.asked {

@@ -62,7 +62,6 @@ impl Gateway {
             let due = match advertised {
                 None => self.now.mono,
                 Some((before, at)) if *before != content => *at + SPACING,
-                Some((_, at)) if self.has_earlier_release() => *at + refresh,
                 Some((_, at)) if has_lasting_orders(&content) => *at + ORDERS_REFRESH,
                 Some(_) => self.now.mono + refresh,
             };
@@ -153,23 +152,8 @@ impl Gateway {
     /// Filters have no age limit: they are not refreshed, and count only together with a summary
     /// of the same generation.
     fn is_outdated(&self, draft: &AdvertDraft) -> bool {
-        let Some(made) = draft.made else { return self.is_superseded(draft) };
         !matches!(draft.content, AdvertContent::HintsPart(_))
-            && made.saturating_add(AGE_MAX) < self.now.unix
-    }
-
-    /// Returns true for undated orders of a region that has newer gateways. A halt could otherwise
-    /// be repeated long after it was lifted.
-    ///
-    /// The previous release does not date its adverts. All gateways of a region advertise the same
-    /// orders, so those with a date are enough. But a gateway that has just been upgraded learns the
-    /// orders of its region from its own former adverts.
-    fn is_superseded(&self, draft: &AdvertDraft) -> bool {
-        let started = Duration::from_micros(self.me.incarnation.0);
-        let is_new = started.saturating_add(AGE_MAX) > self.now.unix;
-        draft.content.kind() == AdvertKind::Orders
-            && self.fabric.database.has_dated(&draft.region)
-            && !(is_new && draft.region == self.me.region)
+            && draft.made.unwrap_or_default().saturating_add(AGE_MAX) < self.now.unix
     }
 
     /// Counts an advert that is rejected for its date, because the clock of its gateway may be
@@ -233,7 +217,7 @@ impl Gateway {
             // refresh that came from its creator is not passed on to peers that have a link with
             // the creator, because they get it from there. In a full mesh this takes one message
             // for each peer, not one for each pair. If a refresh is lost with its link, the next
-            // one is in time, because three of them fit into the expiry.
+            // checksum shows it.
             if reached.is_some_and(|peers| peers.contains_key(gateway))
                 || link.exchange.owes(&key)
                 || !self.shares(peer, &advert.draft)

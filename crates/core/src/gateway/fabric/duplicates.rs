@@ -155,9 +155,6 @@ impl Gateway {
         for node in answer.nodes.iter().filter(|node| node.held) {
             self.hints.duplicates.on_answered(region, node.identity);
         }
-        if self.has_earlier_release() {
-            return;
-        }
         for node in answer.nodes.iter().filter(|node| !node.held) {
             let (gateway, collective) = (&answer.from, &answer.collective);
             let suspect = Suspect { gateway, collective, identity: node.identity, name: "" };

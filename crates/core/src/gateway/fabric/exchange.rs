@@ -141,9 +141,6 @@ impl Gateway {
     }
 
     pub(crate) fn on_renew(&mut self, link: LinkId, keys: Vec<AdvertKey>) {
-        if self.config.contact.is_none() {
-            return;
-        }
         self.hasten_presence();
         let Some(exchange) = self.exchange_mut(link) else { return };
         exchange.owed.extend(keys.iter().cloned());
@@ -245,11 +242,11 @@ impl Gateway {
         }
     }
 
-    /// Returns the checksum for a link, or `None` if one end is of a release without checksums.
+    /// Returns the checksum for a link, or `None` while the topology of its peer is unknown. A gateway
+    /// whose clock is wrong refuses all adverts, and comparing them would repair nothing.
     fn checksum(&self, link: LinkId) -> Option<u64> {
         let peer = self.peers.at(link)?;
-        self.config.contact.as_ref()?;
-        self.fabric.database.topology(&peer.hello.gateway)?.1.presence.as_ref()?;
+        self.fabric.database.topology(&peer.hello.gateway)?;
         let held = self.shared_with(peer).filter(|draft| self.holds_advert(draft));
         Some(held.map(hash).fold(0, u64::wrapping_add))
     }
@@ -329,12 +326,8 @@ impl Gateway {
 
     /// Returns true if an advert can be sent to a peer without a renewal.
     fn is_sendable(&self, draft: &AdvertDraft, peer: &GatewayId) -> bool {
-        let creator = self.fabric.database.topology(&draft.gateway);
-        let is_refreshed = creator.is_some_and(|(_, topology)| topology.presence.is_none());
         let is_filter = matches!(draft.content, AdvertContent::HintsPart(_));
-        self.config.contact.is_none()
-            || is_refreshed
-            || draft.made.is_none_or(|made| made.abs_diff(self.now.unix) <= RECENT)
+        draft.made.is_some_and(|made| made.abs_diff(self.now.unix) <= RECENT)
             // A peer that has restarted must learn which stamps it has to exceed.
             || draft.gateway == *peer
             // Filters have no age limit.

@@ -145,7 +145,7 @@ impl Gateway {
     /// it would slow down a peer whose operator wants to notice failures sooner.
     fn slower_pace(&self) -> Option<Pace> {
         let Periods { ping, link_timeout, .. } = self.config.periods;
-        let is_slower = ping > Periods::default().ping && self.config.contact.is_some();
+        let is_slower = ping > Periods::default().ping;
         is_slower.then_some(Pace { ping, timeout: link_timeout })
     }
 
@@ -155,9 +155,7 @@ impl Gateway {
     }
 
     pub(crate) fn on_pace(&mut self, link: LinkId, pace: Pace) {
-        if self.config.contact.is_some()
-            && let Some(link) = self.peers.at_mut(link).and_then(|peer| peer.link.as_mut())
-        {
+        if let Some(link) = self.peers.at_mut(link).and_then(|peer| peer.link.as_mut()) {
             let ping = pace.ping.min(PACE_MAX.ping);
             let timeout = pace.timeout.max(ping * 2).min(PACE_MAX.timeout);
             link.health.requested = Some(Pace { ping, timeout });

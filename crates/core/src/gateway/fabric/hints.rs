@@ -112,11 +112,6 @@ impl Hinting {
         }
     }
 
-    /// Makes this gateway check at once whether its summary has to be advertised.
-    pub(crate) fn wake(&mut self) {
-        self.due = Duration::ZERO;
-    }
-
     /// Returns true if this gateway reads the brokers for its region.
     pub(crate) fn reads(&self) -> bool {
         self.reads
@@ -340,10 +335,9 @@ impl Gateway {
                 let advertised = self.hints.advertised.as_ref();
                 let hints = self.own_hints();
                 let due = advertised.map_or(self.now.mono, |(advertised, at)| {
-                    if self.is_news(&hints, advertised) {
+                    // A reading that has found no change is no news.
+                    if hints.undated() != advertised.undated() {
                         *at + SPACING
-                    } else if self.has_earlier_release() {
-                        *at + refresh
                     } else {
                         self.now.mono + refresh
                     }
@@ -358,16 +352,6 @@ impl Gateway {
                 };
                 self.hints.due = wait.map_or(due, |wait| wait.min(due));
             }
-        }
-    }
-
-    /// Returns true if a summary has to replace the advertised one. A reading that has found no
-    /// change is no news.
-    fn is_news(&self, hints: &Hints, advertised: &Hints) -> bool {
-        if self.has_earlier_release() {
-            hints != advertised
-        } else {
-            hints.undated() != advertised.undated()
         }
     }
 

@@ -40,7 +40,7 @@ struct Exchange {
 }
 
 impl Gateway {
-    /// Begins the exchange on a new link. A gateway of an earlier release ignores the message.
+    /// Begins the exchange on a new link.
     pub(crate) fn begin_list_exchange(&mut self, link: LinkId) {
         self.fabric.lists.0.retain(|link, _| self.peers.at(*link).is_some());
         if self.config.regions.is_some() {

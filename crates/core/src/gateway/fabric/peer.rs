@@ -157,12 +157,6 @@ impl Peer {
         !self.draining && !self.disabled && self.is_adjacent()
     }
 
-    /// Returns true if the peer can read this frame. Some releases cannot read several replies in
-    /// one frame.
-    pub(crate) fn reads(&self, frame: &Frame) -> bool {
-        self.hello.grouped_replies || !frame.has_grouped_replies()
-    }
-
     /// Returns when the session is given up, or `None` while it has a link.
     pub(crate) fn forget_at(&self, periods: &Periods) -> Option<Duration> {
         let setup = self.line.round_trip.estimate().unwrap_or_default() * RESUME_TRIPS;

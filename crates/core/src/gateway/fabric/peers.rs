@@ -68,6 +68,11 @@ impl Peers {
         self.known.contains_key(gateway)
     }
 
+    /// Returns true if this gateway is a peer that may be chosen as a next hop.
+    pub(crate) fn takes_frames(&self, gateway: &GatewayId) -> bool {
+        self.get(gateway).is_some_and(Peer::takes_frames)
+    }
+
     /// Returns the peer of this name. If it is new, `make` creates it with a new epoch.
     pub(crate) fn enter(
         &mut self,

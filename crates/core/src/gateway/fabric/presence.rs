@@ -27,8 +27,6 @@ pub(crate) struct Presences {
     next_hops: BTreeMap<GatewayId, GatewayId>,
     /// Adverts that are outdated or no longer verify. The adverts of their gateways are not held.
     doubted: BTreeSet<AdvertKey>,
-    /// True if a known gateway refreshes its adverts.
-    has_earlier_release: bool,
     /// The database's number of changes at the last search; `None` if a search is needed anyway.
     changes: Option<u64>,
     not_before: Duration,
@@ -53,12 +51,6 @@ impl Presences {
 }
 
 impl Gateway {
-    /// Returns true if the fabric has a gateway that needs refreshed adverts and gossip.
-    #[must_use]
-    pub fn has_earlier_release(&self) -> bool {
-        self.config.contact.is_none() || self.fabric.presences.has_earlier_release
-    }
-
     /// Returns the release of a gateway, according to its link or its topology; `None` if the gateway
     /// is unknown.
     #[must_use]
@@ -97,21 +89,20 @@ impl Gateway {
         members.collect()
     }
 
-    /// Returns a number that grows whenever [`Self::advertised_members`] or
-    /// [`Self::has_earlier_release`] may have changed.
+    /// Returns a number that grows whenever [`Self::advertised_members`] may have changed.
     #[must_use]
     pub const fn member_reviews(&self) -> u64 {
         self.fabric.presences.searches
     }
 
     /// Returns the presence that this gateway advertises.
-    pub(crate) fn presence(&self) -> Option<Presence> {
-        let contact = self.config.contact.clone()?;
+    pub(crate) fn presence(&self) -> Presence {
+        let contact = self.config.contact.clone();
         let is_bystander = self.is_bystander();
         let unrouted =
             self.peers.iter().filter(|(_, peer)| works(peer) && (peer.disabled || is_bystander));
         let unrouted = unrouted.map(|(gateway, _)| gateway.clone()).collect();
-        Some(Presence { contact, reach: self.config.reach, unrouted })
+        Presence { contact, reach: self.config.reach, unrouted }
     }
 
     /// Returns the first link on the way to a gateway that is present.
@@ -163,7 +154,6 @@ impl Gateway {
 
     /// Returns when the next search is due.
     pub(crate) fn presence_deadline(&self) -> Option<Duration> {
-        self.config.contact.as_ref()?;
         let Presences { not_before, grace_ends, .. } = self.fabric.presences;
         let due = if self.is_presence_stale() { Some(not_before) } else { grace_ends };
         due.map(|due| due.max(not_before))
@@ -179,7 +169,7 @@ impl Gateway {
     /// does not, because all spokes of a hub may ask within seconds.
     pub(crate) fn hasten_presence(&mut self) {
         let is_paused = self.fabric.stale.is_paused(self.now.mono);
-        if self.config.contact.is_some() && self.is_presence_stale() && !is_paused {
+        if self.is_presence_stale() && !is_paused {
             self.review_presence();
         }
     }
@@ -203,16 +193,10 @@ impl Gateway {
             self.hints.store.release(&gateway, self.now.mono);
         }
         let database = &self.fabric.database;
-        let has_earlier_release = database.topologies().any(|(.., it)| it.presence.is_none());
-        if has_earlier_release && !self.has_earlier_release() {
-            self.fabric.adverts.task.wake();
-            self.hints.wake();
-        }
         let absent = database.topologies().filter(|(gateway, ..)| !database.holds(gateway));
         self.fabric.presences = Presences {
             next_hops,
             doubted,
-            has_earlier_release,
             changes: Some(database.changes()),
             not_before: self.now.mono + SPACING,
             grace_ends: absent.filter_map(|(gateway, ..)| self.grace_end(gateway)).min(),
@@ -276,7 +260,6 @@ impl Gateway {
         let doubted: BTreeSet<&GatewayId> = doubted.iter().map(|key| &key.gateway).collect();
         let all = present.filter(|gateway| !doubted.contains(gateway)).chain([&self.me.gateway]);
         let held = all.filter_map(|gateway| {
-            database.topology(gateway)?.1.presence.as_ref()?;
             Some((gateway.clone(), database.stamp(gateway, AdvertKind::Topology)?.incarnation))
         });
         held.collect()

@@ -2,10 +2,7 @@
 //!
 //! The link verifies the messages of the peer's own region. A message that a third region relays is
 //! signed by the region that made it, as frames are: the third region can delay or drop it, but
-//! cannot forge or change it. A gateway that advertises no key can neither sign messages nor read
-//! signed ones. Messages from, through or to such a gateway are sent without a signature. They are
-//! accepted only from regions in `transit_trust` that have never advertised a key, and raise an
-//! alarm.
+//! cannot forge or change it.
 //!
 //! The next gateway trusts this one about messages of our region. So this gateway passes on unsigned
 //! messages in the name of our region only for its siblings.
@@ -14,7 +11,7 @@
 //! gateway reports.
 
 use crate::{
-    Alarm, Control, DropReason, Gateway, GatewayId, LinkId, OriginKey, RegionId, Relayed,
+    Control, DropReason, Gateway, GatewayId, LinkId, OriginKey, RegionId, Relayed,
     gateway::{fabric::links::send, message::drops::Undelivered},
 };
 
@@ -23,7 +20,7 @@ use crate::{
 pub(crate) enum Sender {
     /// This region, as the link or a signature has verified.
     Region(RegionId),
-    /// Unknown: the message came from or through a gateway that cannot sign.
+    /// Unknown: the message only passes through, or a sibling has checked it.
     Unverified,
 }
 
@@ -35,8 +32,7 @@ impl Gateway {
         true
     }
 
-    /// Sends a message of our region over this link. It is signed if a third region relays it and
-    /// the gateways involved can read signatures.
+    /// Sends a message of our region over this link. It is signed if a third region relays it.
     pub(crate) fn send_over(&mut self, link: LinkId, message: Control) {
         let message = self.signed_for(link, message);
         self.actions.push(send(link, message));
@@ -74,13 +70,13 @@ impl Gateway {
         let third = carrier.gateway != *to
             && carrier.region != self.me.region
             && self.region_of(to) != Some(&carrier.region);
-        let origin = self.config.origin_key;
-        if !third || origin.is_none() || !self.signs(&carrier.gateway) || !self.signs(to) {
+        if !third {
             return message;
         }
         let (to, limit) = (to.clone(), self.config.limits.hops);
         message.name_reporter(&self.me.region);
         let message = Some(Box::new(message));
+        let origin = Some(self.config.origin_key);
         Control::Relayed(Relayed { to, limit, message, origin, sealed: None })
     }
 
@@ -124,19 +120,7 @@ impl Gateway {
             .as_ref()
             .and_then(|message| self.proven_origin(message, relayed.origin));
         let Some(link) = self.link_between(from.as_ref(), &relayed.to) else { return };
-        let reads = self.peers.at(link).is_some_and(|peer| self.signs(&peer.hello.gateway));
-        let message = match relayed.message {
-            // The next gateway cannot read the signature, so this one checks it.
-            Some(mut message) if !reads => {
-                let Some(region) = self.proven_origin(&message, relayed.origin) else {
-                    return self.drop_control(&message);
-                };
-                message.name_reporter(&region);
-                *message
-            }
-            message => Control::Relayed(Relayed { limit, message, ..relayed }),
-        };
-        self.actions.push(send(link, message));
+        self.actions.push(send(link, Control::Relayed(Relayed { limit, ..relayed })));
     }
 
     /// Handles a message without a signature. Its sender is verified by the link, or not at all.
@@ -161,19 +145,7 @@ impl Gateway {
                 Sender::Region(region)
             }
             _ if passes || carrier.region == self.me.region => Sender::Unverified,
-            region => {
-                let unsigned = match (maker, &region) {
-                    (Some(maker), _) => self.cannot_sign(maker),
-                    (None, Some(region)) => self.has_unsigning_gateway(region),
-                    (None, None) => false,
-                };
-                let unsigned =
-                    unsigned || self.cannot_sign(&carrier.gateway) || self.cannot_sign(to);
-                if !unsigned || !self.accepts_unsigned(region.as_ref()) {
-                    return self.drop_control(&message);
-                }
-                Sender::Unverified
-            }
+            _ => return self.drop_control(&message),
         };
         if self.turns_away(&message, &sender) {
             return;
@@ -229,23 +201,6 @@ impl Gateway {
         self.drop_message(Undelivered::Message { subject, request: None, size: 0 }, reason);
     }
 
-    /// Returns true if unsigned messages and frames of a region are accepted. If so, an alarm
-    /// reports it. A gateway without a key cannot read signatures, so it accepts everything.
-    pub(crate) fn accepts_unsigned(&mut self, region: Option<&RegionId>) -> bool {
-        if self.config.origin_key.is_none() {
-            return true;
-        }
-        let trusted = self.config.transit_trust.as_ref();
-        let Some(region) = region else { return trusted.is_none() };
-        let trusted = trusted.is_none_or(|regions| regions.contains(region))
-            && !self.fabric.database.has_signed(region);
-        if trusted {
-            let region = region.clone();
-            self.raise_transient_alarm(Alarm::OriginUnsigned { region });
-        }
-        trusted
-    }
-
     /// Returns the region of a gateway, according to its adverts or its link.
     pub(crate) fn region_of(&self, gateway: &GatewayId) -> Option<&RegionId> {
         if *gateway == self.me.gateway {
@@ -253,31 +208,6 @@ impl Gateway {
         }
         let advertised = self.fabric.database.topology(gateway).map(|(region, _)| region);
         advertised.or_else(|| self.peers.get(gateway).map(|peer| &peer.hello.region))
-    }
-
-    /// Returns true if a region has gateways that advertise no key.
-    fn has_unsigning_gateway(&self, region: &RegionId) -> bool {
-        let mut places = self.fabric.database.topologies().filter(|(_, its, _)| *its == region);
-        places.any(|(_, _, topology)| topology.origin_key.is_none())
-    }
-
-    /// Returns true if a gateway advertises that it has no key, and false if it has not advertised
-    /// anything yet.
-    pub(crate) fn cannot_sign(&self, gateway: &GatewayId) -> bool {
-        if *gateway == self.me.gateway {
-            return self.config.origin_key.is_none();
-        }
-        let topology = self.fabric.database.topology(gateway);
-        topology.is_some_and(|(_, topology)| topology.origin_key.is_none())
-    }
-
-    /// Returns true if a gateway can sign messages that others relay, and read signed ones.
-    fn signs(&self, gateway: &GatewayId) -> bool {
-        if *gateway == self.me.gateway {
-            return self.config.origin_key.is_some();
-        }
-        let topology = self.fabric.database.topology(gateway);
-        topology.is_some_and(|(_, topology)| topology.origin_key.is_some())
     }
 }
 

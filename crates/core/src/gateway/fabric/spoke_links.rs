@@ -11,8 +11,8 @@ use std::{
 };
 
 use crate::{
-    AdvertContent, Control, Gateway, GatewayId, GatewayState, LinkId, RegionId, SUSPECT_COST,
-    SpokeLinks, Topology, gateway::fabric::links::send,
+    AdvertContent, Control, Gateway, GatewayId, LinkId, RegionId, SUSPECT_COST, SpokeLinks,
+    Topology, gateway::fabric::links::send,
 };
 
 impl Gateway {
@@ -27,31 +27,11 @@ impl Gateway {
         if !topology.hub {
             return vec![AdvertContent::Topology(topology.into())];
         }
-        if let Some(listed) = self.listed_regions() {
-            let stays = |gateway: &GatewayId| {
-                let peer = self.peers.get(gateway).filter(|peer| self.is_our_spoke(peer));
-                peer.is_none_or(|peer| listed.contains(&peer.hello.region))
-            };
-            topology.adjacencies.retain(|gateway, _| stays(gateway));
-            topology.silent.retain(stays);
-        }
+        let stays =
+            |gateway: &GatewayId| !self.peers.get(gateway).is_some_and(|it| self.is_our_spoke(it));
+        topology.adjacencies.retain(|gateway, _| stays(gateway));
+        topology.silent.retain(stays);
         vec![AdvertContent::SpokeLinks(Arc::new(links)), AdvertContent::Topology(topology.into())]
-    }
-
-    /// Returns the regions whose links have to stay in our topology, or `None` if all do. A gateway
-    /// of an earlier release finds them only there.
-    fn listed_regions(&self) -> Option<BTreeSet<&RegionId>> {
-        let mut listed = BTreeSet::new();
-        for (_, region, topology) in self.fabric.database.topologies() {
-            if topology.presence.is_some() || topology.state == GatewayState::Left {
-                continue;
-            }
-            if !self.config.spokes.contains(region) {
-                return None;
-            }
-            listed.insert(region);
-        }
-        Some(listed)
     }
 
     /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.
@@ -123,10 +103,6 @@ impl Gateway {
                 && (self.config.spokes.contains(region) || links.iter().any(is_linked))
         });
         let spokes: BTreeSet<RegionId> = spokes.map(|(_, region, _)| region.clone()).collect();
-        // Which links our topology lists depends on the topologies of the spokes.
-        if !spokes.is_empty() {
-            self.fabric.adverts.task.wake();
-        }
         self.review_spread(spokes.len());
         self.fabric.routes.set_spokes(spokes);
         self.report_silent_spokes();
@@ -148,9 +124,7 @@ impl Gateway {
     }
 
     pub(crate) fn on_unheard(&mut self, link: LinkId, unheard: bool) {
-        if self.config.contact.is_some()
-            && let Some((hub, _)) = self.peers.of(link)
-        {
+        if let Some((hub, _)) = self.peers.of(link) {
             self.on_hearing_reported(&hub, unheard);
         }
     }

@@ -4,7 +4,7 @@
 //! It also sends them a notice. A spoke accepts that only from its seeds, and only if all of them
 //! agree, because otherwise any region could separate two others. It then neither dials other spokes
 //! nor expects them back. A link that another spoke opens is still accepted, since that spoke may
-//! be of an earlier release.
+//! not have got the notice yet.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -176,9 +176,6 @@ impl Gateway {
     }
 
     pub(crate) fn on_spoke_notice(&mut self, link: LinkId, notice: SpokeNotice) {
-        if self.config.contact.is_none() {
-            return;
-        }
         let Some(state) = self.spoke_link(link) else { return };
         let spokes = notice.spokes.clone();
         let before = state.notice.replace(notice).map(|notice| notice.spokes);

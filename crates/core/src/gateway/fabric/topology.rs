@@ -165,13 +165,13 @@ impl Gateway {
             broker: self.local.broker.is_up() && self.exclusion().is_none(),
             transit: self.carries_transit(),
             transit_ruled: self.rules_transit(),
-            origin_key: self.config.origin_key,
-            grouped_replies: self.config.grouped_replies,
+            origin_key: Some(self.config.origin_key),
+            grouped_replies: true,
             adjacencies: self.peers.iter().filter_map(adjacency).collect(),
             silent: silent.map(|(name, _)| name.clone()).collect(),
             native: self.native_regions(),
             carriers: self.carriers(),
-            presence: self.presence(),
+            presence: Some(self.presence()),
             hub: false,
         }
     }

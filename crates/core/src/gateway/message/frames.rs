@@ -10,13 +10,8 @@ use crate::{
         queued::Queued,
         session::{Arrival, Breach},
     },
-    fabric::{
-        database::Database,
-        routes::{Here, Step, next_step},
-    },
-    gateway::{
-        fabric::peers::Peers, message::drops::Undelivered, region::fair_queue::WaitingFrame,
-    },
+    fabric::routes::{Here, Step, next_step},
+    gateway::{message::drops::Undelivered, region::fair_queue::WaitingFrame},
 };
 
 /// Limit on the unknown regions for which frames of peers wait. A peer can invent any number of them.
@@ -169,11 +164,10 @@ impl Gateway {
         let (me, end) = (&self.me, &frame.end);
         let other = |gateway: &&GatewayId| **gateway != me.gateway && self.is_usable(gateway, end);
         let prefer = end.prefer.as_ref().filter(other);
-        let (peers, database) = (&self.peers, &self.fabric.database);
         let here = Here {
             publishes: end.to == me.region && self.local.broker.is_up() && !self.is_bystander(),
             prefer,
-            open: |peer: &GatewayId| takes(peers, database, peer, frame),
+            open: |peer: &GatewayId| self.peers.takes_frames(peer),
             table: self.fabric.routes.table(&me.gateway, &end.creator.region),
         };
         next_step(frame, &here)
@@ -241,16 +235,4 @@ impl Gateway {
             self.forward(queued);
         }
     }
-}
-
-/// Returns true if a peer takes a frame now, and its release can read it.
-pub(crate) fn takes(
-    peers: &Peers,
-    database: &Database,
-    gateway: &GatewayId,
-    frame: &Frame,
-) -> bool {
-    peers.get(gateway).is_some_and(|peer| peer.takes_frames() && peer.reads(frame))
-        && (!frame.has_event() || database.reads_events(gateway))
-        && (!frame.is_about_bucket() || database.reads_buckets(gateway))
 }

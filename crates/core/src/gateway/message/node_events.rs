@@ -8,8 +8,7 @@
 //!   same peer or for our broker. Registration data comes last.
 //! - They leave in the order of their arrival, and never pass a full window as a small request does.
 //! - They never hold credit, which requests need. What finds no room in the queue is dropped.
-//! - They go to the regions that advertise that they want them, and only over gateways that
-//!   advertise whether their region wants any. So gateways of the previous release get none.
+//! - They go to the regions that advertise that they want them.
 
 use antiphon_wire::{EventKind, EventSubject, NodeChange, Registration, Transport};
 

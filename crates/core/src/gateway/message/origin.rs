@@ -91,35 +91,19 @@ impl UnverifiedFrames {
 }
 
 impl Gateway {
-    /// Returns true if the origin of a frame from this peer is verified, or is trusted without a
-    /// signature.
-    pub(crate) fn is_origin_verified(&mut self, carrier: &GatewayId, frame: &Frame) -> bool {
+    /// Returns true if the origin of a frame from this peer is verified.
+    pub(crate) fn is_origin_verified(&self, carrier: &GatewayId, frame: &Frame) -> bool {
         let (creator, ours) = (&frame.end.creator, &self.me.region);
         let by = self.peers.get(carrier).map(|peer| &peer.hello.region);
         // A sibling has made this check before us.
         let by_link = by.is_some_and(|by| [&creator.region, ours].contains(&by));
-        if by_link || self.config.origin_key.is_none() {
-            return true;
-        }
-        if let Some(key) = frame.origin {
-            // A region may send a frame on to itself through others. Then its own signature is
-            // enough, even if another region created the frame.
+        // A region may send a frame on to itself through others. Then its own signature is enough,
+        // even if another region created the frame.
+        let by_key = |key| {
             let mut signers = self.fabric.database.regions_of_key(key, self.now.mono);
-            return signers.any(|signer| [&creator.region, ours, &frame.end.to].contains(&signer));
-        }
-        // Every release that copies buckets signs.
-        if frame.is_about_bucket() {
-            return false;
-        }
-        let returns = by == Some(&frame.end.to);
-        if returns && self.cannot_sign(carrier) && self.accepts_unsigned(Some(&frame.end.to)) {
-            return true;
-        }
-        let region = creator.region.clone();
-        self.cannot_sign(&creator.gateway)
-            && self.region_of(&creator.gateway) == Some(&region)
-            && region != self.me.region
-            && self.accepts_unsigned(Some(&region))
+            signers.any(|signer| [&creator.region, ours, &frame.end.to].contains(&signer))
+        };
+        by_link || frame.origin.is_some_and(by_key)
     }
 
     /// Returns true if the named creator is known to have made the frame. If the destination region
@@ -131,7 +115,7 @@ impl Gateway {
     }
 
     /// Returns true if our region has created a frame. Another region may only claim that, to use
-    /// ours for traffic between its own gateways. A gateway without a key cannot check it.
+    /// ours for traffic between its own gateways.
     pub(crate) fn is_created_here(&self, carrier: &GatewayId, frame: &Frame) -> bool {
         let ours = &self.me.region;
         let by_sibling = || self.peers.get(carrier).is_some_and(|peer| peer.hello.region == *ours);
@@ -139,10 +123,7 @@ impl Gateway {
             let mut signers = self.fabric.database.regions_of_key(key, self.now.mono);
             signers.any(|signer| signer == ours)
         };
-        frame.end.creator.region == *ours
-            && (self.config.origin_key.is_none()
-                || by_sibling()
-                || frame.origin.is_some_and(by_key))
+        frame.end.creator.region == *ours && (by_sibling() || frame.origin.is_some_and(by_key))
     }
 
     /// Holds a frame until its origin is verified, or drops it if too much is waiting.

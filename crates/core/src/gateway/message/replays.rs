@@ -49,7 +49,7 @@ struct Reports {
     confirmed: u64,
     /// The end of the report that is on its way.
     open: Option<u64>,
-    /// True if requests wait for the sibling. Earlier releases never answer.
+    /// True if requests wait for the sibling. They do not while it is silent or catches up.
     is_awaited: bool,
 }
 
@@ -107,15 +107,13 @@ impl Gateway {
 
     /// Notes a request of our own region.
     pub(crate) fn note_entry(&mut self, head: &RequestHead) {
-        if self.config.refuses_replays {
-            self.traffic.replays.arrivals.add_entered(head.fingerprint);
-        }
+        self.traffic.replays.arrivals.add_entered(head.fingerprint);
     }
 
     /// Notes a request that is about to be published here.
     pub(crate) fn note_arrival(&mut self, from: &RegionId, head: &RequestHead) {
         // A federated client publishes the same request once for each region, ours among them.
-        if !self.config.refuses_replays || *from == self.me.region {
+        if *from == self.me.region {
             return;
         }
         // Nodes accept a request from `ttl` before its time until `ttl` after it.
@@ -165,9 +163,9 @@ impl Gateway {
     }
 
     /// Begins to report on a new link, if it leads to a sibling. The sibling may have restarted, so
-    /// it gets all known requests. Even an empty report shows whether its release answers.
+    /// it gets all known requests. Even an empty report shows whether it answers.
     pub(crate) fn begin_reports(&mut self, link: LinkId) {
-        if !self.config.refuses_replays || !self.is_from_sibling(link) {
+        if !self.is_from_sibling(link) {
             return;
         }
         let Replays { arrivals, siblings, .. } = &mut self.traffic.replays;
@@ -198,7 +196,7 @@ impl Gateway {
 
     /// Handles a sibling's report of the requests that it publishes.
     pub(crate) fn on_arrived(&mut self, link: LinkId, requests: &[ArrivedRequest]) {
-        if !self.config.refuses_replays || !self.is_from_sibling(link) {
+        if !self.is_from_sibling(link) {
             return;
         }
         for request in requests {

@@ -47,7 +47,7 @@ impl Gateway {
         if let Some(sender) = transport.sender() {
             self.on_node_seen(batch.read.collective.as_ref(), sender);
         }
-        let room = self.batch_limits();
+        let room = BatchLimits::for_several(self.config.limits.frame_bytes_max);
         let before = batch.add(transport.without_federation(), room);
         let last =
             if batch.is_full(room) { Some(batch) } else { self.traffic.reply_batches.keep(batch) };
@@ -77,16 +77,6 @@ impl Gateway {
         };
         let collective = self.exported_collective_of(&echoed.address.reply_to);
         ReplyDestination { echoed, collective, federated }
-    }
-
-    /// Returns how many replies may share a frame. It is more than one only while every gateway of
-    /// the fabric can read such frames, because any of them may have to pass one on.
-    fn batch_limits(&self) -> BatchLimits {
-        if self.config.grouped_replies && self.fabric.database.reads_grouped_replies() {
-            BatchLimits::for_several(self.config.limits.frame_bytes_max)
-        } else {
-            BatchLimits::ONE
-        }
     }
 
     /// Sends all collected replies.

@@ -62,7 +62,7 @@ impl Gateway {
         // seen the proof of their origin, which the sibling cannot see.
         let ours = [&frame.end.creator.region, &frame.end.to].contains(&&self.me.region);
         if ours && frame.origin.is_none() && self.passes_on(to, &frame.end) {
-            frame.origin = self.config.origin_key;
+            frame.origin = Some(self.config.origin_key);
         }
         frame.hop.age += self.now.mono.saturating_sub(queued.since);
         // Only a request does harm if it is late.

@@ -9,6 +9,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{Body, DropReason, Gateway, RegionId, delivery::queued::Queued};
 
+/// The time for which a gateway listens for beacons on a new broker connection, before other regions
+/// may send it requests: several round trips to the broker.
+pub(crate) const BEACON_WAIT: Duration = Duration::from_millis(250);
+
 /// The state of finding joined brokers.
 #[derive(Debug, Default)]
 pub(crate) struct NewJoins {
@@ -33,11 +37,8 @@ impl NewJoins {
 impl Gateway {
     /// Publishes a beacon on a new broker connection, and waits for those of other gateways.
     pub(crate) fn start_listening(&mut self) {
-        let wait = self.config.beacon_wait;
-        if !wait.is_zero() {
-            self.local.beacons.hasten();
-            self.local.joins.listening = Some(self.now.mono + wait);
-        }
+        self.local.beacons.hasten();
+        self.local.joins.listening = Some(self.now.mono + BEACON_WAIT);
     }
 
     /// Stops listening once every region on our broker should have been heard.
@@ -46,9 +47,9 @@ impl Gateway {
             return;
         }
         let (periods, since) = (&self.config.periods, self.local.broker.since);
-        let answered_by = since + self.config.beacon_wait;
-        // Gateways of the previous release do not answer a beacon. They advertise that they hear it,
-        // and their own follows within a period.
+        let answered_by = since + BEACON_WAIT;
+        // The answer to our beacon may be lost. Then its sender still advertises that it hears ours,
+        // and its next one follows within a period.
         let until = if self.is_heard_by_unheard() {
             answered_by + periods.beacon
         } else if self.peers.values().any(|peer| peer.synchronised) {

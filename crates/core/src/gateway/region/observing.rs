@@ -83,12 +83,6 @@ impl Gateway {
         let events = if self.observes_any() { WantedEvents::default() } else { receive.clone() };
         let copied = &self.config.buckets;
         let buckets = if self.observes_any() { CopiedBuckets::default() } else { copied.clone() };
-        Offer {
-            collectives,
-            observed,
-            // The first release, which some tests imitate, reads none of these.
-            buckets: self.config.grouped_replies.then_some(buckets),
-            events: self.config.grouped_replies.then_some(events),
-        }
+        Offer { collectives, observed, buckets: Some(buckets), events: Some(events) }
     }
 }

@@ -305,7 +305,7 @@ mod tests {
             gateway: "us-1".parse().unwrap(),
             region: "us".parse().unwrap(),
             stamp: Stamp { incarnation: Incarnation(1), version: 1 },
-            made: None,
+            made: Some(at(0).unix),
             content,
         };
         Advert { draft, sealed: Bytes::new() }
@@ -347,7 +347,7 @@ mod tests {
             gateway: "eu-2".parse().unwrap(),
             region: "eu".parse().unwrap(),
             stamp: Stamp { incarnation: Incarnation(1), version: second },
-            made: None,
+            made: Some(at(0).unix),
             content: AdvertContent::Topology(topology.into()),
         };
         let adverts = vec![Advert { draft, sealed: Bytes::new() }];

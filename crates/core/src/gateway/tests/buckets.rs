@@ -67,26 +67,20 @@ fn only_named_buckets_are_accepted_and_only_from_their_home() {
 #[test]
 fn a_bucket_through_a_third_region_needs_a_signature() {
     for key in [None, Some(origin::THEIRS)] {
-        let transit_trust = Some(["ap".parse().unwrap()].into());
         let buckets = buckets(&[], &[("AP", "ap")]);
-        let mut bench =
-            origin::bench(Config { buckets, transit_trust, ..config("eu", "eu-1") }, key);
+        let mut bench = origin::bench(Config { buckets, ..config("eu", "eu-1") }, key);
         let mut frame = origin::said_to_be_of("ap", key);
-        assert_eq!(published(&bench.frame(0, frame.clone())).len(), 1, "a request is trusted");
         frame.end.body = Body::Bucket(message("AP", true));
-        assert_eq!(is_delivered(&bench.frame(1, frame)), key.is_some());
+        assert_eq!(is_delivered(&bench.frame(0, frame)), key.is_some());
         assert_eq!(dropped(&bench.wait(2)) == [DropReason::OriginUnproved], key.is_none());
     }
 }
 
 #[test]
-fn only_gateways_that_read_buckets_get_such_frames() {
-    for (theirs, sent) in [(Some(CopiedBuckets::default()), vec![Priority::Event]), (None, vec![])]
-    {
-        let mut bench = bench(theirs);
-        bench.handle(Event::AboutBucket { to: us_1(), message: message("OURS", true) });
-        assert_eq!(bench.sent.iter().map(Frame::priority).collect::<Vec<_>>(), sent);
-    }
+fn messages_about_buckets_have_the_priority_of_events() {
+    let mut bench = bench(Some(CopiedBuckets::default()));
+    bench.handle(Event::AboutBucket { to: us_1(), message: message("OURS", true) });
+    assert_eq!(bench.sent.iter().map(Frame::priority).collect::<Vec<_>>(), [Priority::Event]);
 }
 
 #[test]

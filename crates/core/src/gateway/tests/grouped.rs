@@ -1,11 +1,6 @@
-//! Replies to one request, which share a frame if every gateway reads such frames. Each of them is
-//! accounted for separately.
+//! Replies to one request, which share a frame. Each of them is accounted for separately.
 
 use super::*;
-
-fn bench() -> Bench {
-    Bench::with(Config { grouped_replies: true, ..config("eu", "eu-1") })
-}
 
 /// Returns the reply of one of our nodes to this request of `us`.
 fn answer(request: &str) -> Bytes {
@@ -25,7 +20,7 @@ fn sent(bench: &Bench) -> Vec<(&str, u64)> {
 
 #[test]
 fn replies_to_one_request_share_a_frame_while_more_messages_wait() {
-    let mut bench = bench();
+    let mut bench = Bench::new();
     for request in ["one", "two", "one"] {
         bench.publish_one_of_many(REPLY_SUBJECT, answer(request));
     }
@@ -41,43 +36,14 @@ fn replies_to_one_request_share_a_frame_while_more_messages_wait() {
 
 #[test]
 fn a_single_reply_is_sent_at_once_and_a_batch_after_its_window() {
-    let mut bench = bench();
+    let mut bench = Bench::new();
     bench.publish(REPLY_SUBJECT, answer("one"));
     assert_eq!(sent(&bench), [("one", 1)]);
     bench.publish_one_of_many(REPLY_SUBJECT, answer("two"));
     let due = bench.gateway.next_deadline().unwrap();
-    assert!(due <= at(bench.seconds).mono + crate::delivery::request_batches::WINDOW);
+    assert!(due <= bench.now().mono + crate::delivery::request_batches::WINDOW);
     bench.wait(1);
     assert_eq!(sent(&bench), [("one", 1), ("two", 1)]);
-}
-
-#[test]
-fn replies_get_separate_frames_while_any_gateway_cannot_read_batches() {
-    let mut bench = bench();
-    let mut older = topology_of("ap-1", "ap", "us-1");
-    place_of(&mut older).grouped_replies = false;
-    let message = Control::Adverts { adverts: vec![older], answered: false };
-    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-    bench.publish_one_of_many(REPLY_SUBJECT, answer("one"));
-    assert_eq!(sent(&bench), [("one", 1)], "there is nothing to wait for");
-    bench.publish(REPLY_SUBJECT, answer("one"));
-    assert_eq!(sent(&bench), [("one", 1), ("one", 1)]);
-}
-
-#[test]
-fn a_peer_that_cannot_read_reply_batches_gets_none() {
-    let mut bench = bench();
-    // The peer has restarted with an older release, which its adverts do not show yet.
-    let (link, peer) = (LinkId(2), Hello { grouped_replies: false, ..hello("us", "us-1", 6) });
-    let actions = bench.handle(Event::LinkUp { link, peer, dialed: None });
-    let accept = Accept { epoch: opened(&actions).unwrap(), next: Some(0), granted: 1 << 24 };
-    bench.handle(Event::Link(LinkFact::FromPeer { link, message: Control::Accept(accept) }));
-    bench.publish_one_of_many(REPLY_SUBJECT, answer("one"));
-    bench.publish(REPLY_SUBJECT, answer("one"));
-    bench.publish(REPLY_SUBJECT, answer("two"));
-    assert_eq!(sent(&bench), [("two", 1)]);
-    assert_eq!(dropped(&bench.wait(5)), [DropReason::NoRoute]);
-    assert_eq!(bench.gateway.traffic.account.pending(), 1, "both of the others have ended");
 }
 
 #[test]

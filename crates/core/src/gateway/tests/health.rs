@@ -43,12 +43,12 @@ fn pass(bench: &mut Bench, seconds: u64, heard: &[LinkId]) -> Vec<Action> {
 }
 
 fn link_to_us(bench: &Bench) -> LinkView {
-    let links = bench.gateway.snapshot(at(bench.seconds)).links;
+    let links = bench.gateway.snapshot(bench.now()).links;
     links.into_iter().find(|link| link.gateway.as_str() == "us-1").unwrap()
 }
 
 fn region_us(bench: &Bench) -> RegionView {
-    let regions = bench.gateway.snapshot(at(bench.seconds)).regions;
+    let regions = bench.gateway.snapshot(bench.now()).regions;
     regions.into_iter().find(|view| view.region.as_str() == "us").unwrap()
 }
 

@@ -310,7 +310,12 @@ fn only_one_gateway_of_a_region_reads_the_brokers() {
         config.hints = HintsConfig { monitors: true, ..HintsConfig::default() };
         config
     };
-    let mut bench = Bench { gateway: Gateway::new(config, 1, at(0)), seconds: 0, sent: Vec::new() };
+    let mut bench = Bench {
+        gateway: Gateway::new(config, 1, at(0)),
+        seconds: 0,
+        listened: Duration::ZERO,
+        sent: Vec::new(),
+    };
     bench.link("eu-1", "eu");
     let mut sibling = topology_of("eu-1", "eu", "eu-2");
     sibling.draft.stamp.version = 2;

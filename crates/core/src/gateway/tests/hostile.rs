@@ -87,21 +87,24 @@ fn invented_region_names_do_not_become_counter_keys() {
 }
 
 #[test]
-fn an_expired_advert_is_not_accepted_again() {
+fn an_expired_advert_is_accepted_again_but_not_an_older_one() {
     let mut bench = Bench::new();
-    let adverts = || Control::Adverts {
-        adverts: vec![topology_of("ap-1", "ap", "us-1"), offer_of("ap-1", "ap")],
-        answered: false,
+    let adverts = |version| {
+        let mut advert = topology_of("ap-1", "ap", "us-1");
+        advert.draft.stamp.version = version;
+        Control::Adverts { adverts: vec![advert], answered: false }
     };
     let known =
         |bench: &Bench| bench.gateway.fabric.database.topology(&"ap-1".parse().unwrap()).is_some();
-    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: adverts() }));
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: adverts(2) }));
     assert!(known(&bench));
     for _ in 0..105 {
         bench.wait(1);
     }
-    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: adverts() }));
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: adverts(1) }));
     assert!(!known(&bench));
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: adverts(2) }));
+    assert!(known(&bench), "its gateway may return from a partition");
 }
 
 /// Returns an advert of a gateway with a halt that was given when the advert was made.
@@ -140,16 +143,15 @@ fn an_old_advert_is_accepted_only_from_its_creator() {
     }
 }
 
-/// The previous release does not date its adverts, so their age is unknown.
+/// An undated advert may be a replay of any age.
 #[test]
-fn an_undated_halt_is_accepted_only_while_its_region_dates_no_adverts() {
-    for (dated, halted) in [(false, true), (true, false)] {
+fn a_relayed_halt_is_accepted_only_with_a_date() {
+    for (dated, halted) in [(false, false), (true, true)] {
         let mut bench = Bench::new();
-        let mut current = topology_of("ap-1", "ap", "us-1");
-        current.draft.made = dated.then(|| at(0).unix);
-        let mut undated = halting("ap-2", "ap", at(0).unix - HOUR);
-        undated.draft.made = None;
-        let message = Control::Adverts { adverts: vec![current, undated], answered: false };
+        let mut halt = halting("ap-1", "ap", at(0).unix);
+        halt.draft.made = halt.draft.made.filter(|_| dated);
+        let adverts = vec![topology_of("ap-1", "ap", "us-1"), halt];
+        let message = Control::Adverts { adverts, answered: false };
         bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
         let (subject, payload) = golden("v1-ping.json", 0);
         let drops = dropped(&bench.publish(&subject, payload));

@@ -33,7 +33,8 @@ fn a_gateway_is_not_ready_if_the_broker_is_lost_while_it_joins() {
     let tells = vec![topology_of("us-1", "us", "eu-1"), offer_of("us-1", "us")];
     let (mut bench, before) = linked_with("us-1", "us", tells);
     bench.handle(Event::BrokerDown);
-    let again = bench.handle(Event::BrokerUp(broker()));
+    bench.handle(Event::BrokerUp(broker()));
+    let again = bench.listen();
     assert!(joins(&again));
     bench.pass(&before);
     assert!(!bench.gateway.is_ready());

@@ -22,7 +22,7 @@ fn holds(gateway: &Gateway) -> usize {
 /// Returns `eu-1` with these stored orders, this many seconds after the first start.
 fn restarted(orders: Vec<StoredOrder>, seconds: u64) -> Bench {
     let gateway = Gateway::new(config("eu", "eu-1"), 1, at(seconds));
-    let mut bench = Bench { gateway, seconds, sent: Vec::new() };
+    let mut bench = Bench { gateway, seconds, listened: Duration::ZERO, sent: Vec::new() };
     bench.handle(Event::OrdersRestored { orders });
     bench.handle(Event::BrokerUp(broker()));
     bench.link("us-1", "us");

@@ -29,7 +29,10 @@ fn ping_states_the_monotonic_clock() {
         Action::Link(LinkOrder::Ping { nonce, .. }) => Some(nonce),
         _ => None,
     });
-    assert_eq!(nonces.collect::<Vec<_>>(), [micros(2); 2]);
+    assert_eq!(
+        nonces.collect::<Vec<_>>(),
+        [u64::try_from(bench.now().mono.as_micros()).unwrap(); 2]
+    );
 }
 
 #[test]

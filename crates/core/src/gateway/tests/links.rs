@@ -11,7 +11,8 @@ fn a_frame_that_returns_or_has_no_hops_left_is_dropped() {
     let mut seen = reply_frame("us", "eu", 1);
     seen.hop.visited.push("eu-1".parse().unwrap());
     assert_eq!(dropped(&bench.frame(0, seen)), [DropReason::Visited]);
-    let mut tired = reply_frame("ap", "us", 2);
+    bench.learn_of_ap();
+    let mut tired = signed_by_ap(reply_frame("ap", "us", 2));
     tired.hop.limit = 0;
     assert_eq!(dropped(&bench.frame(1, tired)), [DropReason::HopLimit]);
     let mut old = reply_frame("us", "eu", 3);
@@ -24,7 +25,9 @@ fn a_region_without_transit_carries_nothing_for_others() {
     let mut settings = config("eu", "eu-1");
     settings.transit = false;
     let mut bench = Bench::with(settings);
-    assert_eq!(dropped(&bench.frame(0, reply_frame("ap", "us", 1))), [DropReason::TransitRefused]);
+    bench.learn_of_ap();
+    let frame = signed_by_ap(reply_frame("ap", "us", 1));
+    assert_eq!(dropped(&bench.frame(0, frame)), [DropReason::TransitRefused]);
 }
 
 #[test]
@@ -102,7 +105,7 @@ fn the_alarm_about_a_breach_clears_after_a_while() {
     };
     assert_eq!(told(&bench.frame(5, reply_frame("us", "eu", 1))), [true]);
     let stands = |bench: &Bench| {
-        let view = bench.gateway.snapshot(at(bench.seconds));
+        let view = bench.gateway.snapshot(bench.now());
         view.alarms.iter().any(|entry| entry.alarm.kind() == "peer-misbehaves")
     };
     assert!(stands(&bench));
@@ -127,7 +130,7 @@ fn a_lost_gateway_is_shown_as_a_link_that_is_down() {
     let looks = |bench: &mut Bench, second| {
         bench.seconds = second;
         bench.handle(Event::Tick);
-        let view = bench.gateway.snapshot(at(second));
+        let view = bench.gateway.snapshot(bench.now());
         let links =
             view.links.iter().map(|link| (link.state.clone(), link.since, link.reason.clone()));
         let us = view.regions.iter().find(|entry| entry.region.as_str() == "us");
@@ -230,7 +233,7 @@ fn a_lost_link_that_only_the_peer_can_open_is_shown_as_down() {
     bench.seconds += 60;
     actions.extend(bench.handle(Event::Tick));
     assert!(!actions.iter().any(|action| matches!(action, Action::Dial { .. })), "{actions:?}");
-    let links = bench.gateway.snapshot(at(bench.seconds)).links;
+    let links = bench.gateway.snapshot(bench.now()).links;
     let shown: Vec<_> = links.iter().map(|link| (&*link.state, &*link.reason)).collect();
     assert_eq!(shown, [("down", "reset")]);
 }
@@ -270,7 +273,7 @@ fn answered_after(bench: &mut Bench, millis: u64) -> u32 {
         }) => Some(Event::Link(LinkFact::Pong { link, connection, nonce })),
         _ => None,
     });
-    let mut now = at(bench.seconds);
+    let mut now = bench.now();
     now.mono += Duration::from_millis(millis);
     bench.gateway.handle(asked.unwrap(), now);
     bench.gateway.snapshot(now).links[0].cost

@@ -161,7 +161,11 @@ fn removed_region_reaches_nothing_through_a_third_region() {
     assert!(!bench.gateway.fabric.database.knows(&region("ap")));
     let mut frame = request_frame(1, broadcast(), None);
     frame.end.creator = reply_frame("ap", "eu", 1).end.creator;
-    assert_eq!(dropped(&bench.frame(0, frame)), [DropReason::ShutOut]);
+    assert!(published(&bench.frame(0, signed_by_ap(frame.clone()))).is_empty());
+    assert_eq!(dropped(&bench.wait(2)), [DropReason::OriginUnproved], "its key is forgotten");
+    // A sibling that lacks the removal may sign it in the name of our region.
+    frame.origin = Some(testing::key("eu-1"));
+    assert_eq!(dropped(&bench.frame(1, frame)), [DropReason::ShutOut]);
 }
 
 #[test]

@@ -34,7 +34,8 @@ fn usurp(bench: &mut Bench, name: &str) -> Vec<Action> {
 
 /// Delivers adverts from `us-1`, in which a region uses this gateway name.
 fn advertise(bench: &mut Bench, region: &str, name: &str) -> Vec<Action> {
-    let adverts = vec![topology_of(name, region, "us-1"), offer_of(name, region)];
+    let mut adverts = vec![topology_of(name, region, "us-1"), offer_of(name, region)];
+    adverts.iter_mut().for_each(|advert| advert.draft.made = Some(bench.now().unix));
     let message = Control::Adverts { adverts, answered: false };
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }))
 }

@@ -91,7 +91,10 @@ fn shows_broker(bench: &Bench) -> bool {
 }
 
 fn listening() -> Bench {
-    Bench::with(Config { beacon_wait: crate::BEACON_WAIT, ..config("eu", "eu-1") })
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    let adverts = vec![topology_of("us-1", "us", "eu-1"), offer_of("us-1", "us")];
+    bench.open(LINK, hello("us", "us-1", 5), adverts);
+    bench
 }
 
 #[test]
@@ -108,7 +111,7 @@ fn a_new_gateway_waits_for_the_beacon_of_a_region_that_hears_it() {
         let mut bench = listening();
         hears(&mut bench, "us-1", "us", 2, &["eu"]);
         bench.wait(2);
-        assert!(!shows_broker(&bench), "the previous release does not answer a beacon");
+        assert!(!shows_broker(&bench), "the answer to our beacon may be lost");
         if is_true {
             bench.handle(beacon("us-1", "us", at(2)));
         }

@@ -107,21 +107,18 @@ fn regions_that_want_no_events_get_none() {
 }
 
 #[test]
-fn gateways_that_cannot_read_events_do_not_carry_them() {
-    for (reads, sent) in [(Some(WantedEvents::default()), 1), (None, 0)] {
-        let mut bench = bench(reads);
-        let mut between = topology_of("us-1", "us", "eu-1");
-        between.draft.stamp.version = 2;
-        place_of(&mut between).adjacencies.insert("ap-1".parse().unwrap(), 1);
-        let theirs = offer("ap-1", "ap", Some(wanted(&[EventKind::Lifecycle], &[])));
-        let adverts = vec![between, topology_of("ap-1", "ap", "us-1"), theirs];
-        let message = Control::Adverts { adverts, answered: false };
-        bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-        publish(&mut bench, STARTUP);
-        assert_eq!(bench.sent.len(), sent);
-        let lost = if sent == 0 { vec![DropReason::NoRoute] } else { vec![] };
-        assert_eq!(dropped(&bench.wait(5)), lost);
-    }
+fn gateways_that_want_no_events_still_carry_them() {
+    let mut bench = bench(Some(WantedEvents::default()));
+    let mut between = topology_of("us-1", "us", "eu-1");
+    between.draft.stamp.version = 2;
+    place_of(&mut between).adjacencies.insert("ap-1".parse().unwrap(), 1);
+    let theirs = offer("ap-1", "ap", Some(wanted(&[EventKind::Lifecycle], &[])));
+    let adverts = vec![between, topology_of("ap-1", "ap", "us-1"), theirs];
+    let message = Control::Adverts { adverts, answered: false };
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
+    publish(&mut bench, STARTUP);
+    assert_eq!(bench.sent.len(), 1);
+    assert_eq!(dropped(&bench.wait(5)), []);
 }
 
 /// Two regions with joined brokers need an event only once. A region that merely claims this must not

@@ -9,7 +9,7 @@ const LIARS: OriginKey = OriginKey([9; 32]);
 
 /// Returns `eu-1` with a link to `us-1`, which is between it and `ap-1`. `ap-1` advertises `key`.
 pub(super) fn bench(settings: Config, key: Option<OriginKey>) -> Bench {
-    let mut bench = Bench::with(Config { origin_key: Some(OURS), ..settings });
+    let mut bench = Bench::with(Config { origin_key: OURS, ..settings });
     let mut topology = topology_of("ap-1", "ap", "us-1");
     place_of(&mut topology).origin_key = key;
     let mut between = topology_of("us-1", "us", "eu-1");
@@ -96,29 +96,9 @@ fn a_link_proves_only_frames_of_its_peers_region() {
 }
 
 #[test]
-fn unsigned_frames_are_accepted_only_if_the_configuration_allows_it() {
-    let trusting =
-        Config { transit_trust: Some(["ap".parse().unwrap()].into()), ..config("eu", "eu-1") };
-    let mut trusting = bench(trusting, None);
-    let actions = trusting.frame(0, said_to_be_of("ap", None));
-    let alarm = Alarm::OriginUnsigned { region: "ap".parse().unwrap() };
-    assert!(actions.contains(&Action::Alarm { alarm, raised: true }), "{actions:?}");
-    assert_eq!(published(&actions).len(), 1);
-    let mut strict = bench(config("eu", "eu-1"), None);
-    strict.frame(0, said_to_be_of("ap", None));
-    assert_eq!(dropped(&strict.wait(2)), [DropReason::OriginUnproved]);
-}
-
-#[test]
-fn a_region_that_has_signed_once_must_always_sign() {
-    let trusting =
-        Config { transit_trust: Some(["ap".parse().unwrap()].into()), ..config("eu", "eu-1") };
-    let mut bench = bench(trusting, Some(THEIRS));
-    let mut without_key = topology_of("ap-1", "ap", "us-1");
-    without_key.draft.stamp.version = 2;
-    let message = Control::Adverts { adverts: vec![without_key], answered: false };
-    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-    bench.frame(0, said_to_be_of("ap", None));
+fn unsigned_frames_are_dropped_even_if_their_creator_advertises_no_key() {
+    let mut bench = bench(config("eu", "eu-1"), None);
+    assert!(published(&bench.frame(0, said_to_be_of("ap", None))).is_empty());
     assert_eq!(dropped(&bench.wait(2)), [DropReason::OriginUnproved]);
 }
 

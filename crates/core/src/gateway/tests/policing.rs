@@ -343,7 +343,8 @@ fn a_new_signature_is_used_only_for_its_region_and_while_the_request_is_valid() 
         (copy.end.flow, copy.end.creator.region) = (1, region.parse().unwrap());
         copy
     };
-    let disguised = bench.frame(1, copy(2, "ap"));
+    bench.learn_of_ap();
+    let disguised = bench.frame(1, signed_by_ap(copy(2, "ap")));
     assert!(published(&disguised).is_empty());
     assert_eq!(
         ordered(&disguised).len(),

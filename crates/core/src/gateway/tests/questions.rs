@@ -1,7 +1,9 @@
 //! Questions of operators that cross the fabric.
 
 use super::*;
-use crate::{Answer, AnswerPart, AskFailure, PART_BYTES_MAX, PARTS_MAX, Question, QuestionKey};
+use crate::{
+    Answer, AnswerPart, AskFailure, PART_BYTES_MAX, PARTS_MAX, Question, QuestionKey, Relayed,
+};
 
 fn ask(to: &str) -> Event {
     Event::Ask {
@@ -30,8 +32,13 @@ fn question(from: &str, to: &str, part: u32) -> Event {
 }
 
 fn answer(to: &str, from: &str, content: AnswerPart) -> Event {
-    let from = from.parse().unwrap();
-    let message = Control::Answer(Answer { asked: asked(to), from, limit: 3, content });
+    let answer = Answer { asked: asked(to), from: from.parse().unwrap(), limit: 3, content };
+    let mut message = Control::Answer(answer);
+    if (from, to) == ("ap-1", "eu-1") {
+        let (to, origin) = (to.parse().unwrap(), Some(testing::key(from)));
+        let signed = Some(Box::new(message));
+        message = Control::Relayed(Relayed { to, limit: 3, message: signed, origin, sealed: None });
+    }
     Event::Link(LinkFact::FromPeer { link: LINK, message })
 }
 
@@ -43,6 +50,10 @@ fn part(part: u32, parts: u32, body: &'static [u8]) -> AnswerPart {
 fn questions(actions: &[Action]) -> Vec<(String, u32)> {
     let sent = actions.iter().filter_map(|action| match action {
         Action::Link(LinkOrder::Control { message: Control::Question(question), .. }) => {
+            Some(question)
+        }
+        Action::Link(LinkOrder::Control { message: Control::Relayed(relayed), .. }) => {
+            let Control::Question(question) = relayed.message.as_deref()? else { return None };
             Some(question)
         }
         _ => None,
@@ -95,12 +106,14 @@ fn only_the_gateway_that_was_asked_answers() {
 #[test]
 fn a_refusal_by_another_gateway_does_not_end_a_question_before_its_timeout() {
     let mut bench = Bench::new();
+    bench.learn_of_ap();
     let refusal = || answer("eu-1", "ap-1", AnswerPart::Refused("no route".to_owned()));
     bench.handle(ask("us-1"));
     assert_eq!(end(&bench.handle(refusal())), None);
     let answered = bench.handle(answer("eu-1", "us-1", part(0, 1, b"yes")));
     assert_eq!(end(&answered), Some(Ok(Bytes::from_static(b"yes"))));
     let mut bench = Bench::new();
+    bench.learn_of_ap();
     bench.handle(ask("us-1"));
     bench.handle(refusal());
     let reason = "no answer in time; ap-1 reports: no route".to_owned();
@@ -118,9 +131,7 @@ fn a_question_ends_without_a_route_and_after_its_timeout() {
 
 #[test]
 fn a_question_ends_if_the_route_is_lost_between_two_parts() {
-    let trusting =
-        Config { transit_trust: Some(["ap".parse().unwrap()].into()), ..config("eu", "eu-1") };
-    let mut bench = origin::bench(trusting, None);
+    let mut bench = origin::bench(config("eu", "eu-1"), Some(testing::key("ap-1")));
     assert_eq!(questions(&bench.handle(ask("ap-1"))), [("ap-1".to_owned(), 0)]);
     let mut between = topology_of("us-1", "us", "eu-1");
     between.draft.stamp.version = 3;
@@ -222,6 +233,7 @@ fn no_region_can_use_up_the_room_for_questions_of_another() {
 #[test]
 fn questions_and_answers_are_relayed_within_their_hop_limit() {
     let mut bench = Bench::new();
+    bench.learn_of_ap();
     assert_eq!(questions(&bench.handle(question("ap-1", "us-1", 0))), [("us-1".to_owned(), 0)]);
     assert_eq!(answers(&bench.handle(answer("us-1", "ap-1", part(0, 1, b"yes")))).len(), 1);
     let lost = answers(&bench.handle(question("us-1", "ap-1", 0)));

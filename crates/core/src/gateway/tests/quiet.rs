@@ -128,12 +128,9 @@ fn adverts_of_a_higher_incarnation_expire_if_no_neighbour_remembers_them() {
 }
 
 #[test]
-fn checksums_are_compared_beside_an_earlier_release_but_not_more_often_than_they_are_due() {
+fn checksums_are_compared_no_more_often_than_they_are_due() {
     let mut net = Net::row(&["eu", "us"]);
-    net.start("ap", |config| config.contact = None);
-    net.link("us", "ap");
     net.run(50);
-    assert!(net.received("ap").iter().all(|it| !matches!(it, Control::Checksum(_))));
     net.run(0);
     for checksum in 0..9 {
         let message = Control::Checksum(checksum);
@@ -188,7 +185,7 @@ fn a_halt_reaches_new_gateways_and_one_that_restarts_without_files() {
 }
 
 #[test]
-fn a_downgraded_gateway_gets_refreshes_until_it_is_upgraded() {
+fn a_downgraded_gateway_needs_no_refreshes() {
     let mut net = aged();
     let restart = |net: &mut Net, adjust: fn(&mut Config)| {
         net.cut("ap");
@@ -197,9 +194,9 @@ fn a_downgraded_gateway_gets_refreshes_until_it_is_upgraded() {
         net.run(2);
         assert!(net.knows("ap", "eu") && net.reaches("ap", "eu"));
     };
-    restart(&mut net, |config| config.contact = None);
-    assert!(net.gateways["eu"].has_earlier_release());
+    restart(&mut net, |config| config.imitate(crate::Release::V0_2));
     net.run(250);
+    assert!(is_quiet(&net));
     assert!(net.knows("ap", "eu") && net.knows("eu", "ap"));
     restart(&mut net, |_| {});
     net.run(200);

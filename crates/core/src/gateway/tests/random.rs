@@ -72,7 +72,7 @@ struct Life {
 impl Life {
     fn new() -> Self {
         Self {
-            bench: Bench::with(Config { grouped_replies: true, ..config("eu", "eu-1") }),
+            bench: Bench::new(),
             next_link: 2,
             their_next: 0,
             their_unit: 1,

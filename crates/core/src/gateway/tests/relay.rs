@@ -193,16 +193,11 @@ fn a_destination_corrects_the_report_of_a_region_in_between() {
     assert_eq!(ends.collect::<Vec<_>>(), [("ap", 1, 0), ("us", 0, 1)]);
 }
 
-/// `us-1` and `ap-1` advertise no key. `us-1` reports what happened in all regions.
+/// `ap-1` advertises no key. `us-1` reports what happened in all regions.
 #[test]
-fn an_unsigned_report_counts_only_for_a_trusted_region_that_made_it() {
-    for (trust, said_by, delivered) in [
-        (vec![], None, ["us"].as_slice()),
-        (vec![], Some("ap"), &[]),
-        (vec!["ap"], Some("ap"), &["ap"]),
-    ] {
-        let trust = trust.into_iter().map(|region| region.parse().unwrap()).collect();
-        let mut bench = bench(Config { transit_trust: Some(trust), ..config("eu", "eu-1") }, None);
+fn an_unsigned_report_counts_only_for_the_region_of_the_peer() {
+    for (said_by, delivered) in [(None, ["us"].as_slice()), (Some("ap"), &[])] {
+        let mut bench = bench(config("eu", "eu-1"), None);
         let (subject, payload) = golden("v1-ping.json", 0);
         bench.publish(&subject, payload);
         let Control::Receipts(mut report) = receipts(Outcome::Delivered) else { panic!() };
@@ -232,12 +227,12 @@ fn only_control_messages_through_a_third_region_are_signed() {
 }
 
 #[test]
-fn a_signed_message_is_relayed_unchanged_or_unwrapped_for_old_releases() {
-    for (reads, sealed) in [(Some(CARRIERS), true), (None, false)] {
+fn a_signed_message_is_relayed_unchanged() {
+    for key in [Some(CARRIERS), None] {
         let mut bench = signing(config("eu", "eu-1"));
         let mut place = topology_of("us-1", "us", "eu-1");
         place.draft.stamp.version = 4;
-        place_of(&mut place).origin_key = reads;
+        place_of(&mut place).origin_key = key;
         deliver(&mut bench, Control::Adverts { adverts: vec![place], answered: false });
         let Control::Relayed(relayed) = signed(question("ap-1"), Some(THEIRS)) else { panic!() };
         let relayed = Relayed { to: "us-1".parse().unwrap(), ..relayed };
@@ -246,10 +241,6 @@ fn a_signed_message_is_relayed_unchanged_or_unwrapped_for_old_releases() {
             Action::Link(LinkOrder::Control { message, .. }) => Some(message.clone()),
             _ => None,
         });
-        let expected = match sealed {
-            true => Control::Relayed(Relayed { limit: 2, ..relayed }),
-            false => question("ap-1"),
-        };
-        assert_eq!(passed, Some(expected));
+        assert_eq!(passed, Some(Control::Relayed(Relayed { limit: 2, ..relayed })));
     }
 }

@@ -8,7 +8,7 @@ const SIBLING: LinkId = LinkId(2);
 
 fn guarded(gateway: &str) -> Config {
     let names = ["eu", "us"].map(|name| (name.to_owned(), name.parse().unwrap()));
-    Config { refuses_replays: true, federation: names.into(), ..config("eu", gateway) }
+    Config { federation: names.into(), ..config("eu", gateway) }
 }
 
 /// Links a sibling, and returns the first report to it.
@@ -106,7 +106,7 @@ fn request_does_not_wait_for_a_sibling_of_an_earlier_release() {
 fn request_waits_for_a_silent_sibling_only_briefly_and_only_once() {
     let mut bench = with_sibling();
     arrive(&mut bench, 0);
-    assert!(bench.gateway.next_deadline() <= Some(Duration::from_millis(100)));
+    assert!(bench.gateway.next_deadline() <= Some(bench.now().mono + Duration::from_millis(100)));
     assert_eq!(published(&bench.wait(1)).len(), 1);
     assert_eq!(published(&arrive(&mut bench, 1)).len(), 1);
 }

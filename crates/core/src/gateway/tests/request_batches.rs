@@ -70,7 +70,7 @@ fn a_batch_is_sent_after_its_window_or_when_no_message_waits() {
     let mut bench = Bench::new();
     bench.publish_one_of_many(&node(1), request());
     let due = bench.gateway.next_deadline().unwrap();
-    assert!(due <= at(bench.seconds).mono + crate::delivery::request_batches::WINDOW);
+    assert!(due <= bench.now().mono + crate::delivery::request_batches::WINDOW);
     bench.wait(1);
     assert_eq!(targets(&bench), [directed(&[1])]);
 

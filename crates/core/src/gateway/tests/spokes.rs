@@ -1,19 +1,13 @@
 //! Spokes: whose notice a gateway accepts, and what a hub refuses and reports.
 
 use super::*;
-use crate::{Contact, Order, OrderError, OrderGiven, Orders, SpokeNotice, Spokes, Stop};
+use crate::{Order, OrderError, OrderGiven, Orders, SpokeNotice, Spokes, Stop};
 
 const OTHER: LinkId = LinkId(2);
 
 fn spokes(patterns: &[&str]) -> Spokes {
     let regions = patterns.iter().map(|text| text.parse().unwrap()).collect();
     Spokes { regions, ..Spokes::default() }
-}
-
-fn current(mut config: Config) -> Config {
-    let endpoint = "eu-1:7440".parse().unwrap();
-    config.contact = Some(Contact { endpoint, version: "0.2.0".to_owned() });
-    config
 }
 
 fn receive(bench: &mut Bench, link: LinkId, message: Control) -> Vec<Action> {
@@ -27,7 +21,7 @@ fn notify(bench: &mut Bench, link: LinkId, patterns: &[&str]) {
 
 /// Returns `eu-1`, which has links with its seeds `hub-1` and `dc-1`, and has heard of `ap`.
 fn site() -> Bench {
-    let mut config = current(config("eu", "eu-1"));
+    let mut config = config("eu", "eu-1");
     config.seeds = ["hub-1:7440", "dc-1:7440"].map(|seed| seed.parse().unwrap()).into();
     let mut bench = Bench::unlinked(config.clone());
     for ((link, region), endpoint) in [(LINK, "hub"), (OTHER, "dc")].into_iter().zip(config.seeds) {
@@ -61,7 +55,7 @@ fn spoke_forgets_another_only_if_all_seeds_agree() {
 
 #[test]
 fn spoke_notice_of_another_peer_than_a_seed_is_not_followed() {
-    let mut bench = Bench::with(current(config("eu", "eu-1")));
+    let mut bench = Bench::with(config("eu", "eu-1"));
     notify(&mut bench, LINK, &["eu", "ap"]);
     assert!(!bench.gateway.is_apart(&"ap".parse().unwrap()));
 }
@@ -89,8 +83,7 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
 
 #[test]
 fn hub_keeps_the_halt_of_a_spoke_that_another_one_lifts() {
-    let mut bench =
-        Bench::with(current(Config { spokes: spokes(&["us", "ap"]), ..config("eu", "eu-1") }));
+    let mut bench = Bench::with(Config { spokes: spokes(&["us", "ap"]), ..config("eu", "eu-1") });
     for (region, is_stop, second) in [("ap", true, 0), ("us", false, 1)] {
         let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
         let (by, reason) = ("root".to_owned(), "leak".to_owned());
@@ -109,20 +102,19 @@ fn hub_carries_nothing_between_spokes() {
         [(["us", "za"], vec![]), (["us", "ap"], vec![DropReason::TransitRefused])]
     {
         let hub = Config { transit: true, spokes: spokes(&patterns), ..config("eu", "eu-1") };
-        let mut bench = Bench::with(current(hub));
+        let mut bench = Bench::with(hub);
         assert_eq!(dropped(&bench.frame(0, reply_frame("us", "ap", 1))), drops);
     }
 }
 
 #[test]
 fn hub_reports_silence_on_the_link_itself() {
-    let mut bench =
-        Bench::with(current(Config { spokes: spokes(&["us"]), ..config("eu", "eu-1") }));
+    let mut bench = Bench::with(Config { spokes: spokes(&["us"]), ..config("eu", "eu-1") });
     bench.seconds += 9;
     let unheard = Action::Link(LinkOrder::Control { link: LINK, message: Control::Unheard(true) });
     assert!(bench.handle(Event::Tick).contains(&unheard));
 
-    let mut bench = Bench::with(current(config("eu", "eu-1")));
+    let mut bench = Bench::with(config("eu", "eu-1"));
     receive(&mut bench, LINK, Control::Unheard(true));
     assert!(bench.gateway.is_suspect(&"us-1".parse().unwrap()));
 }

@@ -106,3 +106,9 @@ fn buckets_are_read_and_their_mistakes_are_named() {
         assert!(problems.contains(expected), "{problems}");
     }
 }
+
+#[test]
+fn transit_trust_is_accepted_and_reported_as_needless() {
+    let found = warnings("[transit]\ntrust = [\"ap\"]\n", &[]);
+    assert!(found.len() == 1 && found[0].contains("transit.trust: has no effect"), "{found:?}");
+}

@@ -11,6 +11,10 @@ use crate::link::reasons::ANSWERED_ITSELF;
 const DIALS_MAX: usize = 1024;
 /// Limit for the kinds of refusals that are remembered.
 const REFUSALS_MAX: usize = 256;
+/// Limit for the gateways of 0.1.0 that are remembered. Further ones are refused without a report.
+const OUTDATED_MAX: usize = 256;
+/// Time for which such a gateway is reported after its last link or advert. It spans several dials.
+const OUTDATED_MEMORY: Duration = Duration::from_secs(300);
 /// Smallest difference between two checks that counts as a jump of the system's clock. Smaller ones
 /// come from normal synchronisation.
 const JUMP_MIN: Duration = Duration::from_secs(1);
@@ -23,6 +27,8 @@ pub(in crate::shell) struct Troubles {
     /// seeds.
     answered: BTreeMap<Target, GatewayId>,
     refusals: BTreeMap<(String, String), RefusalFacts>,
+    /// The gateways of 0.1.0, and until when they are reported.
+    outdated: BTreeMap<GatewayId, Duration>,
     clock: ClockFacts,
     clock_before: Option<Now>,
     /// The last failed attempt to connect to the broker, until an attempt succeeds.
@@ -59,6 +65,7 @@ impl Troubles {
         TroubleFacts {
             dials: self.dials.values().cloned().collect(),
             one_way: Vec::new(),
+            outdated: Vec::new(),
             refusals: self.refusals.values().cloned().collect(),
             clock: self.clock,
             broker: self.broker.clone(),
@@ -158,6 +165,26 @@ impl Troubles {
             .insert(key, RefusalFacts { place, kind, detail: detail.to_owned(), last: now });
     }
 
+    /// Remembers that a gateway runs 0.1.0.
+    pub(in crate::shell) fn outdated(&mut self, gateway: &GatewayId, now: Duration) -> News {
+        self.outdated.retain(|_, until| *until > now);
+        let is_known = self.outdated.contains_key(gateway);
+        let is_new = !is_known && self.outdated.len() < OUTDATED_MAX;
+        if is_known || is_new {
+            self.outdated.insert(gateway.clone(), now + OUTDATED_MEMORY);
+        }
+        if is_new { News::New } else { News::Known }
+    }
+
+    pub(in crate::shell) fn upgraded(&mut self, gateway: &GatewayId) {
+        self.outdated.remove(gateway);
+    }
+
+    pub(in crate::shell) fn still_outdated(&self, now: Duration) -> Vec<GatewayId> {
+        let recent = self.outdated.iter().filter(|(_, until)| **until > now);
+        recent.map(|(gateway, _)| gateway.clone()).collect()
+    }
+
     /// Forgets that certificates were unknown, because they may be trusted now.
     pub(in crate::shell) fn trust_changed(&mut self) {
         self.refusals.retain(|(_, kind), _| !["untrusted", "unknown-region"].contains(&&**kind));
@@ -197,6 +224,19 @@ mod tests {
 
     fn fail(troubles: &mut Troubles, failure: &DialFailure) -> News {
         troubles.dial_failed(&seed(), "us-1.example.net:7440", failure, seconds(9))
+    }
+
+    #[test]
+    fn outdated_gateway_is_reported_until_it_is_upgraded_or_gone() {
+        let mut troubles = Troubles::default();
+        let [us, ap]: [GatewayId; 2] = ["us-1", "ap-1"].map(|name| name.parse().unwrap());
+        assert_eq!(troubles.outdated(&us, seconds(0)), News::New);
+        assert_eq!(troubles.outdated(&ap, seconds(0)), News::New);
+        assert_eq!(troubles.outdated(&us, seconds(100)), News::Known);
+        assert_eq!(troubles.still_outdated(seconds(100)), [ap, us.clone()]);
+        assert_eq!(troubles.still_outdated(OUTDATED_MEMORY), std::slice::from_ref(&us));
+        troubles.upgraded(&us);
+        assert_eq!(troubles.still_outdated(OUTDATED_MEMORY), []);
     }
 
     #[test]

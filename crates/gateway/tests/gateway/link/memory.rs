@@ -10,7 +10,7 @@ use antiphon_gateway::link::{
     memory::{Condition, MemoryNetwork, Path},
 };
 use antiphon_identity::PeerIdentity;
-use antiphon_proto::{BATCH_ZSTD, Greeting};
+use antiphon_proto::{ADVERT_CHAINS, BATCH_ZSTD, Greeting};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -401,7 +401,8 @@ async fn hundred_alike(
 
 #[tokio::test(start_paused = true)]
 async fn batches_are_compressed_only_if_both_gateways_can() {
-    let (with, without) = (&[BATCH_ZSTD, "later"][..], &["later"][..]);
+    let (with, without) =
+        (&[ADVERT_CHAINS, BATCH_ZSTD, "later"][..], &[ADVERT_CHAINS, "later"][..]);
     assert!(hundred_alike(with, with).await < 15_000);
     for (eu, us) in [(with, without), (without, with), (without, without)] {
         assert!(hundred_alike(eu, us).await > 120_000);

@@ -116,6 +116,28 @@ async fn a_protocol_that_we_do_not_speak_is_refused() {
 }
 
 #[tokio::test]
+async fn a_gateway_of_0_1_0_is_refused_with_advice_whichever_side_dials() {
+    let authority = Authority::new();
+    let mut us = Side::over_tls("us-1", authority.tls("us-1"), |_, _| {}).await;
+    let mut old = Side::over_tls("eu-1", authority.tls("eu-1"), |own, _| {
+        own.features.remove(antiphon_proto::ADVERT_CHAINS);
+    })
+    .await;
+    let advice = "version: eu-1 runs 0.1.0: upgrade it to 0.2.0 first";
+    let is_reported =
+        |event| matches!(event, LinkEvent::Outdated { gateway } if gateway.as_str() == "eu-1");
+
+    old.dial(&us.hello.endpoint);
+    let reason = format!("rejected by the peer: {advice}");
+    assert_eq!(old.dial_failure().await, DialFailure::Refused { reason });
+    assert!(is_reported(us.next().await));
+
+    us.dial(&old.hello.endpoint);
+    assert!(is_reported(us.next().await));
+    assert_eq!(us.dial_failure().await, DialFailure::Refused { reason: advice.to_owned() });
+}
+
+#[tokio::test]
 async fn only_the_gateway_that_was_dialled_may_answer() {
     let authority = Authority::new();
     let us = Side::over_tls("us-1", authority.tls("us-1"), |_, _| {}).await;
@@ -345,7 +367,6 @@ fn hello_of(gateway: &str, endpoint: &Endpoint) -> antiphon_proto::v1::Hello {
         incarnation: Incarnation(1),
         version: "0.1.0".into(),
         endpoint: endpoint.clone(),
-        grouped_replies: true,
     };
     (&Greeting::own("acme".parse().unwrap(), hello)).into()
 }

@@ -190,7 +190,6 @@ fn hello(gateway: &str, endpoint: Endpoint) -> Hello {
         incarnation: Incarnation(1),
         version: "0.1.0".into(),
         endpoint,
-        grouped_replies: true,
     }
 }
 

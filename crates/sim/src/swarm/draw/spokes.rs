@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_core::Reach;
+use antiphon_core::{Reach, Release};
 
 use super::{Draw, expect, unspanned};
 use crate::scenario::{Between, LinkSpec, RegionSpec, Scenario};
@@ -12,11 +12,11 @@ const FAULTS: usize = 3;
 
 impl Draw {
     /// Makes a region of a scenario a hub, and adds two or three spokes with their requests and
-    /// faults. A region of the first release cannot be a hub.
+    /// faults.
     pub(super) fn add_spokes(&mut self, scenario: &mut Scenario) {
         let hub = self.name();
         let spec = scenario.regions.get_mut(&hub).map(toml::Spanned::get_mut);
-        let Some(spec) = spec.filter(|spec| spec.grouped_replies != Some(false)) else { return };
+        let Some(spec) = spec else { return };
         spec.spokes = "s*".parse().into_iter().collect();
         spec.transit = None;
         self.regions = [(hub.clone(), spec.clone())].into();
@@ -39,15 +39,14 @@ impl Draw {
 
     /// Returns a spoke. Most of them have links only with the hub.
     fn spoke(&mut self, hub: &str) -> RegionSpec {
-        // A spoke of the first release would learn of the others from any region that it dials.
         let is_earlier = self.chance.happens(0.15);
-        let is_closed = is_earlier || self.chance.happens(0.6);
+        let is_closed = self.chance.happens(0.6);
         RegionSpec {
             nodes: Some(self.chance.within(1..=2)),
             gateways: Some(self.chance.within(1..=2)),
             peers: is_closed.then(|| vec![hub.to_owned()]),
             reach: if is_closed { Reach::Siblings } else { Reach::All },
-            grouped_replies: is_earlier.then_some(false),
+            release: is_earlier.then_some(Release::V0_2),
             ..RegionSpec::default()
         }
     }

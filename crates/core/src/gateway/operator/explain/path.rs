@@ -10,7 +10,7 @@ use crate::{
     Body, Creator, EndToEnd, Explanation, Frame, Gateway, GatewayId, Hop, NextStep, NodeEvent,
     PathToRegion, RegionId, ReplyBody, RequestBody, Route, Target, UnitId,
     fabric::routes::{Here, Step, Table, next_step},
-    gateway::message::{create::flow_of, frames::takes, node_events::EVENTS},
+    gateway::message::{create::flow_of, node_events::EVENTS},
 };
 
 /// The gateway where the message enters the fabric, and the routes from there.
@@ -83,7 +83,7 @@ impl Gateway {
         let open = |peer: &GatewayId| {
             let region = || self.region_of(peer).unwrap_or(self.region());
             !first_hand
-                || (takes(&self.peers, &self.fabric.database, peer, &frame)
+                || (self.peers.takes_frames(peer)
                     && !assumptions.cuts((entry, &self.me.region), (peer, region())))
         };
         let end = &frame.end;

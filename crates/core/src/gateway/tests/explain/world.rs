@@ -112,7 +112,7 @@ impl World {
             .map(|(member, region)| name(member, region))
             .into();
         let gateway = Gateway::new(config, 1, at(0));
-        let mut bench = Bench { gateway, seconds: 0, sent: Vec::new() };
+        let mut bench = Bench { gateway, seconds: 0, listened: Duration::ZERO, sent: Vec::new() };
         bench.handle(Event::BrokerUp(broker()));
         Self { bench, epochs: BTreeMap::new(), version: 1, follows: true, policy: 0 }
     }

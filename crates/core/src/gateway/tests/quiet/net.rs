@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::*;
-use crate::{CollectiveInterest, Contact, IdentityHash, InterestRead};
+use crate::{CollectiveInterest, IdentityHash, InterestRead};
 
 /// The gateways `REGION-1`, by region.
 #[derive(Default)]
@@ -43,8 +43,6 @@ impl Net {
 
     pub(super) fn start(&mut self, region: &'static str, adjust: impl FnOnce(&mut Config)) {
         let mut config = config(region, id(region).as_str());
-        let Hello { endpoint, version, .. } = hello(region, id(region).as_str(), 1);
-        config.contact = Some(Contact { endpoint, version });
         config.incarnation = Incarnation(self.now.as_secs() + 1);
         adjust(&mut config);
         self.gateways.insert(region, Gateway::new(config, 1, self.clocks(region)));
