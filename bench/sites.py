@@ -80,7 +80,6 @@ async def running(programs: Programs, layout: Layout) -> AsyncIterator[tuple[Fle
 
 
 async def idle(fleet: Fleet, seconds: float, links: int) -> Idle:
-    await asyncio.sleep(SETTLE)
     # Connections that lost against a dial from the other end may stay open for a while.
     deadline = time.monotonic() + ANSWER_TIMEOUT
     while len((before := traffic()).connections) != 2 * links:
@@ -125,6 +124,7 @@ async def measure(programs: Programs, arguments: argparse.Namespace) -> None:
             name = f"hub and {links} sites" + (", slow pace" if is_slow else "")
             layout = Layout(links + 1, "" if arguments.no_spokes else SPOKES, SITE + (SLOW if is_slow else ""))
         async with running(programs, layout) as (fleet, client):
+            await asyncio.sleep(arguments.settle)
             cells = (await idle(fleet, arguments.seconds, links)).cells(links)
             print(f"| {name} | {' | '.join(cells)} |", flush=True)
             if row == "many":
@@ -147,7 +147,8 @@ def main() -> None:
     parser.add_argument("--sites", type=int, default=100, help="the sites of the rows many and many-slow")
     parser.add_argument("--mesh", type=int, default=32, help="the gateways of the row mesh")
     parser.add_argument("--seconds", type=float, default=120, help="the duration of each measurement")
-    parser.add_argument("--no-spokes", action="store_true", help="leave out [spokes], which 0.1.0 does not have")
+    parser.add_argument("--no-spokes", action="store_true", help="leave out [spokes]: the sites only set peers")
+    parser.add_argument("--settle", type=float, default=SETTLE, help="the seconds before each measurement")
     arguments = parser.parse_args()
     if not all(1 < size < REGIONS_MAX for size in (arguments.sites, arguments.mesh)) or not arguments.seconds > 0:
         parser.error(f"--sites and --mesh must be between 2 and {REGIONS_MAX - 1}, and --seconds above 0")

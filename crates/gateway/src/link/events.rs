@@ -12,8 +12,8 @@ const ROOM_UNIT: usize = 1 << 10;
 
 /// The receiving half: events of links, in the order in which the shell must handle them.
 ///
-/// There are two queues. One holds frames, and events that must stay in order with them (pings on
-/// data connections, the end of a link). It is limited in number and bytes. The other holds all
+/// There are two queues. One holds frames, and events that must stay in order with them (such as the
+/// end of a link). It is limited in number and bytes. The other holds all
 /// other events, and is read first. When a queue is full, the links stop reading from the
 /// connections that feed it, which slows down their peers.
 #[derive(Debug)]

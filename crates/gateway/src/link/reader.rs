@@ -214,7 +214,8 @@ impl Reader<'_> {
                 ) => return "unexpected second hello".to_owned(),
                 None => continue,
             };
-            self.context.events.data(event).await;
+            // Pings measure the round trip of an idle link, so they pass the frames of other links.
+            self.context.events.control(event).await;
         }
     }
 

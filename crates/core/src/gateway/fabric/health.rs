@@ -9,14 +9,19 @@
 //!
 //! A silent link may be dead, or TCP may still be recovering. So a suspect link stays open, routes
 //! use it only if there is no other, and a new link is dialled beside it.
+//!
+//! Each end pings on both connections. On an idle link they share that work, because a ping and its
+//! answer show both ends that a connection works: see [`Gateway::ping`].
 
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{
-    Action, Connection, Control, Gateway, GatewayId, LinkId, LinkOrder, Pace, Periods, Route,
+    Action, Connection, Control, Gateway, GatewayId, LinkId, LinkOrder, Pace, Periods, Release,
+    Route,
     gateway::fabric::{
         line::{Line, Segments},
         links::{close, send},
+        peer::Link,
     },
 };
 
@@ -44,8 +49,14 @@ pub(crate) struct Health {
     next_ping: Duration,
     /// The pace that the peer has asked for.
     requested: Option<Pace>,
-    /// The nonce and time of each unanswered ping on the control connection, oldest first.
-    pings: VecDeque<(u64, Duration)>,
+    /// The connection, nonce and time of each unanswered ping that measures the line, oldest first.
+    pings: VecDeque<(Connection, u64, Duration)>,
+    /// When the peer's last two pings arrived on the connection that it looks after, oldest first.
+    pinged: [Option<Duration>; 2],
+    /// The number of frames that had been exchanged with the peer at our last ping.
+    frames: u64,
+    /// True if that ping was sent on one connection only.
+    is_shared: bool,
     /// TCP's counts at the last report; `None` if the link has been silent since.
     segments: Option<Segments>,
     /// True while this gateway has not heard the peer for too long.
@@ -64,6 +75,9 @@ impl Health {
             next_ping: now,
             requested: None,
             pings: VecDeque::new(),
+            pinged: [None; 2],
+            frames: 0,
+            is_shared: false,
             segments: None,
             silent: false,
             unheard: false,
@@ -119,9 +133,15 @@ impl Health {
     }
 
     /// Returns the time of the ping that a pong answers, and forgets it and all earlier ones.
-    fn take_ping(&mut self, nonce: u64) -> Option<Duration> {
-        let index = self.pings.iter().position(|(sent, _)| *sent == nonce)?;
-        self.pings.drain(..=index).next_back().map(|(_, at)| at)
+    fn take_ping(&mut self, connection: Connection, nonce: u64) -> Option<Duration> {
+        let index = self.pings.iter().position(|ping| (ping.0, ping.1) == (connection, nonce))?;
+        self.pings.drain(..=index).next_back().map(|(.., at)| at)
+    }
+
+    /// Returns true if the peer pings about once in each `period` on the connection that it looks
+    /// after. One whose operator has chosen a longer period does not.
+    fn is_pinged(&self, period: Duration, now: Duration) -> bool {
+        self.pinged[0].is_some_and(|at| now <= at + period * 9 / 4)
     }
 }
 
@@ -175,16 +195,28 @@ impl Gateway {
         }
     }
 
+    pub(crate) fn on_ping(&mut self, link: LinkId, connection: Connection, nonce: u64) {
+        self.on_heard(link, connection);
+        self.actions.push(Action::Link(LinkOrder::Pong { link, connection, nonce }));
+        let Some(peer) = self.peers.at_mut(link) else { return };
+        peer.clock.on_ping(nonce, self.now.mono);
+        if connection == looked_after(&peer.hello.gateway, &self.me.gateway)
+            && let Some(Link { health, .. }) = &mut peer.link
+        {
+            health.pinged = [health.pinged[1], Some(self.now.mono)];
+        }
+    }
+
     pub(crate) fn on_pong(&mut self, link: LinkId, connection: Connection, nonce: u64) {
         self.on_heard(link, connection);
-        // Pings on the data connection wait behind frames, so they do not measure the line.
-        let Some(peer) = self.peers.at_mut(link).filter(|_| connection == Connection::Control)
-        else {
+        let Some(peer) = self.peers.at_mut(link) else { return };
+        let frames = peer.frames_in + peer.frames_out;
+        let Some(Link { health, .. }) = &mut peer.link else { return };
+        let Some(sent) = health.take_ping(connection, nonce) else { return };
+        // An answer that has waited behind frames does not measure the line.
+        if connection == Connection::Data && !(health.is_shared && health.frames == frames) {
             return;
-        };
-        let Some(sent) = peer.link.as_mut().and_then(|link| link.health.take_ping(nonce)) else {
-            return;
-        };
+        }
         let is_first = peer.line.rtt().is_none();
         peer.measure(self.now.mono.saturating_sub(sent), self.now.mono);
         if is_first {
@@ -273,24 +305,49 @@ impl Gateway {
     }
 
     /// Sends a ping to a peer on both connections of its link.
+    ///
+    /// If the link is idle, each end pings only on the connection that it looks after, which halves
+    /// the packets. Both ends still hear both connections and measure a round trip in each period.
+    /// A line with recent trouble gets all pings, because loss is measured by counting packets.
     fn ping(&mut self, gateway: &GatewayId) {
+        let now = self.now.mono;
         // The peer reads our clock from the nonce; see `PeerClock`.
-        let nonce = u64::try_from(self.now.mono.as_micros()).unwrap_or(u64::MAX);
+        let nonce = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
         let Some(link) = self.peers.get(gateway).and_then(|peer| peer.link.as_ref()) else {
             return;
         };
-        let next = self.peers.next_beat(self.now.mono, link.health.pace(&self.config.periods).ping);
+        let period = link.health.pace(&self.config.periods).ping;
+        let next = self.peers.next_beat(now, period);
         let is_slower = link.health.requested.or(self.slower_pace()).is_some();
         let Some(peer) = self.peers.get_mut(gateway) else { return };
-        let Some(link) = &mut peer.link else { return };
+        let Some(Link { id, health, .. }) = &mut peer.link else { return };
         peer.line.round_trip.samples_min = if is_slower { SLOW_SAMPLES } else { 0 };
-        link.health.next_ping = next;
+        health.next_ping = next;
+        let frames = peer.frames_in + peer.frames_out;
+        let is_idle = std::mem::replace(&mut health.frames, frames) == frames;
+        health.is_shared = is_idle
+            && peer.outbox.is_empty()
+            && peer.line.is_clean(now)
+            && health.is_pinged(period, now)
+            // In 0.2.0, a ping on the data connection waits behind the frames of all other links.
+            && [self.config.release(), peer.hello.release()] == [Release::Current; 2];
+        let measured = if health.is_shared {
+            looked_after(&self.me.gateway, gateway)
+        } else {
+            Connection::Control
+        };
         // A pong can arrive after the next ping has left, so several pings are remembered.
-        if link.health.pings.len() < PINGS_MAX {
-            link.health.pings.push_back((nonce, self.now.mono));
+        if health.pings.len() < PINGS_MAX {
+            health.pings.push_back((measured, nonce, now));
         }
-        for connection in [Connection::Control, Connection::Data] {
-            self.actions.push(Action::Link(LinkOrder::Ping { link: link.id, connection, nonce }));
+        let other = (!health.is_shared).then_some(Connection::Data);
+        for connection in [measured].into_iter().chain(other) {
+            self.actions.push(Action::Link(LinkOrder::Ping { link: *id, connection, nonce }));
         }
     }
+}
+
+/// Returns the connection on which a gateway pings even if its link with this peer is idle.
+fn looked_after(gateway: &GatewayId, peer: &GatewayId) -> Connection {
+    if gateway < peer { Connection::Control } else { Connection::Data }
 }

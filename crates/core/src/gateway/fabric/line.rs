@@ -46,6 +46,11 @@ impl Line {
         pace.timeout.max((pace.ping + repeat).min(EXCUSED_MAX))
     }
 
+    /// Returns true if the line has neither lost a packet nor fallen silent recently.
+    pub(crate) fn is_clean(&self, now: Duration) -> bool {
+        self.loss.is_zero(now) && self.recent_silences(now) == 0
+    }
+
     /// Notes that a link has been silent since it was last `heard`.
     pub(crate) fn on_silence(&mut self, heard: Duration, now: Duration) {
         // TCP repeats everything while a line is dead. That does not make it a lossy line.

@@ -27,13 +27,7 @@ impl Gateway {
     pub(crate) fn on_link(&mut self, fact: LinkFact) {
         match fact {
             LinkFact::Heard { link, connection } => self.on_heard(link, connection),
-            LinkFact::Ping { link, connection, nonce } => {
-                self.on_heard(link, connection);
-                if let Some(peer) = self.peers.at_mut(link) {
-                    peer.clock.on_ping(nonce, self.now.mono);
-                }
-                self.actions.push(Action::Link(LinkOrder::Pong { link, connection, nonce }));
-            }
+            LinkFact::Ping { link, connection, nonce } => self.on_ping(link, connection, nonce),
             LinkFact::Pong { link, connection, nonce } => self.on_pong(link, connection, nonce),
             LinkFact::Segments { link, sent, repeated } => {
                 self.on_segments(link, Segments { sent, repeated });

@@ -282,13 +282,13 @@ fn answered_after(bench: &mut Bench, millis: u64) -> u32 {
 #[test]
 fn a_cost_is_the_shortest_round_trip_of_a_period() {
     let mut bench = Bench::new();
-    assert_eq!(answered_after(&mut bench, 20), 20, "only one round trip is known");
+    assert_eq!(answered_after(&mut bench, 40), 40, "only one round trip is known");
     let busy =
-        (1..60).map(|second| answered_after(&mut bench, if second % 5 == 0 { 21 } else { 90 }));
-    assert!(busy.into_iter().all(|cost| cost == 20), "the path has not become longer");
+        (1..60).map(|second| answered_after(&mut bench, if second % 5 == 0 { 41 } else { 90 }));
+    assert!(busy.into_iter().all(|cost| cost == 40), "the path has not become longer");
     let longer: Vec<u32> = (0..20).map(|_| answered_after(&mut bench, 90)).collect();
     let changed = longer.iter().position(|cost| *cost == 90).unwrap();
     assert!((1..20).contains(&changed), "not at once, and not late: {longer:?}");
-    assert!(longer[..changed].iter().all(|cost| *cost == 20));
+    assert!(longer[..changed].iter().all(|cost| *cost == 40));
     assert!(longer[changed..].iter().all(|cost| *cost == 90));
 }

@@ -2,6 +2,7 @@
 
 mod clocks;
 mod net;
+mod pings;
 
 use self::net::{Net, id};
 use super::*;
@@ -270,7 +271,7 @@ fn a_slower_pace_applies_in_both_directions_and_only_to_its_links() {
         let sent = net.sent.iter().filter(|(from, to, _)| (*from, *to) == pair);
         sent.filter(|(.., order)| matches!(order, LinkOrder::Ping { .. })).count()
     };
-    assert_eq!([("us", "ap"), ("ap", "us"), ("us", "eu")].map(pings), [8, 8, 120]);
+    assert_eq!([("us", "ap"), ("ap", "us"), ("us", "eu")].map(pings), [4, 4, 60]);
     net.muted.extend(["eu", "ap"]);
     let suspects = |net: &Net| ["eu", "ap"].map(|peer| net.gateways["us"].is_suspect(&id(peer)));
     net.run(3);

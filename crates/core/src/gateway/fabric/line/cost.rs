@@ -4,7 +4,7 @@
 //! The distance is the shortest round trip of a period, and all links are reviewed together. Round
 //! trips get longer while a machine or a link is busy, and each new cost is sent to all gateways,
 //! which would keep them busy. Drawback: if a path becomes longer, traffic leaves it some seconds
-//! later.
+//! later, or some minutes if it is only a little longer.
 
 use std::time::Duration;
 
@@ -16,6 +16,11 @@ const STEP: u32 = 2;
 /// The same for a rise of the distance. A busy processor delays all pings of a period by some
 /// milliseconds, while nothing but a shorter path makes them faster.
 const RISE: u32 = 10;
+/// Rise of the distance that may still be noise, in addition to a quarter of it. A gateway with many
+/// links pings them together, and the last pings of each round wait for the others.
+const RISE_DOUBTED: u32 = 30;
+/// Time for which such a rise must last.
+const DOUBT: Duration = Duration::from_secs(120);
 /// Time for which a surcharge stays after its cause. A line often looks better as soon as traffic
 /// has left it, and routes would otherwise swing.
 const HOLD: Duration = Duration::from_secs(80);
@@ -31,6 +36,8 @@ const SILENCE_MS: u64 = 1000;
 pub(super) struct Cost {
     /// Zero before the first measurement.
     distance: u32,
+    /// Since when all reviews have found a longer distance.
+    longer_since: Option<Duration>,
     surcharge: u32,
     /// The time before which the surcharge does not fall.
     held_until: Duration,
@@ -65,10 +72,7 @@ impl Cost {
             return;
         }
         if let Some(least) = least {
-            let known = self.distance.max(1);
-            let measured = u32::try_from(least.as_millis()).unwrap_or(u32::MAX);
-            let noise = if measured > known && self.distance > 0 { RISE } else { STEP };
-            self.distance = if differs(known, measured, noise) { measured.max(1) } else { known };
+            self.review_distance(u32::try_from(least.as_millis()).unwrap_or(u32::MAX), now);
         }
         let surcharge = trouble.surcharge(self.distance);
         let is_new = surcharge == 0 || differs(self.surcharge, surcharge, STEP);
@@ -79,6 +83,18 @@ impl Cost {
             self.surcharge = surcharge;
         }
         self.held_until = now + HOLD;
+    }
+
+    fn review_distance(&mut self, measured: u32, now: Duration) {
+        let known = self.distance.max(1);
+        let is_longer = measured > known && self.distance > 0;
+        let is_new = differs(known, measured, if is_longer { RISE } else { STEP });
+        let since = self.longer_since.take().unwrap_or(now);
+        if is_new && is_longer && !differs(known, measured, RISE_DOUBTED) && now < since + DOUBT {
+            self.longer_since = Some(since);
+        } else {
+            self.distance = if is_new { measured.max(1) } else { known };
+        }
     }
 }
 
@@ -103,8 +119,23 @@ mod tests {
 
     fn measured(current: u32, millis: u64) -> u32 {
         let mut cost = Cost { distance: current, ..Cost::default() };
-        cost.review(Some(Duration::from_millis(millis)), Trouble::default(), Duration::ZERO);
+        for now in [Duration::ZERO, DOUBT] {
+            cost.review(Some(Duration::from_millis(millis)), Trouble::default(), now);
+        }
         cost.total()
+    }
+
+    #[test]
+    fn small_rise_counts_only_if_it_lasts_and_a_large_one_at_once() {
+        let mut cost = Cost { distance: 1, ..Cost::default() };
+        let mut review = |(second, millis)| {
+            let least = Some(Duration::from_millis(millis));
+            cost.review(least, Trouble::default(), Duration::from_secs(second));
+            cost.total()
+        };
+        let noisy = [(0, 25), (110, 14), (120, 3), (130, 25), (240, 20)];
+        assert_eq!(noisy.map(&mut review), [1; 5]);
+        assert_eq!([(250, 20), (260, 60), (270, 1)].map(&mut review), [20, 60, 1]);
     }
 
     #[test]

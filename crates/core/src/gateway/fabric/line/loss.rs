@@ -57,6 +57,10 @@ impl Loss {
         self.permille(now).filter(|loss| is_lasting && *loss >= LASTING_MIN).unwrap_or(0)
     }
 
+    pub(super) fn is_zero(&self, now: Duration) -> bool {
+        self.recent(now).all(|permille| permille == 0)
+    }
+
     fn recent(&self, now: Duration) -> impl Iterator<Item = u32> {
         self.samples.iter().filter(move |(at, _)| *at + WINDOW > now).map(|(_, loss)| *loss)
     }

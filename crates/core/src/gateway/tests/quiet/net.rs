@@ -24,6 +24,8 @@ pub(super) struct Net {
     pub(super) sent: Vec<(&'static str, &'static str, LinkOrder)>,
     /// The subjects of dropped messages.
     pub(super) dropped: Vec<String>,
+    /// The connections that carry nothing.
+    pub(super) dead: Vec<Connection>,
     delayed: Vec<(&'static str, Event)>,
     queue: VecDeque<(&'static str, Event)>,
 }
@@ -160,6 +162,12 @@ impl Net {
 
     fn send(&mut self, from: &'static str, order: LinkOrder) {
         let (link, fact) = match order.clone() {
+            LinkOrder::Ping { connection, .. } | LinkOrder::Pong { connection, .. }
+                if self.dead.contains(&connection) =>
+            {
+                return;
+            }
+            LinkOrder::Control { .. } if self.dead.contains(&Connection::Control) => return,
             LinkOrder::Ping { link, connection, nonce } => {
                 (link, LinkFact::Ping { link, connection, nonce })
             }
