@@ -91,11 +91,7 @@ class Fleet:
         return client
 
     def configure(self, index: int, region: str) -> None:
-        self.openssl(
-            f"req -x509 -key key.pem -CA ca.pem -CAkey ca-key.pem -days 365 -subj /CN={region}-1 -out {region}.pem"
-            " -addext basicConstraints=critical,CA:FALSE -addext extendedKeyUsage=clientAuth,serverAuth"
-            f" -addext subjectAltName=URI:antiphon://acme/{region}/{region}-1"
-        )
+        self.certify(region, f"{region}-1", f"{region}.pem")
         (self.folder / f"{region}.conf").write_text(f"""server_name: {region}
 listen: 127.0.0.1:{BROKERS + index}
 http: 127.0.0.1:{MONITORS + index}
@@ -118,6 +114,13 @@ advertise = "127.0.0.1:{LINKS + index}"
 tls = {{ certificate = "{region}.pem", key = "key.pem", ca = "ca.pem" }}
 {more}
 """)
+
+    def certify(self, region: str, gateway: str, file: str) -> None:
+        self.openssl(
+            f"req -x509 -key key.pem -CA ca.pem -CAkey ca-key.pem -days 365 -subj /CN={gateway} -out {file}"
+            " -addext basicConstraints=critical,CA:FALSE -addext extendedKeyUsage=clientAuth,serverAuth"
+            f" -addext subjectAltName=URI:antiphon://acme/{region}/{gateway}"
+        )
 
     def openssl(self, arguments: str) -> None:
         subprocess.run(["openssl", *arguments.split()], cwd=self.folder, check=True, capture_output=True)
