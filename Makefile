@@ -14,7 +14,12 @@ FABRIC_FLAGS ?=
 WAN_FLAGS ?=
 # More arguments for bench-sites, for example --only few many.
 SITES_FLAGS ?=
-# The program that bench-wan and bench-sites measure. Without it, they build one.
+# More arguments for bench-services, for example --nodes 3000.
+SERVICES_FLAGS ?=
+# The seeds of test-chaos, and more arguments for it, for example --seconds 30 or --without clock.
+CHAOS_SEEDS ?= 1 2 3 4 5
+CHAOS_FLAGS ?=
+# The program for bench-wan, bench-sites, bench-services and test-chaos. Without it, they build one.
 ANTIPHON ?=
 # More arguments for the benchmark harness, for example --quick or a part of a name.
 BENCH_FLAGS ?=
@@ -213,6 +218,15 @@ test-causes: ## test: Make faults in running fabrics: `antiphon check` must name
 	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test workspace -- real::doctor:: \
 	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test jetstream
 
+.PHONY: test-chaos
+CHAOS = PYTHONPATH=tests:tests/network python3 -B -m chaos --nats-server "$$NATS_SERVER" \
+  --antiphon "$(or $(ANTIPHON),target/debug/antiphon)"
+# Not part of .ci/run: each seed takes three minutes in each layout. The first run shows that the test finds copies.
+test-chaos: $(if $(ANTIPHON),,build) ## test: Run real gateways through random faults, as a mesh and with a hub
+	$(WITH_NATS) && $(CHAOS) --plant-double --script probe | tail -n 1 | grep 'FAILED.*request-twice'
+	$(WITH_NATS) && failed=0 && for layout in mesh hub; do for seed in $(CHAOS_SEEDS); do \
+	  $(CHAOS) --layout $$layout --seed $$seed $(CHAOS_FLAGS) || failed=1; done; done && exit $$failed
+
 .PHONY: test-rules test-deploy test-vault deploy-readme
 test-rules: ## package: Test the alert rules for Prometheus
 	promtool="$$(.ci/promtool)" && cd deploy/prometheus \
@@ -268,7 +282,7 @@ SCRIPTS = $$(git grep --untracked -lE '^\#!.*\b(ba|da)?sh\b' -- ':!*.md' ':!*.rs
 check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
-	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py tests/network/lines
+	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py tests/network/lines tests/chaos
 
 check: check-scripts ## start: Check format, lints, documentation and dependencies
 	$(CARGO) fmt --all --check
@@ -327,6 +341,12 @@ bench-sites: ## measure: Measure an idle hub with 10 and 100 sites, its restart,
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
 	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/sites.py --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(SITES_FLAGS)
+
+.PHONY: bench-services
+bench-services: ## measure: Measure what service requests cost a broker with one node and with 15,000 (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/services.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(SERVICES_FLAGS)
 
 bench-state: ## measure: Measure one gateway as nodes, regions, collectives and identities grow
 	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)

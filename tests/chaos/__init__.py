@@ -1,0 +1,1 @@
+"""A seeded test of real gateways and brokers under random faults. Run it with `make test-chaos`."""
