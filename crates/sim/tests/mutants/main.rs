@@ -115,7 +115,7 @@ fn all() -> Vec<Known> {
         ClosesSilentLinks, 18, "slow-is-not-dead";
         TakesFarForNear, 138, "short-routes";
         TrustsFilters, 120, "delivery";
-        KeepsItsStartTime, 30, "liveness";
+        KeepsItsStartTime, 30, "slow-is-not-dead";
     }
     .into()
 }
