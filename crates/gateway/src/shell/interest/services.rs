@@ -115,3 +115,25 @@ pub(super) async fn follow_starts(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn question_that_times_out_is_reported_with_its_port_for_a_while() {
+        // The operating system accepts the connection, but no program answers.
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", silent.local_addr().unwrap());
+        let monitors = Monitors::new(vec![url.parse().unwrap()], None);
+        let log = QuestionLog::default();
+
+        let interest = log.ask(&monitors, "mcollective.broadcast.service.signer").await;
+
+        let report = log.report();
+        assert_eq!((interest, report.late), (Interest::Unknown, Some(url)));
+        assert_eq!(report.unserved["signer"].questions, 1);
+        tokio::time::sleep(ServiceQuestions::PERIOD).await;
+        assert_eq!(log.report(), ServiceQuestions::default());
+    }
+}
