@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use antiphon_buckets::{
-    Entry, Heads, Home, Input, Machine, Opened, Output, Replica, Span, State, Stored, Values,
-    Version, Write,
+    Count, Entry, Heads, Home, Input, Machine, Opened, Output, Replica, Span, State, Stored,
+    Values, Version, Write,
 };
 use antiphon_core::{BucketSource, Creator, Incarnation};
 use bytes::Bytes;
@@ -194,6 +194,16 @@ fn copy_is_current_only_for_a_minute_after_a_comparison() {
     second.next_pull();
     assert_eq!(second.now, Duration::from_secs(56));
     assert_eq!(second.replica.status(Duration::from_secs(61)).state, State::Behind);
+}
+
+#[test]
+fn home_is_read_again_if_its_last_revision_has_another_time() {
+    for (last_time, reopens) in [(9, false), (10, true)] {
+        let mut pair = Pair::new();
+        let count = Count { first: 5, last: 5, last_time, keys: 1 };
+        let outputs = pair.home.handle(Input::Counted(count), pair.now);
+        assert_eq!(matches!(outputs.as_slice(), [Output::Reopen]), reopens);
+    }
 }
 
 #[test]
