@@ -207,6 +207,7 @@ fn adverts(gateway: &str, region: &str) -> Vec<Advert> {
             contact: Contact::default(),
             reach: Reach::All,
             unrouted: [].into(),
+            gossips: true,
         }),
         hub: false,
         adjacencies: [("eu-1".parse().unwrap(), 1)].into(),

@@ -101,6 +101,7 @@ impl Fabric {
                 contact: Contact::default(),
                 reach: Reach::All,
                 unrouted: [].into(),
+                gossips: true,
             }),
             hub: false,
             adjacencies: linked.iter().map(|(to, cost)| (name(*to), *cost)).collect(),

@@ -224,7 +224,8 @@ async fn adverts(hostile: &Hostile, others: &[&Gateway; 2]) {
 
 fn topology_of(gateway: &Hello, mut topology: Topology) -> AdvertDraft {
     let contact = Contact { endpoint: gateway.endpoint.clone(), version: gateway.version.clone() };
-    topology.presence = Some(Presence { contact, reach: Reach::All, unrouted: [].into() });
+    topology.presence =
+        Some(Presence { contact, reach: Reach::All, unrouted: [].into(), gossips: false });
     AdvertDraft {
         gateway: gateway.gateway.clone(),
         region: gateway.region.clone(),

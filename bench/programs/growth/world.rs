@@ -266,6 +266,7 @@ fn topology(region: usize, regions: usize, cost: u32) -> AdvertContent {
             contact: Contact::default(),
             reach: Reach::All,
             unrouted: [].into(),
+            gossips: true,
         }),
         hub: false,
         adjacencies: others.map(adjacency).collect(),

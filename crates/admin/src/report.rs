@@ -168,11 +168,13 @@ pub struct GossipFacts {
     pub members: u64,
     /// Number of messages that links took.
     pub sent: u64,
-    /// Number of messages that were not sent, because there was no link or too many were queued.
+    /// Number of messages that were not sent, because no link carries gossip to their receiver, or too
+    /// many were queued.
     pub unsent: u64,
     /// Number of messages received.
     pub received: u64,
-    /// Number of received messages that were discarded, because they were too many or not readable.
+    /// Number of received messages that were discarded, because they were too many, not readable, or
+    /// came before their link carried gossip.
     pub discarded: u64,
     /// Number of restarts of gossip.
     pub restarts: u64,

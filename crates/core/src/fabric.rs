@@ -3,6 +3,7 @@
 pub(crate) mod damping;
 pub(crate) mod database;
 pub(crate) mod dialer;
+pub(crate) mod discovery;
 pub(crate) mod hints;
 pub(crate) mod lost;
 mod origin_keys;

@@ -17,7 +17,9 @@ use rand_core::SeedableRng;
 
 use self::{
     alarms::Alarms,
-    fabric::{Fabric, drain::Drain, hints::Hinting, members::Members, peers::Peers},
+    fabric::{
+        Fabric, drain::Drain, gossip::Gossip, hints::Hinting, members::Members, peers::Peers,
+    },
     message::Traffic,
     operator::{
         probes::Probes,
@@ -26,7 +28,7 @@ use self::{
     region::LocalRegion,
     rules::{Rules, verification::VerifiedCaller},
 };
-use crate::{Action, Config, Creator, Event, GatewayState, LinkId, Now, RegionId};
+use crate::{Action, Config, Creator, DialFailure, Event, GatewayState, LinkId, Now, RegionId};
 
 /// The state machine of one gateway: what it knows, and every decision that it makes.
 ///
@@ -40,7 +42,9 @@ pub struct Gateway {
     rng: ChaCha8Rng,
     /// Our region: its broker, our place in its queue groups, and the sibling gateways.
     local: LocalRegion,
-    /// Gateways known through gossip, and when to dial each of them.
+    /// The links that carry gossip, and the addresses that gossip and adverts report.
+    gossip: Gossip,
+    /// The gateways with a known address, and when to dial each of them.
     members: Members,
     /// Gateways that this one has links with, and the sessions over these links.
     peers: Peers,
@@ -78,6 +82,7 @@ impl Gateway {
             },
             state: GatewayState::Starting,
             local: LocalRegion::new(&config, now),
+            gossip: Gossip::new(now.mono),
             members: Members::new(&config),
             peers: Peers::new(&config, &mut rng),
             fabric: Fabric::new(&config),
@@ -154,10 +159,13 @@ impl Gateway {
             Event::LinkUp { link, peer, dialed } => self.on_link_up(link, peer, dialed),
             Event::LinkDown { link, reason } => self.on_link_down(link, reason),
             Event::Link(fact) => self.on_link(fact),
-            Event::MemberSeen(member) => self.on_member(member),
-            Event::MemberGone { gateway } => self.on_member_gone(&gateway),
+            Event::MemberSeen(member) => self.on_record(member),
+            Event::MemberGone { gateway } => self.on_record_gone(&gateway),
             Event::DialFailed { target, failure } => {
                 self.members.dialing.wake();
+                if failure == DialFailure::Ourselves {
+                    self.fabric.role.task.wake();
+                }
                 self.members.dialer.on_failed(&target, &failure, self.now.mono, &mut self.rng);
             }
             Event::Trace { asked, to, timeout } => self.on_trace(asked, to, timeout),

@@ -88,9 +88,9 @@ pub use model::regions;
 pub use model::release::Release;
 pub use model::route::{LINK_COST_MAX, Route, SUSPECT_COST};
 pub use model::snapshot::{
-    AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView, LineView,
-    LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView, QueueView, RegionView,
-    Snapshot, TallyView,
+    AddressSource, AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView,
+    LineView, LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView, QueueView,
+    RegionView, Snapshot, TallyView,
 };
 pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, Spokes};
 pub use model::tally::{Tally, TallyKey, UnitKind};

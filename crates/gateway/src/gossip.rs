@@ -1,18 +1,17 @@
-//! Discovery of gateways.
+//! Gossip, by which gateways learn each other's addresses. It runs the library chitchat.
 //!
-//! Gateways advertise their addresses, and the core knows which of them are present. Those of 0.1.0
-//! do not: they use the gossip library chitchat, whose members exchange the whole list every second.
-//! So chitchat runs only while such a gateway is known, and this module reports the members of both
-//! sources.
+//! Each gateway is one member, and publishes an endpoint record that it has signed. Only a record
+//! with a valid signature becomes a [`GossipEvent::MemberSeen`]. The core decides what follows from
+//! it, and names the *partners*: the peers with which this gateway gossips. Messages travel on the
+//! control connections of their links. So gossip is authenticated, encrypted and not fragmented, and
+//! needs no port of its own.
 //!
-//! Each gateway is one member. Gossip only suggests which gateways to dial: each member publishes
-//! an endpoint record that it has signed, and only a record with a valid signature becomes a
-//! [`GossipEvent::MemberSeen`]. Messages travel on the control connections of links. So gossip is
-//! authenticated, encrypted and not fragmented, and needs no port of its own.
+//! Rounds are slow, because each exchange carries the whole list of members twice. News do not wait
+//! for them: an exchange starts at once with a new partner, and with all partners after a change.
 //!
 //! chitchat contains assertions about the data that it receives, so a faulty or hostile peer in the
 //! fabric can make it panic. If that happens, or if chitchat holds data that no correct member can
-//! have sent, it is restarted with the next generation number. The process keeps running.
+//! have sent, it is restarted. The process keeps running.
 
 mod address;
 mod engine;
@@ -22,6 +21,8 @@ mod record;
 mod socket;
 
 use std::{
+    collections::BTreeSet,
+    net::SocketAddr,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -31,18 +32,17 @@ use std::{
 
 use antiphon_core::{GatewayId, Incarnation, Member, RegionId};
 use bytes::Bytes;
-use chitchat::ChitchatId;
 use tokio::{
-    sync::{Mutex, mpsc, watch},
-    time::{MissedTickBehavior, interval},
+    sync::{mpsc, watch},
+    time::{Instant, MissedTickBehavior, interval, sleep, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
 use self::{
-    address::{LinkedGateways, literal},
-    engine::Engine,
+    address::{Partners, literal},
+    engine::{Engine, ReplaceReason},
     members::Members,
-    socket::LinkTransport,
+    socket::Links,
 };
 use crate::credentials::notary::Notary;
 
@@ -50,7 +50,12 @@ pub use record::{MEMBER_BYTES_MAX, OverBudget};
 pub use socket::{MESSAGE_BYTES_MAX, Traffic};
 
 /// Interval between two rounds of gossip.
-pub const GOSSIP_PERIOD: Duration = Duration::from_secs(1);
+pub const GOSSIP_PERIOD: Duration = Duration::from_secs(30);
+/// Least time between two exchanges with all partners, so that a burst of changes shares one.
+const NEWS_SPACING: Duration = Duration::from_millis(200);
+/// Time for which the restarts of a gateway share one of chitchat's generations. Each generation is
+/// a member that others list for minutes, so a gateway that keeps crashing would fill their lists.
+const GENERATION: Duration = Duration::from_secs(600);
 /// Limit for the states that chitchat may hold: several incarnations of a thousand gateways.
 pub const STATES_MAX: usize = 4096;
 /// Limit for queued messages from links. Further ones are discarded, as with a full socket buffer.
@@ -63,13 +68,8 @@ const EVENTS_LEN_MAX: usize = 256;
 pub enum GossipEvent {
     /// A new or changed member, whose record has a valid signature.
     MemberSeen(Member),
-    /// A member that neither adverts nor gossip have reported for some seconds.
-    MemberGone {
-        /// The gateway.
-        gateway: GatewayId,
-        /// Its region.
-        region: RegionId,
-    },
+    /// A gateway of which no valid record is left. chitchat keeps that of a silent one for minutes.
+    MemberGone(GatewayId),
     /// A record that was rejected.
     Refused {
         /// The reason as a stable word, from the same list as in `notary`.
@@ -91,27 +91,16 @@ pub struct Identity {
     pub fabric: RegionId,
     /// The name of this gateway.
     pub gateway: GatewayId,
-    /// The incarnation of this gateway. chitchat's generation numbers count up from it.
+    /// The incarnation of this gateway. chitchat's generations and versions follow from it.
     pub incarnation: Incarnation,
-}
-
-/// The core's knowledge from adverts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Advertised {
-    /// The gateways that advertise their addresses.
-    pub members: Vec<Member>,
-    /// True if a known gateway finds others only by gossip.
-    pub needs_gossip: bool,
 }
 
 /// The shell's handle for gossip. None of its methods waits.
 #[derive(Debug)]
 pub struct Gossip {
-    linked: Arc<LinkedGateways>,
-    messages: mpsc::Sender<Input>,
-    keys: watch::Sender<Keys>,
-    advertised: watch::Sender<Advertised>,
-    fabric: RegionId,
+    partners: Arc<Partners>,
+    inputs: mpsc::Sender<Input>,
+    record: watch::Sender<String>,
     status: Status,
 }
 
@@ -120,7 +109,7 @@ pub struct Gossip {
 pub struct Status {
     /// Counts of messages.
     pub traffic: Arc<Traffic>,
-    /// Number of members with a valid record or advert, without this gateway.
+    /// Number of members with a valid record, without this gateway.
     pub members: Arc<AtomicU64>,
     /// Number of restarts of chitchat.
     pub restarts: Arc<AtomicU64>,
@@ -129,29 +118,27 @@ pub struct Status {
 /// A function that sends a message to a gateway over a link, or drops it. It never waits.
 pub type SendOverLink = Arc<dyn Fn(GatewayId, Bytes) + Send + Sync>;
 
-type Keys = Vec<(String, String)>;
-
 #[derive(Debug)]
 enum Input {
-    LinkUp(GatewayId),
-    Message(GatewayId, Bytes),
+    NewPartner(SocketAddr),
+    Message(SocketAddr, Bytes),
 }
 
 /// The task behind [`Gossip`].
 pub struct Driver {
     identity: Identity,
     notary: Arc<Notary>,
-    send: SendOverLink,
-    linked: Arc<LinkedGateways>,
+    links: Links,
     inputs: mpsc::Receiver<Input>,
-    keys: watch::Receiver<Keys>,
-    advertised: watch::Receiver<Advertised>,
+    /// Our record; empty until the shell has published one.
+    record: watch::Receiver<String>,
     events: mpsc::Sender<GossipEvent>,
     members: Members,
     status: Status,
-    /// The linked gateway that was contacted last. They take turns.
-    turn: Option<std::net::SocketAddr>,
-    starts: u64,
+    /// The partner of the last round. They take turns.
+    turn: Option<SocketAddr>,
+    generation: u64,
+    started: Instant,
 }
 
 /// Creates the shell's handle, the task and the channel of events. Outgoing messages go to `send`.
@@ -161,68 +148,55 @@ pub fn gossip(
     notary: Arc<Notary>,
     send: SendOverLink,
 ) -> (Gossip, Driver, mpsc::Receiver<GossipEvent>) {
-    let (messages, inputs) = mpsc::channel(MESSAGES_LEN_MAX);
-    let (keys, keys_receiver) = watch::channel(Keys::new());
-    let (advertised, advertised_receiver) = watch::channel(Advertised::default());
+    let (inputs, inputs_receiver) = mpsc::channel(MESSAGES_LEN_MAX);
+    let (record, record_receiver) = watch::channel(String::new());
     let (events, events_receiver) = mpsc::channel(EVENTS_LEN_MAX);
-    let linked = Arc::<LinkedGateways>::default();
+    let partners = Arc::<Partners>::default();
     let status = Status::default();
-    let shell = Gossip {
-        linked: Arc::clone(&linked),
-        messages,
-        keys,
-        advertised,
-        fabric: identity.fabric.clone(),
-        status: status.clone(),
-    };
+    let shell = Gossip { partners: Arc::clone(&partners), inputs, record, status: status.clone() };
     let driver = Driver {
+        generation: Duration::from_micros(identity.incarnation.0).as_secs() / GENERATION.as_secs(),
         identity,
         notary,
-        send,
-        linked,
-        inputs,
-        keys: keys_receiver,
-        advertised: advertised_receiver,
+        links: Links { partners, send, traffic: Arc::clone(&status.traffic) },
+        inputs: inputs_receiver,
+        record: record_receiver,
         events,
         members: Members::default(),
         status,
         turn: None,
-        starts: 0,
+        started: Instant::now(),
     };
     (shell, driver, events_receiver)
 }
 
 impl Gossip {
-    /// Publishes the endpoint record of this gateway; `sealed` is the signed form of `member`.
+    /// Publishes the signed endpoint record of this gateway. If trust has changed, this also verifies
+    /// the records of the others again.
     ///
     /// # Errors
-    /// Returns an error if the record is larger than a member may publish. The previous one stays
-    /// published.
-    pub fn publish(&self, member: &Member, sealed: &Bytes) -> Result<(), OverBudget> {
-        self.keys.send_replace(record::keys(&self.fabric, member, sealed)?);
+    /// Returns an error if the record is too large. The previous one stays published.
+    pub fn publish(&self, sealed: &Bytes) -> Result<(), OverBudget> {
+        self.record.send_replace(record::value(sealed)?);
         Ok(())
     }
 
-    /// Takes the current knowledge from adverts, which starts or stops chitchat.
-    pub fn follow(&self, advertised: Advertised) {
-        self.advertised.send_replace(advertised);
+    /// Replaces the partners, and starts an exchange with each new one.
+    pub fn set_partners(&self, partners: BTreeSet<GatewayId>) {
+        for address in self.partners.replace(partners) {
+            self.input(Input::NewPartner(address));
+        }
     }
 
-    /// Notes that a link to this gateway is up.
-    pub fn link_up(&self, gateway: GatewayId) {
-        self.linked.add(&gateway);
-        // This only saves time: the gateway gets its turn in any case.
-        self.input(Input::LinkUp(gateway));
-    }
-
-    /// Notes that a link to this gateway is down. Must be called once for each [`Gossip::link_up`].
-    pub fn link_down(&self, gateway: &GatewayId) {
-        self.linked.remove(gateway);
-    }
-
-    /// Takes a gossip message from this gateway. Discards it if too many are queued.
-    pub fn receive(&self, gateway: GatewayId, message: Bytes) {
-        self.input(Input::Message(gateway, message));
+    /// Takes a gossip message from a peer. Discards it if too many are queued, or if the peer is not
+    /// a partner. One that is about to become a partner gets an exchange then.
+    pub fn receive(&self, gateway: &GatewayId, message: Bytes) {
+        let address = literal(gateway.as_str());
+        if self.partners.at(address).is_some() {
+            self.input(Input::Message(address, message));
+        } else {
+            self.status.traffic.discard();
+        }
     }
 
     /// Returns the counters.
@@ -232,8 +206,8 @@ impl Gossip {
     }
 
     fn input(&self, input: Input) {
-        if self.messages.try_send(input).is_err() {
-            self.status.traffic.discarded.fetch_add(1, Ordering::Relaxed);
+        if self.inputs.try_send(input).is_err() {
+            self.status.traffic.discard();
         }
     }
 }
@@ -241,110 +215,73 @@ impl Gossip {
 impl Driver {
     /// Runs gossip until cancelled.
     pub async fn run(mut self, cancelled: CancellationToken) {
-        cancelled.run_until_cancelled(self.discover()).await;
-    }
-
-    /// Reports members until the shell has ended.
-    async fn discover(&mut self) {
-        while self.rest().await.is_ok() {
-            let Some((reason, pause)) = self.run_engine().await else { continue };
-            self.status.restarts.fetch_add(1, Ordering::Relaxed);
-            self.report(GossipEvent::Restarted { reason }).await;
-            // The cause may persist, so chitchat restarts at most once per round.
-            tokio::time::sleep(pause).await;
-        }
-    }
-
-    /// Reports the members in adverts, until gossip is needed and there is a record to publish.
-    async fn rest(&mut self) -> Result<(), watch::error::RecvError> {
-        while !self.advertised.borrow().needs_gossip || self.keys.borrow().is_empty() {
-            self.update_members(&[]).await;
+        let restart = async {
             loop {
-                tokio::select! {
-                    changed = self.advertised.changed() => break changed?,
-                    changed = self.keys.changed() => break changed?,
-                    // A gateway may gossip before its adverts have arrived. It does so every second.
-                    Some(_) = self.inputs.recv() => {}
-                }
+                let Err(reason) = self.run_engine().await;
+                // Other members keep the damaged state, and would send it to us again.
+                self.generation += u64::from(reason == ReplaceReason::OwnVersion);
+                self.status.restarts.fetch_add(1, Ordering::Relaxed);
+                self.report(GossipEvent::Restarted { reason: reason.to_string() }).await;
+                sleep(reason.pause()).await;
             }
-        }
-        Ok(())
+        };
+        cancelled.run_until_cancelled(restart).await;
     }
 
-    /// Runs chitchat while it is needed. If it has to be replaced, returns the reason, and the pause
-    /// before the next start.
-    async fn run_engine(&mut self) -> Option<(String, Duration)> {
-        let engine = match self.start().await {
-            Ok(engine) => engine,
-            Err(error) => return Some((error.to_string(), GOSSIP_PERIOD)),
-        };
+    /// Runs chitchat until it has to be replaced.
+    async fn run_engine(&mut self) -> Result<std::convert::Infallible, ReplaceReason> {
+        let engine = Engine::start(&self.identity, self.generation, self.links.clone()).await?;
         let ended = engine.ended();
         tokio::pin!(ended);
         let mut round = interval(GOSSIP_PERIOD);
         round.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while self.advertised.borrow().needs_gossip {
+        let mut has_news = self.review(&engine).await?;
+        let mut next_news = Instant::now();
+        loop {
             tokio::select! {
-                reason = &mut ended => return Some((reason, GOSSIP_PERIOD)),
+                reason = &mut ended => return Err(reason),
                 Some(input) = self.inputs.recv() => self.take(&engine, input),
+                () = engine.handled() => has_news |= self.review(&engine).await?,
+                Ok(()) = self.record.changed() => has_news |= self.review(&engine).await?,
+                () = sleep_until(next_news), if has_news => {
+                    has_news = false;
+                    next_news = Instant::now() + NEWS_SPACING;
+                    self.links.partners.addresses().into_iter().for_each(|to| engine.exchange_with(to));
+                }
                 _ = round.tick() => {
-                    if let Err(reason) = self.round(&engine).await {
-                        return Some((reason.to_string(), reason.pause()));
-                    }
+                    has_news |= self.review(&engine).await?;
+                    // chitchat itself picks among all members, of which few may be partners.
+                    self.turn = self.links.partners.after(self.turn);
+                    self.turn.into_iter().for_each(|to| engine.exchange_with(to));
                 }
             }
         }
-        None
-    }
-
-    async fn start(&mut self) -> anyhow::Result<Engine> {
-        let generation = self.identity.incarnation.0 + self.starts;
-        self.starts += 1;
-        let keys = self.keys.borrow().clone();
-        let transport = LinkTransport {
-            linked: Arc::clone(&self.linked),
-            send: Arc::clone(&self.send),
-            traffic: Arc::clone(&self.status.traffic),
-            inbox: Mutex::new(None),
-        };
-        let Identity { fabric, gateway, .. } = &self.identity;
-        Engine::start(fabric.as_str(), gateway, generation, keys, transport).await
     }
 
     fn take(&self, engine: &Engine, input: Input) {
         match input {
-            Input::LinkUp(gateway) => engine.exchange_with(literal(gateway.as_str())),
-            Input::Message(gateway, message) => {
-                if !engine.receive(literal(gateway.as_str()), message) {
-                    self.status.traffic.discarded.fetch_add(1, Ordering::Relaxed);
+            Input::NewPartner(address) => engine.exchange_with(address),
+            Input::Message(from, message) => {
+                if !engine.receive(from, message) {
+                    self.status.traffic.discard();
                 }
             }
         }
     }
 
-    /// Publishes our record, exchanges states with one linked gateway, and reports changed members.
-    ///
-    /// chitchat itself picks its partners among all members, and loses messages to those without a
-    /// link. If few of many members are linked, these turns keep the states up to date.
-    async fn round(&mut self, engine: &Engine) -> Result<(), engine::ReplaceReason> {
-        let keys = self.keys.borrow().clone();
-        engine.publish(&keys).await?;
-        self.turn = self.linked.after(self.turn);
-        if let Some(address) = self.turn {
-            engine.exchange_with(address);
-        }
-        self.update_members(&engine.live().await).await;
-        Ok(())
-    }
-
-    /// Reports the changes among the members in adverts and these live members of chitchat.
-    async fn update_members(&mut self, live: &[(ChitchatId, String)]) {
-        self.members.advertised.clone_from(&self.advertised.borrow().members);
-        let live = live.iter().map(|(id, record)| (id, record.as_str()));
-        let events = self.members.update(&self.identity.gateway, live, &self.notary);
+    /// Publishes our record, and reports changed members. Returns true if any state has changed.
+    async fn review(&mut self, engine: &Engine) -> Result<bool, ReplaceReason> {
+        let record = self.record.borrow_and_update().clone();
+        let elapsed = u64::try_from(self.started.elapsed().as_micros()).unwrap_or_default();
+        let now = self.identity.incarnation.0.saturating_add(elapsed);
+        engine.publish(&record, now).await?;
+        let has_news = engine.read(|states| self.members.take(states)).await;
+        let events = self.members.verify(&self.identity.gateway, &self.notary);
         self.status.members.store(self.members.len() as u64, Ordering::Relaxed);
         for event in events {
             self.report(event).await;
         }
+        Ok(has_news)
     }
 
     /// Sends an event to the shell, and waits while the queue is full. The shell never waits for

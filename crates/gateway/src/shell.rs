@@ -62,7 +62,7 @@ use crate::{
     clock::Clock,
     config::Config,
     credentials::{certificates::OwnCertificates, notary::Notary},
-    gossip::{Advertised, Gossip, GossipEvent},
+    gossip::{Gossip, GossipEvent},
     link::{LinkCommand, LinkEvent, LinkHandle, Via},
     nodes::Nodes,
     record::Recorder,
@@ -157,8 +157,6 @@ pub(crate) struct State {
     /// The value of [`OwnCertificates::loads`] when `trust` was collected.
     trust_loads: u64,
     expiry: Expiry,
-    /// The value of [`Gateway::member_reviews`] when gossip last got the members.
-    member_reviews: u64,
     reverification: Reverification,
     rates: Rates,
     reach: Reach,
@@ -288,16 +286,6 @@ impl Shell {
         }
         self.state.reach.update(&self.core);
         self.orders.follow(&self.core);
-        self.follow_members();
-    }
-
-    /// Passes the members that adverts describe to gossip, if they may have changed.
-    fn follow_members(&mut self) {
-        let reviews = self.core.member_reviews();
-        if std::mem::replace(&mut self.state.member_reviews, reviews) != reviews {
-            let members = self.core.advertised_members();
-            self.gossip.follow(Advertised { members, needs_gossip: false });
-        }
     }
 
     /// Passes one event to the state machine, and records it if a recording is wanted.
@@ -348,6 +336,8 @@ impl Shell {
                 self.links.submit(LinkCommand::Dial { target, endpoint, via });
             }
             Action::AbandonDial { target } => self.links.submit(LinkCommand::Abandon { target }),
+            Action::GossipWith { partners } => self.gossip.set_partners(partners),
+            Action::MemberLost { gateway } => self.state.troubles.gone(&gateway),
             Action::Suspect { gateway, suspect } => self.on_suspect(&gateway, suspect),
             Action::Link(order) => self.links.submit(LinkCommand::Order(order)),
             Action::Dropped(dropped) => report::log_dropped(&dropped),
@@ -392,15 +382,7 @@ impl Shell {
     fn on_gossip(&mut self, event: GossipEvent) {
         match event {
             GossipEvent::MemberSeen(member) => self.drive(Event::MemberSeen(member)),
-            GossipEvent::MemberGone { gateway, region } => {
-                let known = self.core.region_of_member(&gateway);
-                if known.is_some_and(|known| *known != region) {
-                    return; // The core has chosen another region's gateway of this name.
-                }
-                self.state.troubles.gone(&gateway);
-                self.state.one_way.remove(&gateway);
-                self.drive(Event::MemberGone { gateway });
-            }
+            GossipEvent::MemberGone(gateway) => self.drive(Event::MemberGone { gateway }),
             GossipEvent::Refused { kind, detail } => self.refused("gossip", kind, &detail),
             GossipEvent::Restarted { reason } => {
                 tracing::warn!(reason, "gossip was restarted");

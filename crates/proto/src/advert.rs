@@ -99,12 +99,13 @@ impl From<&Topology> for v1::Topology {
 }
 
 impl From<&Presence> for v1::Presence {
-    fn from(Presence { contact, reach, unrouted }: &Presence) -> Self {
+    fn from(Presence { contact, reach, unrouted, gossips }: &Presence) -> Self {
         Self {
             endpoint: contact.endpoint.to_string(),
             version: contact.version.clone(),
             siblings_only: !reach.is_all(),
             unrouted: unrouted.iter().map(ToString::to_string).collect(),
+            gossips: *gossips,
         }
     }
 }
@@ -120,6 +121,7 @@ impl TryFrom<v1::Presence> for Presence {
             },
             reach: if presence.siblings_only { Reach::Siblings } else { Reach::All },
             unrouted: set("presence.unrouted", &presence.unrouted, ADJACENCIES_MAX)?,
+            gossips: presence.gossips,
         })
     }
 }

@@ -35,6 +35,7 @@ pub(crate) struct Process {
     pub(crate) orders: Vec<StoredOrder>,
     /// The list of regions in the state directory.
     pub(crate) entries: Vec<Arc<SignedEntry>>,
+    pub(crate) gossip: crate::world::Gossip,
     pub(crate) machine: Option<Box<dyn Machine>>,
     pub(crate) generation: Generation,
     pub(crate) started: Duration,
@@ -90,6 +91,7 @@ impl Process {
             policy: None,
             orders: Vec::new(),
             entries: Vec::new(),
+            gossip: crate::world::Gossip::default(),
             machine: None,
             generation: Generation(0),
             started: Duration::ZERO,

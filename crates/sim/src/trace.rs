@@ -106,6 +106,8 @@ fn action_words(action: &Action) -> (u64, u64) {
         Action::Barrier { barrier } => (34, barrier.0),
         Action::PublishBeacon { .. } => (35, 0),
         Action::Dial { .. } => (36, 0),
+        Action::GossipWith { partners } => (162, partners.len() as u64),
+        Action::MemberLost { gateway } => (163, text(gateway.as_str())),
         Action::AbandonDial { .. } => (61, 0),
         Action::Suspect { suspect, .. } => (62, u64::from(*suspect)),
         Action::Link(LinkOrder::CloseLink { link, .. }) => (37, link.0),

@@ -18,8 +18,8 @@ mod small_filters;
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{
-    Action, Config, Connection, Event, Gateway, Incarnation, LinkFact, LinkId, LinkOrder, Now,
-    RegionId, Sequenced, Snapshot,
+    Action, Config, Connection, Event, Gateway, LinkFact, LinkId, LinkOrder, Now, RegionId,
+    Sequenced, Snapshot,
 };
 
 use crate::{
@@ -43,8 +43,8 @@ use self::{
     server_moves::MoveStep,
 };
 
-pub(crate) use self::folded_pings::FoldedPing;
 pub use self::{brokers::NodeResponses, list::OPERATOR, nodes::Startup, processes::Ending};
+pub(crate) use self::{folded_pings::FoldedPing, gossip::Gossip};
 
 /// The number of wake-ups at the same time after which a machine counts as stuck in a loop.
 const TICKS_MAX: u32 = 1000;
@@ -66,9 +66,6 @@ pub struct World {
     links: Links,
     setups: Setups,
     chance: Chances,
-    /// The gateways that gossip has reported to each observer, by observer and gateway. The values
-    /// are the [`Generation`] of the observer and the incarnation of the gateway.
-    gossiped: BTreeMap<(Slot, Slot), (Generation, Incarnation)>,
     /// Host names that resolve to other hosts.
     aliases: BTreeMap<String, Vec<String>>,
     rolling: Rolling,
@@ -124,8 +121,8 @@ pub(crate) enum QueuedEvent {
     RollBack { slot: Slot },
     /// The draining of the next gateway in a rolling restart.
     RollOn,
-    /// A moment at which gossip may have news about a gateway for an observer.
-    Gossip { observer: Slot, about: Slot },
+    /// The exchange of gossip between a gateway and its partners.
+    Gossip(Slot),
 }
 
 impl World {
@@ -150,7 +147,6 @@ impl World {
                 nodes: Chance::new(seed, Concern::Nodes),
                 processes: Chance::new(seed, Concern::Processes),
             },
-            gossiped: BTreeMap::new(),
             aliases: BTreeMap::new(),
             rolling: Rolling::default(),
             watch: Watch::default(),
@@ -299,7 +295,7 @@ impl World {
             QueuedEvent::Busy { slot, stopped } => self.busy(slot, stopped),
             QueuedEvent::RollBack { slot } => self.start(slot),
             QueuedEvent::RollOn => self.roll_on(),
-            QueuedEvent::Gossip { observer, about } => self.gossip(observer, about),
+            QueuedEvent::Gossip(slot) => self.gossip(slot),
         }
     }
 
@@ -434,6 +430,7 @@ impl World {
             }) => {
                 self.send(slot, link, Sent { epoch, number, weight, frame });
             }
+            Action::GossipWith { partners } => self.set_partners(slot, partners),
             Action::Originate { draft } => self.sign(slot, draft),
             Action::Verify { ticket, payload, vouch_for } => {
                 self.verify(slot, ticket, &payload, vouch_for.as_ref());
@@ -451,6 +448,7 @@ impl World {
             | Action::Answered { .. }
             | Action::Traced { .. }
             | Action::Suspect { .. }
+            | Action::MemberLost { .. }
             | Action::AuditOrder(_)
             | Action::EntryRefused { .. }
             | Action::Audit(_) => {}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::{DialFacts, Fault, Report};
-use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
+use antiphon_core::{AddressSource, GatewayId, GatewayState, MemberView, RegionId};
 use antiphon_identity::IdentityError;
 
 use super::{
@@ -46,13 +46,13 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "MEMB-004",
-        title: "Gossip lists every gateway",
-        meaning: "A gateway's adverts arrive, but gossip does not list the gateway. New gateways \
-                  do not find it and do not dial it.",
-        next: Advice::run_and(
-            "antiphon gateways -o wide",
-            " ",
-            "shows what gossip lists; restart that gateway if this lasts",
+        title: "Gossip supplies the addresses that it should",
+        meaning: "Links that carry gossip lead to a gateway, but gossip has lacked its current \
+                  address for a minute. The address in its advert is used instead, so new gateways \
+                  find it a minute late.",
+        next: Advice::hint(
+            "look for \"record\" and \"gossip\" in the logs of both gateways; restart the missing \
+             one if this lasts",
         ),
         test: Test::Running(unknown_to_gossip),
     },
@@ -97,8 +97,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "MEMB-009",
         title: "Gossip has run without a restart",
-        meaning: "The gossip task crashed and was restarted since the gateway started. Links and \
-                  routes were not affected; new gateways may have been noticed late.",
+        meaning: "Gossip was restarted since the gateway started, because it crashed or a peer sent \
+                  impossible data. Links and routes were not affected; new gateways may have been \
+                  noticed late.",
         next: Advice::hint("look for \"gossip was restarted\" in the gateway's log, and report it"),
         test: Test::Running(gossip_restarts),
     },
@@ -145,20 +146,24 @@ fn unheard(evidence: &Evidence) -> Outcome {
 }
 
 fn unknown_to_gossip(evidence: &Evidence) -> Outcome {
-    // Hubs do not gossip with spokes.
-    let reports = evidence.reports().filter(|report| !evidence.is_spoke(&report.core.region));
-    let missed = reports.flat_map(|report| {
-        let core = &report.core;
-        let others = core.gateways.iter().filter(|member| member.gateway != core.gateway);
-        let others = others.filter(|member| !evidence.is_spoke(&member.region));
-        let missed = others
-            .filter(|member| accepts_frames(member) && member.route.is_some() && !member.gossip);
-        missed.map(move |member| (core, member))
+    let members = evidence
+        .reports()
+        .flat_map(|report| report.core.gateways.iter().map(move |member| (report, member)));
+    let missed = members.filter(|(_, it)| it.address_source == Some(AddressSource::Fallback));
+    let findings = missed.map(|(report, member)| {
+        let (gateway, missing) = (&report.core.gateway, &member.gateway);
+        Finding::warning(format!("gossip has not supplied the address of {missing} to {gateway}"))
     });
-    let findings = missed.map(|(core, member)| {
-        Finding::warning(format!("{} has a route to {}, but its gossip does not list it, so new gateways may not find it", core.gateway, member.gateway))
-    });
-    Outcome::of(findings, "every one")
+    of_gossip(evidence, Outcome::of(findings, "every one"))
+}
+
+/// Returns the outcome of a check of gossip, unless there is neither gossip nor a finding.
+fn of_gossip(evidence: &Evidence, outcome: Outcome) -> Outcome {
+    let runs = evidence.reports().any(|report| report.daemon.gossip.sent > 0);
+    if !runs && outcome.findings.is_empty() {
+        return Outcome::inapplicable("no link carries gossip");
+    }
+    outcome
 }
 
 fn out_of_reach(evidence: &Evidence) -> Outcome {
@@ -313,7 +318,7 @@ fn gossip_restarts(evidence: &Evidence) -> Outcome {
     let restarted = evidence.reports().filter(|report| report.daemon.gossip.restarts > 0);
     let findings = restarted.map(|report| {
         let count = human::count(report.daemon.gossip.restarts, "time");
-        Finding::warning(format!("the gossip task of {} has crashed {count}", report.core.gateway))
+        Finding::warning(format!("gossip at {} was restarted {count}", report.core.gateway))
     });
-    Outcome::of(findings, "none")
+    of_gossip(evidence, Outcome::of(findings, "none"))
 }

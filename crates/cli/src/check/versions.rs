@@ -66,7 +66,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-/// Returns the release of every gateway, as the gateway reports it, or else as gossip does.
+/// Returns the release of every gateway, as the gateway reports it, or else as others do.
 fn releases(evidence: &Evidence) -> BTreeMap<String, String> {
     let members = evidence.members();
     let heard = members.values().filter(|member| !member.version.is_empty());

@@ -55,6 +55,8 @@ pub(super) fn action(action: &Action) -> Option<String> {
         Action::Subscribe { subject, .. } => format!("subscribe {subject}"),
         Action::Dial { target } => format!("dial {}", place(target)),
         Action::AbandonDial { target } => format!("stop dialling {}", place(target)),
+        Action::GossipWith { partners } => format!("gossip with {} peers", partners.len()),
+        Action::MemberLost { gateway } => format!("no links lead to {gateway}"),
         Action::Suspect { gateway, suspect: true } => format!("the link to {gateway} is suspect"),
         Action::Suspect { gateway, suspect: false } => format!("the link to {gateway} works again"),
         Action::Link(LinkOrder::CloseLink { link, reason }) => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use antiphon_admin::Report;
-use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId, Route, Stamp};
+use antiphon_core::{AddressSource, GatewayId, GatewayState, MemberView, RegionId, Route, Stamp};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -55,7 +55,7 @@ fn row(member: &MemberView, report: &Report, held: &Held) -> Vec<Cell> {
         advert(member.advert),
         known(version),
         known(endpoint),
-        gossip(member, report).into(),
+        gossip(member, report),
     ]
 }
 
@@ -87,8 +87,7 @@ fn is_ours(member: &MemberView, report: &Report) -> bool {
     member.gateway == report.core.gateway
 }
 
-/// A gateway's release and endpoint, from gossip or, for the reporting gateway, from its own
-/// report.
+/// A gateway's release and endpoint, as it announces them.
 struct Place<'a> {
     version: &'a str,
     endpoint: &'a str,
@@ -123,12 +122,13 @@ pub(super) fn broker(broker: Option<bool>) -> Cell {
     }
 }
 
-/// Returns `yes` if gossip lists the gateway. The reporting gateway has no entry for itself.
-fn gossip(member: &MemberView, report: &Report) -> &'static str {
-    match (is_ours(member, report), member.gossip) {
-        (true, _) => "-",
-        (false, true) => "yes",
-        (false, false) => "no",
+/// Returns `yes` if the address of a gateway comes from gossip, and `missing` if it should.
+fn gossip(member: &MemberView, report: &Report) -> Cell {
+    match member.address_source {
+        _ if is_ours(member, report) => "-".into(),
+        Some(AddressSource::Gossip) => "yes".into(),
+        Some(AddressSource::Fallback) => Cell::from("missing").tone(Tone::Warning),
+        Some(AddressSource::Advert) | None => "no".into(),
     }
 }
 
@@ -185,7 +185,7 @@ struct Gateway<'a> {
     version: Option<&'a str>,
     /// The address for other gateways, host:port.
     endpoint: Option<&'a str>,
-    /// True if gossip lists it.
+    /// True if its address comes from gossip.
     gossip: bool,
 }
 
@@ -211,7 +211,7 @@ pub fn document<'a>(report: &'a Report, held: &Held) -> Document<'a> {
             links: &member.adjacencies,
             version: some(version),
             endpoint: some(endpoint),
-            gossip: member.gossip,
+            gossip: member.address_source == Some(AddressSource::Gossip),
         }
     });
     Document { header: report.into(), gateways: gateways.collect() }

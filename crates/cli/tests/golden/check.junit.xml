@@ -24,7 +24,7 @@
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-002 Active gateways take messages from their broker"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-003 Every gateway in gossip has sent an advert"><skipped message="not checked at us-2, which did not answer (the rest: all have)"/></testcase>
-    <testcase classname="antiphon.check.membership" name="MEMB-004 Gossip lists every gateway"><skipped message="not checked at us-2, which did not answer (the rest: every one)"/></testcase>
+    <testcase classname="antiphon.check.membership" name="MEMB-004 Gossip supplies the addresses that it should"><skipped message="not checked at us-2, which did not answer (the rest: every one)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-005 Every known gateway can be reached"><skipped message="not checked at us-2, which did not answer (the rest: every one)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-006 Another region is known"><system-out>2 other regions</system-out></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-007 Seeds answer"><skipped message="not checked at us-2, which did not answer (the rest: 5 seeds)"/></testcase>

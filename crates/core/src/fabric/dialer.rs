@@ -1,5 +1,5 @@
 //! The dialer: which gateways to dial, and when. It dials configured seeds until a gateway answers,
-//! and the members known from gossip.
+//! and the members.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ const STEADY: Duration = Duration::from_secs(5);
 
 /// The dial attempts, at most one at a time for each target.
 ///
-/// Limit: one entry for each seed and each member. Gossip limits the members.
+/// Limit: one entry for each seed and each member.
 #[derive(Debug)]
 pub(crate) struct Dialer {
     seeds: BTreeMap<Endpoint, Seed>,
@@ -230,7 +230,7 @@ impl Dialer {
         }
     }
 
-    /// Dials a member less often, because gossip no longer sees it.
+    /// Dials a member less often, because no links lead to it.
     pub(crate) fn slow_down(&mut self, gateway: &GatewayId, now: Duration) {
         if let Some(attempts) = self.members.get_mut(gateway) {
             attempts.backoff = self.max;

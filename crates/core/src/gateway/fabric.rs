@@ -5,6 +5,7 @@ pub(crate) mod drain;
 pub(crate) mod duplicates;
 pub(crate) mod exchange;
 pub(crate) mod expected;
+pub(crate) mod gossip;
 pub(crate) mod health;
 pub(crate) mod hints;
 pub(crate) mod line;

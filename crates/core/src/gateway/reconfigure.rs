@@ -64,6 +64,7 @@ impl Gateway {
                 self.members.forget_of_region(gateway, &region);
                 self.fabric.database.forget_old_keys(&region);
             }
+            self.gossip.forget(gateway, self.now.mono);
             self.hints.store.forget(gateway);
             self.fabric.database.forget(gateway);
             self.fabric.stale.all = true;

@@ -51,6 +51,7 @@ const STEPS: &[Step] = &[
     step(Gateway::expire_reply_subjects, Due(|gateway| gateway.local.former_replies_until)),
     // Update rules, routes, queue groups and adverts, and send the batches that are due.
     step(Gateway::update_role, When::Task(|gateway| &gateway.fabric.role.task)),
+    step(Gateway::update_partners, When::Task(|gateway| &gateway.gossip.task)),
     step(Gateway::update_orders, Due(|gateway| gateway.rules.orders.next_deadline())),
     step(
         Gateway::send_due_request_batches,
@@ -61,6 +62,7 @@ const STEPS: &[Step] = &[
         Due(|gateway| gateway.traffic.reply_batches.next_deadline()),
     ),
     step(Gateway::update_presence, Due(Gateway::presence_deadline)),
+    step(Gateway::update_members, Due(|gateway| gateway.gossip.next_deadline())),
     step(Gateway::update_routes, Changed(|gateway| !gateway.fabric.stale.is_empty())),
     step(Gateway::update_routes, Due(|gateway| gateway.fabric.stale.next_deadline())),
     step(Gateway::update_queue_groups, When::Task(|gateway| &gateway.local.joining)),

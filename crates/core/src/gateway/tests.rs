@@ -278,7 +278,7 @@ fn advert(gateway: &str, region: &str, content: AdvertContent) -> Advert {
 
 fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
     let contact = testing::contact(gateway);
-    let presence = Presence { contact, reach: Reach::All, unrouted: [].into() };
+    let presence = Presence { contact, reach: Reach::All, unrouted: [].into(), gossips: true };
     let topology = Topology {
         state: GatewayState::Active,
         broker: true,

@@ -92,6 +92,17 @@ pub enum Action {
         /// The target of the attempt.
         target: DialTarget,
     },
+    /// Exchange gossip with these peers from now on, and with no others. Records with a valid
+    /// signature become [`crate::Event::MemberSeen`].
+    GossipWith {
+        /// The peers.
+        partners: BTreeSet<GatewayId>,
+    },
+    /// No links have led to a gateway for some time. This action is for reports.
+    MemberLost {
+        /// The gateway.
+        gateway: GatewayId,
+    },
     /// Sign an advert, then report [`crate::Event::Originated`].
     Originate {
         /// The advert to sign.
@@ -208,7 +219,7 @@ pub enum DialTarget {
         /// The address as configured.
         endpoint: Endpoint,
     },
-    /// A gateway known from gossip. Only this gateway may answer.
+    /// A gateway whose address is known. Only this gateway may answer.
     Member {
         /// The id of the gateway.
         gateway: GatewayId,

@@ -140,7 +140,7 @@ pub struct Topology {
     pub hub: bool,
 }
 
-/// The part of a topology that replaces refreshes and gossip. The adverts of a gateway that has it
+/// The part of a topology that replaces refreshes. The adverts of a gateway that has it
 /// are kept for as long as links lead to the gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Presence {
@@ -150,6 +150,9 @@ pub struct Presence {
     pub reach: Reach,
     /// The peers with a working link that carries adverts, but that routes must not use.
     pub unrouted: BTreeSet<GatewayId>,
+    /// True if the gateway takes part in gossip.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gossips: bool,
 }
 
 impl Topology {
@@ -157,6 +160,11 @@ impl Topology {
     #[must_use]
     pub fn release(&self) -> Release {
         self.presence.as_ref().map_or(Release::V0_2, |it| Release::of(&it.contact.version))
+    }
+
+    /// Returns true if the gateway takes part in gossip.
+    pub(crate) fn gossips(&self) -> bool {
+        self.presence.as_ref().is_some_and(|presence| presence.gossips)
     }
 
     /// Returns the adjacencies that are not suspect, with their costs.

@@ -96,9 +96,9 @@ pub enum Event {
         reason: String,
     },
 
-    /// Gossip reports a gateway.
+    /// Gossip has a new record of a gateway, with a valid signature.
     MemberSeen(Member),
-    /// Gossip has not heard of a gateway for its grace period.
+    /// Gossip has no valid record of a gateway any more. The links decide whether it is gone.
     MemberGone {
         /// The gateway.
         gateway: GatewayId,
@@ -289,7 +289,7 @@ pub struct Beacon {
     pub made: Duration,
 }
 
-/// A gateway as gossip describes it. This only suggests which gateways to dial.
+/// A gateway as its record in gossip or its advert describes it. This only suggests which gateways to dial.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Its id.

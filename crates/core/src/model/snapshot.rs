@@ -249,11 +249,11 @@ pub struct MemberView {
     pub advert: Option<Stamp>,
     /// The costs of its links, as advertised by the gateway.
     pub adjacencies: BTreeMap<GatewayId, u32>,
-    /// Its release, from gossip.
+    /// Its release.
     pub version: String,
-    /// The address where it can be dialled, from gossip.
+    /// The address where it can be dialled.
     pub endpoint: String,
-    /// The gateways that can dial it there, from gossip.
+    /// The gateways that can dial it there.
     #[serde(default, skip_serializing_if = "Reach::is_all")]
     pub reach: Reach,
     /// The time since it was last heard: on its link with us, otherwise through its newest advert.
@@ -263,11 +263,27 @@ pub struct MemberView {
     /// its links.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observes: bool,
-    /// True if gossip knows the gateway.
-    pub gossip: bool,
+    /// True if its address is known, and it has not been lost. Commands of 0.2.0 need this field.
+    #[serde(rename = "gossip")]
+    pub is_member: bool,
+    /// The source of its address; `None` if no source reports it now, and in reports of 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address_source: Option<AddressSource>,
     /// The route to it; `None` for this gateway, and for gateways that cannot be reached, or
     /// only over a suspect link.
     pub route: Option<Route>,
+}
+
+/// The source of the address at which a gateway is dialled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AddressSource {
+    /// Its record in gossip.
+    Gossip,
+    /// Its advert, because gossip does not lead to the gateway.
+    Advert,
+    /// Its advert, because gossip should have supplied the address, but has not for a minute.
+    Fallback,
 }
 
 /// One region.

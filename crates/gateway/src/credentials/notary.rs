@@ -176,13 +176,12 @@ impl Notary {
         self.seal(StatementBody::Beacon(beacon), ChainPart::Leaf)
     }
 
-    /// Signs our endpoint record. Adds only the leaf certificate, because gossip messages are
-    /// small.
+    /// Signs our endpoint record. Adds the whole certificate chain, as for an advert.
     ///
     /// # Errors
     /// Returns an error if the key cannot sign.
     pub fn sign_endpoint(&self, record: Member) -> Result<Bytes, SignError> {
-        self.seal(StatementBody::Endpoint(record), ChainPart::Leaf)
+        self.seal(StatementBody::Endpoint(record), ChainPart::Whole)
     }
 
     /// Verifies an advert. Returns it decoded, together with its original bytes.

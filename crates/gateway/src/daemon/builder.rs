@@ -288,6 +288,10 @@ impl Builder {
             incarnation: self.member.incarnation,
         };
         let carry = Arc::new(move |gateway, message| {
+            #[cfg(test)]
+            if super::tests::DROPS_GOSSIP.get() {
+                return;
+            }
             links.submit(LinkCommand::Gossip { gateway, message });
         });
         let (gossip, driver, events) = gossip(identity, Arc::clone(&self.notary), carry);

@@ -3,6 +3,7 @@
 
 mod asked;
 mod audited;
+mod discovered;
 mod listed;
 mod reloaded;
 mod renewed;
@@ -37,6 +38,11 @@ const PING: &str = "mcollective.broadcast.agent.discovery";
 /// 2026-11-24, and a year later.
 const TODAY: Duration = Duration::from_secs(1_795_486_669);
 const NEXT_YEAR: Duration = Duration::from_secs(1_827_022_669);
+
+thread_local! {
+    /// True while the gateways of this test lose all gossip that they send.
+    pub(super) static DROPS_GOSSIP: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
 
 /// Regions with one broker each, and the gateways in them.
 struct Fabric {

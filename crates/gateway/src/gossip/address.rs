@@ -1,7 +1,7 @@
-//! The addresses that represent gateways in chitchat, and the gateways that have a link.
+//! The addresses that represent gateways in chitchat, and the partners of this gateway.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{Ipv6Addr, SocketAddr},
     sync::{Mutex, MutexGuard, PoisonError},
 };
@@ -23,37 +23,28 @@ pub(super) fn literal(gateway: &str) -> SocketAddr {
     SocketAddr::from((Ipv6Addr::from(octets), PORT))
 }
 
-/// The gateways that have a link with this one. Only these can exchange gossip with it.
-///
-/// The shell adds and removes links, and the socket looks up receivers. A link that replaces
-/// another may come up before the other goes down, so the links of each gateway are counted. There
-/// are no more entries than links.
+/// The peers with which this gateway gossips, by address. The shell sets them, and the socket looks
+/// up receivers. Limit: one entry for each link.
 #[derive(Debug, Default)]
-pub(super) struct LinkedGateways {
-    gateways: Mutex<BTreeMap<SocketAddr, (GatewayId, usize)>>,
+pub(super) struct Partners {
+    gateways: Mutex<BTreeMap<SocketAddr, GatewayId>>,
 }
 
-impl LinkedGateways {
-    pub(super) fn add(&self, gateway: &GatewayId) {
+impl Partners {
+    /// Replaces all partners. Returns the addresses of the new ones.
+    pub(super) fn replace(&self, partners: BTreeSet<GatewayId>) -> Vec<SocketAddr> {
+        let partners = partners.into_iter().map(|gateway| (literal(gateway.as_str()), gateway));
         let mut gateways = self.lock();
-        let entry =
-            gateways.entry(literal(gateway.as_str())).or_insert_with(|| (gateway.clone(), 0));
-        entry.1 += 1;
-    }
-
-    pub(super) fn remove(&self, gateway: &GatewayId) {
-        let mut gateways = self.lock();
-        let address = literal(gateway.as_str());
-        if let Some((_, links)) = gateways.get_mut(&address) {
-            *links -= 1;
-            if *links == 0 {
-                gateways.remove(&address);
-            }
-        }
+        let before = std::mem::replace(&mut *gateways, partners.collect());
+        gateways.keys().copied().filter(|address| !before.contains_key(address)).collect()
     }
 
     pub(super) fn at(&self, address: SocketAddr) -> Option<GatewayId> {
-        self.lock().get(&address).map(|(gateway, _)| gateway.clone())
+        self.lock().get(&address).cloned()
+    }
+
+    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
+        self.lock().keys().copied().collect()
     }
 
     /// Returns the address after `last`, in order. Starts again after the last one.
@@ -64,7 +55,7 @@ impl LinkedGateways {
         next.or_else(|| gateways.first_key_value()).map(|(address, _)| *address)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, (GatewayId, usize)>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, GatewayId>> {
         self.gateways.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -86,22 +77,19 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_is_reachable_while_any_link_to_it_is_up() {
-        let linked = LinkedGateways::default();
-        linked.add(&id("us-1"));
-        linked.add(&id("us-1"));
-        linked.remove(&id("us-1"));
-        assert_eq!(linked.at(literal("us-1")), Some(id("us-1")));
-        linked.remove(&id("us-1"));
-        assert_eq!(linked.at(literal("us-1")), None);
-        linked.remove(&id("us-1"));
+    fn only_added_partners_are_new() {
+        let partners = Partners::default();
+        partners.replace([id("us-1"), id("ap-1")].into());
+        assert_eq!(partners.replace([id("us-1"), id("eu-1")].into()), [literal("eu-1")]);
+        assert_eq!(partners.at(literal("us-1")), Some(id("us-1")));
+        assert_eq!(partners.at(literal("ap-1")), None);
     }
 
     #[test]
-    fn linked_gateways_take_turns() {
-        let linked = LinkedGateways::default();
+    fn partners_take_turns() {
+        let linked = Partners::default();
         assert_eq!(linked.after(None), None);
-        ["a", "b", "c"].iter().for_each(|name| linked.add(&id(name)));
+        linked.replace(["a", "b", "c"].map(id).into());
         let mut turns = Vec::new();
         let mut last = None;
         for _ in 0..6 {

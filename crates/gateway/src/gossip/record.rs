@@ -1,49 +1,32 @@
 //! The data that a member publishes about itself.
 
-use antiphon_core::{Member, RegionId};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 
-/// Limit for the keys and values of one member, in bytes. Gossip carries them to every other
-/// member.
-pub const MEMBER_BYTES_MAX: usize = 4096;
+/// Limit for the record of one member, in bytes. It has room for a chain of four large certificates.
+pub const MEMBER_BYTES_MAX: usize = 12 << 10;
 
-/// The key of the signed endpoint record. Gateways trust only this one. The others help people who
-/// inspect gossip.
+/// The key of the signed endpoint record.
 pub(super) const RECORD: &str = "record";
 
-/// The error for a member that would publish too much.
+/// The error for a record that is too large.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the endpoint record of {gateway} takes {bytes} bytes with its certificate, \
-     the limit is {MEMBER_BYTES_MAX}: use a certificate with fewer names or a smaller key"
+    "the record takes {bytes} bytes with its certificates, the limit is {MEMBER_BYTES_MAX}: \
+     use a shorter chain, or a certificate with fewer names"
 )]
 pub struct OverBudget {
-    /// The gateway.
-    pub gateway: String,
-    /// The size of its keys and values, in bytes.
+    /// The size of the record.
     pub bytes: usize,
 }
 
-/// Returns the keys and values of one member.
-pub(super) fn keys(
-    fabric: &RegionId,
-    member: &Member,
-    sealed: &Bytes,
-) -> Result<Vec<(String, String)>, OverBudget> {
-    let keys = vec![
-        ("fabric".to_owned(), fabric.to_string()),
-        ("region".to_owned(), member.region.to_string()),
-        ("endpoint".to_owned(), member.endpoint.to_string()),
-        ("protocol".to_owned(), antiphon_proto::PROTOCOL.to_string()),
-        ("state".to_owned(), member.state.label().to_owned()),
-        (RECORD.to_owned(), STANDARD.encode(sealed)),
-    ];
-    let bytes = keys.iter().map(|(key, value)| key.len() + value.len()).sum();
-    if bytes > MEMBER_BYTES_MAX {
-        return Err(OverBudget { gateway: member.gateway.to_string(), bytes });
+/// Returns the value that contains a signed record.
+pub(super) fn value(sealed: &Bytes) -> Result<String, OverBudget> {
+    let value = STANDARD.encode(sealed);
+    if value.len() > MEMBER_BYTES_MAX {
+        return Err(OverBudget { bytes: value.len() });
     }
-    Ok(keys)
+    Ok(value)
 }
 
 /// Returns the signed record in a value; `None` if it is too long, or not base64.
@@ -56,35 +39,18 @@ pub(super) fn sealed(value: &str) -> Option<Bytes> {
 
 #[cfg(test)]
 mod tests {
-    use antiphon_core::{GatewayState, Incarnation, Reach};
-
     use super::*;
-
-    fn member() -> Member {
-        Member {
-            gateway: "eu-1".parse().unwrap(),
-            region: "eu".parse().unwrap(),
-            incarnation: Incarnation(1),
-            endpoint: "eu-1.example.net:7440".parse().unwrap(),
-            reach: Reach::All,
-            state: GatewayState::Active,
-            version: "0.1.0".to_owned(),
-        }
-    }
 
     #[test]
     fn a_record_is_encoded_and_decoded_unchanged() {
         let record = Bytes::from_static(b"\x00\xff record");
-        let keys = keys(&"acme".parse().unwrap(), &member(), &record).unwrap();
-        let (_, value) = keys.iter().find(|(key, _)| key == RECORD).unwrap();
-        assert_eq!(sealed(value), Some(record));
+        assert_eq!(sealed(&value(&record).unwrap()), Some(record));
     }
 
     #[test]
     fn more_than_the_budget_is_refused() {
-        let record = Bytes::from(vec![7; MEMBER_BYTES_MAX]);
-        let error = keys(&"acme".parse().unwrap(), &member(), &record).unwrap_err();
-        assert!(error.bytes > MEMBER_BYTES_MAX && error.to_string().contains("eu-1"), "{error}");
+        let error = value(&Bytes::from(vec![7; MEMBER_BYTES_MAX])).unwrap_err();
+        assert!(error.bytes > MEMBER_BYTES_MAX, "{error}");
         assert_eq!(sealed(&"A".repeat(MEMBER_BYTES_MAX + 4)), None);
         assert_eq!(sealed("not base64!"), None);
     }

@@ -14,9 +14,9 @@ use chitchat::{
     ChitchatMessage, Deserializable, Serializable,
     transport::{Socket, Transport},
 };
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::{Mutex, Notify, mpsc};
 
-use super::{SendOverLink, address::LinkedGateways, inflation::is_within_limit};
+use super::{SendOverLink, address::Partners, inflation::is_within_limit};
 
 /// Largest size of a gossip message, in bytes. chitchat has the same limit for a datagram.
 pub const MESSAGE_BYTES_MAX: usize = 65_507;
@@ -26,43 +26,45 @@ pub const MESSAGE_BYTES_MAX: usize = 65_507;
 pub struct Traffic {
     /// Number of messages passed to a link.
     pub sent: AtomicU64,
-    /// Number of messages to gateways without a link.
+    /// Number of messages to gateways that are not partners.
     pub unsent: AtomicU64,
     /// Number of messages received from links.
     pub received: AtomicU64,
-    /// Number of received messages that were discarded, because they were too many, too long or not
-    /// readable.
+    /// Number of received messages that were discarded, because they were too many, too long, not
+    /// readable or not from a partner.
     pub discarded: AtomicU64,
 }
 
-/// A transport that opens one socket, which receives messages from our links and sends over them.
-pub(super) struct LinkTransport {
-    pub(super) linked: Arc<LinkedGateways>,
-    pub(super) send: SendOverLink,
-    pub(super) traffic: Arc<Traffic>,
-    /// The received messages. The socket takes this when it opens.
-    pub(super) inbox: Mutex<Option<mpsc::Receiver<(SocketAddr, Bytes)>>>,
+impl Traffic {
+    pub(super) fn discard(&self) {
+        self.discarded.fetch_add(1, Ordering::Relaxed);
+    }
 }
 
-struct LinkSocket {
-    linked: Arc<LinkedGateways>,
-    send: SendOverLink,
-    traffic: Arc<Traffic>,
-    inbox: mpsc::Receiver<(SocketAddr, Bytes)>,
+/// The links with our partners.
+#[derive(Clone)]
+pub(super) struct Links {
+    pub(super) partners: Arc<Partners>,
+    pub(super) send: SendOverLink,
+    pub(super) traffic: Arc<Traffic>,
+}
+
+/// A transport that opens one socket.
+pub(super) struct LinkTransport(pub(super) Mutex<Option<LinkSocket>>);
+
+/// A socket that receives messages from our links, and sends over them.
+pub(super) struct LinkSocket {
+    pub(super) links: Links,
+    pub(super) inbox: mpsc::Receiver<(SocketAddr, Bytes)>,
+    /// The signal that chitchat has handled a message. Its own listeners miss deleted keys.
+    pub(super) handled: Arc<Notify>,
 }
 
 #[async_trait]
 impl Transport for LinkTransport {
     async fn open(&self, _listen: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
-        let inbox = self.inbox.lock().await.take();
-        let inbox =
-            inbox.ok_or_else(|| anyhow::anyhow!("the transport has already opened its socket"))?;
-        Ok(Box::new(LinkSocket {
-            linked: Arc::clone(&self.linked),
-            send: Arc::clone(&self.send),
-            traffic: Arc::clone(&self.traffic),
-            inbox,
-        }))
+        let socket = self.0.lock().await.take();
+        Ok(Box::new(socket.ok_or_else(|| anyhow::anyhow!("the socket is already open"))?))
     }
 }
 
@@ -70,24 +72,26 @@ impl Transport for LinkTransport {
 impl Socket for LinkSocket {
     /// Sends a message. Never waits or fails, because chitchat takes an error for a broken socket.
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
-        let Some(gateway) = self.linked.at(to) else {
-            self.traffic.unsent.fetch_add(1, Ordering::Relaxed);
+        let Some(gateway) = self.links.partners.at(to) else {
+            self.links.traffic.unsent.fetch_add(1, Ordering::Relaxed);
             return Ok(());
         };
-        (self.send)(gateway, message.serialize_to_vec().into());
-        self.traffic.sent.fetch_add(1, Ordering::Relaxed);
+        (self.links.send)(gateway, message.serialize_to_vec().into());
+        self.links.traffic.sent.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
     /// Returns the next message. Never fails, because an error ends chitchat. Cancel safe, as
     /// chitchat requires.
     async fn recv(&mut self) -> anyhow::Result<(SocketAddr, ChitchatMessage)> {
+        // chitchat asks for the next message when it has done all other work.
+        self.handled.notify_one();
         while let Some((from, bytes)) = self.inbox.recv().await {
             if let Some(message) = decode(&bytes) {
-                self.traffic.received.fetch_add(1, Ordering::Relaxed);
+                self.links.traffic.received.fetch_add(1, Ordering::Relaxed);
                 return Ok((from, message));
             }
-            self.traffic.discarded.fetch_add(1, Ordering::Relaxed);
+            self.links.traffic.discard();
         }
         std::future::pending().await
     }

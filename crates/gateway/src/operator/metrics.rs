@@ -359,7 +359,7 @@ fn drops(page: &mut Page, report: &Report) {
 fn gossip(page: &mut Page, report: &Report) {
     let gossip = report.daemon.gossip;
     let members = gossip.members as f64;
-    page.single("gossip_members", "Gossip members with a verified record", members);
+    page.single("gossip_members", "Other gateways with a valid record in gossip", members);
     let outcomes = [
         ("sent", gossip.sent),
         ("unsent", gossip.unsent),

@@ -25,16 +25,14 @@ impl Shell {
                 }
                 self.state.troubles.linked(&gateway, dialed.as_ref());
                 self.audit.linked(&gateway, &peer.region);
-                self.gossip.link_up(gateway);
                 self.drive(Event::LinkUp { link, peer, dialed });
             }
             LinkEvent::Down { link, reason } => {
-                if let Some(gateway) = self.state.open_links.remove(link) {
-                    if !self.state.open_links.contains(&gateway) {
-                        self.state.one_way.remove(&gateway);
-                        self.audit.unlinked(&gateway);
-                    }
-                    self.gossip.link_down(&gateway);
+                if let Some(gateway) = self.state.open_links.remove(link)
+                    && !self.state.open_links.contains(&gateway)
+                {
+                    self.state.one_way.remove(&gateway);
+                    self.audit.unlinked(&gateway);
                 }
                 self.drive(Event::LinkDown { link, reason });
             }
@@ -71,9 +69,7 @@ impl Shell {
                     self.refused("advert", &kind, &format!("received on link {link}"));
                 }
             }
-            // An answer would name the other spokes. Without one, a spoke gets no records at all.
-            LinkEvent::Gossip { gateway, .. } if self.core.is_hub_of(&gateway) => {}
-            LinkEvent::Gossip { gateway, message } => self.gossip.receive(gateway, message),
+            LinkEvent::Gossip { gateway, message } => self.gossip.receive(&gateway, message),
         }
     }
 

@@ -170,12 +170,14 @@ impl Shell {
                     .is_ok_and(|endpoint| self.core.is_closed_address(&endpoint))
         };
         // These gateways are no longer dialled.
+        let has_list = self.core.has_region_list();
         let is_excluded = |dial: &DialFacts| match &dial.gateway {
             Some(gateway) => self.core.region_of_member(gateway).is_none(),
-            None => dial.endpoint.parse().is_ok_and(|seed| self.core.is_excluded_address(&seed)),
+            None => {
+                has_list && dial.endpoint.parse().is_ok_and(|it| self.core.is_excluded_address(&it))
+            }
         };
-        let has_list = self.core.has_region_list();
-        facts.dials.retain(|dial| !(is_closed(dial) || has_list && is_excluded(dial)));
+        facts.dials.retain(|dial| !(is_closed(dial) || is_excluded(dial)));
         facts
     }
 

@@ -34,7 +34,7 @@ impl Shell {
                 return;
             }
         };
-        if let Err(error) = self.gossip.publish(&self.member, &sealed) {
+        if let Err(error) = self.gossip.publish(&sealed) {
             tracing::error!(%error, "cannot publish the endpoint record");
         }
     }

@@ -414,10 +414,10 @@ fn spoke_notice() -> impl Strategy<Value = antiphon_core::SpokeNotice> {
 }
 
 fn presence() -> impl Strategy<Value = antiphon_core::Presence> {
-    (member(), btree_set(gateway(), 0..3)).prop_map(|(member, unrouted)| {
+    (member(), btree_set(gateway(), 0..3), any::<bool>()).prop_map(|(member, unrouted, gossips)| {
         let Member { endpoint, version, reach, .. } = member;
         let contact = antiphon_core::Contact { endpoint, version };
-        antiphon_core::Presence { contact, reach, unrouted }
+        antiphon_core::Presence { contact, reach, unrouted, gossips }
     })
 }
 

@@ -313,7 +313,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
     };
     let contact = Contact { endpoint: member().endpoint, version: "0.2.0".into() };
     let unrouted = ["ap-1".parse().unwrap()].into();
-    let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted });
+    let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted, gossips: false });
     let hub = Topology { hub: true, ..topology.clone() };
     let spoke_links = AdvertContent::SpokeLinks(topology.adjacencies.clone().into());
     let present = Topology { presence, ..topology.clone() };

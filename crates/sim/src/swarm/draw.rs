@@ -25,7 +25,7 @@ const FAULTS: (Duration, Duration) = (Duration::from_secs(20), Duration::from_se
 /// The time at which clients reduce their requests to a rate that the smallest windows can handle.
 const CALM: Duration = Duration::from_secs(110);
 /// The time at which all regions must reach each other, while clients continue to send requests.
-/// The time since the last fault is enough for gossip to give up gateways and find them again, and
+/// The time since the last fault is enough to give up gateways and find them again, and
 /// for damped links to return.
 const LIVE: Duration = Duration::from_secs(150);
 /// The end of client traffic. All requests between `LIVE` and this time must be answered.

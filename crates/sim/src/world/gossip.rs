@@ -1,75 +1,57 @@
-//! Gossip, reduced to its effect: each gateway learns of each change after a random delay.
+//! Gossip, reduced to its effect: records spread between the partners that the machines name. The
+//! machines themselves decide whom they dial, and who is gone.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use antiphon_core::{Endpoint, Event, GatewayState, Hello, Member};
+use antiphon_core::{Endpoint, Event, GatewayId, GatewayState, Hello, Member};
 
 use super::{QueuedEvent, Slot, World};
 
-/// The minimum and the maximum time until an observer learns of a change.
-const NEWS: (Duration, Duration) = (Duration::from_millis(300), Duration::from_secs(3));
-/// The minimum and the maximum time until an observer gives up a silent gateway.
-const LOSS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
+/// The minimum and the maximum time until a gateway has exchanged news with its partners.
+const EXCHANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(800));
+
+/// The gossip of one process. Records are never dropped, so a new process also gets those of
+/// gateways that have ended.
+#[derive(Debug, Default)]
+pub(crate) struct Gossip {
+    partners: BTreeSet<GatewayId>,
+    /// The newest record of each host, with the time when it was published.
+    records: BTreeMap<Slot, (Duration, Member)>,
+    /// True if an exchange is scheduled.
+    is_due: bool,
+}
 
 impl World {
-    /// Spreads the news that a gateway has started or changed, and sends this gateway the news
-    /// about all others.
-    pub(super) fn spread_news(&mut self, about: Slot) {
-        for other in self.observers(about) {
-            let delay = self.chance.gossip.between(NEWS.0, NEWS.1);
-            self.after(delay, QueuedEvent::Gossip { observer: other, about });
-            let delay = self.chance.gossip.between(NEWS.0, NEWS.1);
-            self.after(delay, QueuedEvent::Gossip { observer: about, about: other });
-        }
+    /// Publishes the record of a gateway that has started or moved.
+    pub(super) fn publish_record(&mut self, slot: Slot) {
+        let Some(member) = self.member(slot) else { return };
+        let record = (self.now, member);
+        self.process_mut(slot).gossip.records.insert(slot, record);
+        self.plan_exchange(slot);
     }
 
-    /// Makes all other gateways notice, after some time, that a gateway is silent.
-    pub(super) fn spread_loss(&mut self, about: Slot) {
-        for observer in self.observers(about) {
-            self.suspect(observer, about);
-        }
+    pub(super) fn set_partners(&mut self, slot: Slot, partners: BTreeSet<GatewayId>) {
+        self.process_mut(slot).gossip.partners = partners;
+        self.plan_exchange(slot);
     }
 
-    /// Returns the hosts that may learn of a gateway.
-    fn observers(&self, about: Slot) -> Vec<Slot> {
-        self.slots().filter(|slot| *slot != about && !self.are_apart(*slot, about)).collect()
-    }
-
-    /// Returns true if two hosts are in different spokes. Hubs pass on nothing between these.
-    pub(crate) fn are_apart(&self, a: Slot, b: Slot) -> bool {
-        self.watch.spokes.separates(&self.config(a).region, &self.config(b).region)
-    }
-
-    /// Makes an observer check a gateway again after some time.
-    pub(super) fn suspect(&mut self, observer: Slot, about: Slot) {
-        let delay = self.chance.gossip.between(LOSS.0, LOSS.1);
-        self.after(delay, QueuedEvent::Gossip { observer, about });
-    }
-
-    pub(super) fn gossip(&mut self, observer: Slot, about: Slot) {
-        if !self.process(observer).is_alive() || self.are_apart(observer, about) {
-            return;
-        }
-        let generation = self.process(observer).generation;
-        let before =
-            self.gossiped.get(&(observer, about)).filter(|(to, _)| *to == generation).copied();
-        let alive = self.process(about).answers();
-        let heard = alive && self.is_connected(observer, about);
-        match (self.member(about), before) {
-            (Some(member), _) if heard => {
-                self.gossiped.insert((observer, about), (generation, member.incarnation));
-                self.schedule(observer, Duration::ZERO, Event::MemberSeen(member));
+    /// Exchanges records with all partners. Repeats that while the network or a partner holds it up.
+    pub(super) fn gossip(&mut self, slot: Slot) {
+        self.process_mut(slot).gossip.is_due = false;
+        for other in self.slots() {
+            if !self.names_partner(slot, other) || !self.names_partner(other, slot) {
+                continue;
             }
-            (Some(_), None) if alive => self.suspect(observer, about),
-            (Some(member), Some(_)) => {
-                self.gossiped.remove(&(observer, about));
-                let gateway = member.gateway;
-                self.schedule(observer, Duration::ZERO, Event::MemberGone { gateway });
-                if alive {
-                    self.suspect(observer, about);
-                }
+            let answer = [slot, other].iter().all(|end| self.process(*end).answers());
+            if answer && self.network.passes(slot, other) {
+                self.pass_records(slot, other);
+                self.pass_records(other, slot);
+            } else {
+                self.plan_exchange(slot);
             }
-            (Some(_), None) | (None, _) => {}
         }
     }
 
@@ -78,24 +60,33 @@ impl World {
         self.schedule(slot, Duration::ZERO, Event::MemberSeen(member.clone()));
     }
 
-    /// Returns true if data can travel between two hosts, directly or through other running
-    /// gateways.
-    fn is_connected(&self, from: Slot, to: Slot) -> bool {
-        if self.network.passes(from, to) {
-            return true;
+    /// Returns true if two hosts are in different spokes. Hubs pass on nothing between these.
+    pub(crate) fn are_apart(&self, a: Slot, b: Slot) -> bool {
+        self.watch.spokes.separates(&self.config(a).region, &self.config(b).region)
+    }
+
+    fn names_partner(&self, slot: Slot, other: Slot) -> bool {
+        self.process(slot).gossip.partners.contains(&self.config(other).gateway)
+    }
+
+    fn plan_exchange(&mut self, slot: Slot) {
+        let gossip = &mut self.process_mut(slot).gossip;
+        if !gossip.partners.is_empty() && !std::mem::replace(&mut gossip.is_due, true) {
+            let delay = self.chance.gossip.between(EXCHANGE.0, EXCHANGE.1);
+            self.after(delay, QueuedEvent::Gossip(slot));
         }
-        let mut reached = BTreeSet::from([from]);
-        let mut frontier = vec![from];
-        while let Some(at) = frontier.pop() {
-            for next in self.slots() {
-                let fresh = !reached.contains(&next) && self.process(next).answers();
-                if fresh && self.network.passes(at, next) {
-                    reached.insert(next);
-                    frontier.push(next);
-                }
-            }
+    }
+
+    fn pass_records(&mut self, from: Slot, to: Slot) {
+        let known = &self.process(to).gossip.records;
+        let records = self.process(from).gossip.records.iter();
+        let news = records.filter(|(host, (at, _))| known.get(host).is_none_or(|it| it.0 < *at));
+        let news: Vec<_> = news.map(|(host, record)| (*host, record.clone())).collect();
+        for (host, record) in news {
+            self.schedule(to, Duration::ZERO, Event::MemberSeen(record.1.clone()));
+            self.process_mut(to).gossip.records.insert(host, record);
+            self.plan_exchange(to);
         }
-        reached.contains(&to)
     }
 
     fn member(&self, slot: Slot) -> Option<Member> {

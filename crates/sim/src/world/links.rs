@@ -55,8 +55,6 @@ impl World {
         if flow == Flow::Cut {
             self.reset_links(from, to);
         }
-        self.suspect(from, to);
-        self.suspect(to, from);
     }
 
     /// Resets all links of a host.

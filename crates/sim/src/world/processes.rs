@@ -8,7 +8,7 @@ use antiphon_core::{
 };
 use bytes::Bytes;
 
-use super::{QueuedEvent, Slot, World, small_filters};
+use super::{Gossip, QueuedEvent, Slot, World, small_filters};
 use crate::process::{Generation, Leaving, Skew};
 
 /// The time that a gateway needs to sign an advert.
@@ -49,7 +49,8 @@ impl World {
         // Each real process has a key of its own. After a wrong clock, that distinguishes the adverts
         // of earlier runs from those of a duplicate.
         let is_misdated = Incarnation(micros) < process.config.incarnation;
-        if let Some(key) = process.config.origin_key.as_mut().filter(|_| is_misdated) {
+        if is_misdated {
+            let key = &mut process.config.origin_key;
             key.0[31] = key.0[31].wrapping_add(1);
         }
         process.config.incarnation = Incarnation(micros);
@@ -68,7 +69,7 @@ impl World {
             self.handle(slot, Event::OrdersRestored { orders });
         }
         self.watch.routes.host_disturbed(self.now, slot);
-        self.spread_news(slot);
+        self.publish_record(slot);
         self.after(Duration::from_millis(2), QueuedEvent::Connect { slot, generation });
         self.schedule(slot, Duration::ZERO, Event::Tick);
     }
@@ -91,7 +92,6 @@ impl World {
                 let config = Box::new(self.config(slot).clone());
                 self.schedule(slot, Duration::ZERO, Event::Reconfigured { config });
             }
-            self.spread_news(slot);
         }
     }
 
@@ -116,7 +116,7 @@ impl World {
         process.connection = None;
         process.paused = None;
         process.generation = Generation(process.generation.0 + 1);
-        self.spread_loss(slot);
+        process.gossip = Gossip::default();
     }
 
     /// Drains a gateway, so that it leaves without losing messages.
@@ -124,7 +124,6 @@ impl World {
         self.watch.routes.host_disturbed(self.now, slot);
         self.process_mut(slot).leaving = Leaving::ForGood;
         self.schedule(slot, Duration::ZERO, Event::Drain { grace });
-        self.spread_news(slot);
     }
 
     /// Ends a gateway that has drained. Starts it again if that was requested meanwhile.
@@ -229,7 +228,14 @@ impl World {
     pub fn readdress(&mut self, slot: Slot) {
         self.process_mut(slot).name.push_str("-moved");
         self.reset_all(slot);
-        self.spread_news(slot);
+        let hello = self.hello(slot);
+        let config = &mut self.process_mut(slot).config;
+        if let Some(hello) = hello {
+            config.contact.endpoint = hello.endpoint;
+        }
+        let config = Box::new(config.clone());
+        self.schedule(slot, Duration::ZERO, Event::Reconfigured { config });
+        self.publish_record(slot);
     }
 
     /// Verifies the signature of a request. All signatures are valid, with one exception: if the

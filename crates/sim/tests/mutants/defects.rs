@@ -8,8 +8,8 @@ use std::{
 };
 
 use antiphon_core::{
-    Accept, Ack, Action, Advert, AdvertContent, AdvertKey, Body, Control, Epoch, Event, Frame,
-    FromBroker, Gateway, GatewayId, LinkFact, LinkId, LinkOrder, Malformed, Now, OriginKey,
+    Accept, Ack, Action, Advert, AdvertContent, AdvertKey, Body, Control, DialTarget, Epoch, Event,
+    Frame, FromBroker, Gateway, GatewayId, LinkFact, LinkId, LinkOrder, Malformed, Now, OriginKey,
     Outcome, Receipts, RegionId, Relayed, Sequenced, Snapshot, Target, policy::Rules,
 };
 use antiphon_sim::Machine;
@@ -81,6 +81,8 @@ pub(crate) enum Defect {
     TrustsFilters,
     /// The incarnation in adverts never goes back, even if the clock was days ahead at the start.
     KeepsItsStartTime,
+    /// The spokes `s1`, `s2`... dial no address from an advert, although they get no gossip.
+    SpokesWaitForGossip,
 }
 
 impl Defect {
@@ -508,6 +510,8 @@ impl Mutant {
                 self.pings.insert(link, nonce);
                 actions.push(Action::Link(LinkOrder::Ping { link, connection, nonce }));
             }
+            (Defect::SpokesWaitForGossip, Action::Dial { target: DialTarget::Member { .. } })
+                if self.region.as_str().starts_with('s') => {}
             (_, action) => actions.push(action),
         }
     }

@@ -116,6 +116,7 @@ fn all() -> Vec<Known> {
         TakesFarForNear, 138, "short-routes";
         TrustsFilters, 120, "delivery";
         KeepsItsStartTime, 30, "slow-is-not-dead";
+        SpokesWaitForGossip, 19, "agreement";
     }
     .into()
 }

@@ -279,7 +279,10 @@ fn membership() -> Vec<(&'static str, Break)> {
             stranger.adjacencies.clear();
             first(evidence).core.gateways.push(stranger);
         }),
-        ("MEMB-004", |evidence| first(evidence).core.gateways[0].gossip = false),
+        ("MEMB-004", |evidence| {
+            first(evidence).core.gateways[0].address_source =
+                Some(antiphon_core::AddressSource::Fallback);
+        }),
         ("MEMB-005", |evidence| {
             // Gossip and adverts list the gateway, but it died before the command asked.
             let mut dead = first(evidence).core.gateways[0].clone();

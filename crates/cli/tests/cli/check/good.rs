@@ -53,6 +53,7 @@ fn member(us: &str, gateway: &String) -> Value {
         "version": if ours { "" } else { "0.1.0" },
         "endpoint": format!("{gateway}.example.net:7440"),
         "gossip": !ours,
+        "address_source": if ours { None } else { Some("gossip") },
         "route": if ours { Value::Null } else { route(us, &[gateway]) },
     })
 }

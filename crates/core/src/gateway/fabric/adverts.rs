@@ -114,6 +114,7 @@ impl Gateway {
         peer.synchronised |= answered;
         if answered {
             self.local.joining.wake();
+            self.gossip.task.wake();
         }
         for advert in adverts.into_iter().take(ADVERTS_MAX) {
             let stamp = advert.draft.stamp;

@@ -343,7 +343,7 @@ impl Gateway {
         self.on_link_down(link, "the peer has left the fabric".to_owned());
         self.forget_peer(&gateway);
         if let Some(member) = self.members.get_mut(&gateway) {
-            // Gossip may report this later.
+            // Its last advert may arrive later, or never.
             member.member.state = GatewayState::Left;
         }
         self.local.beacons.forget_one(&gateway);

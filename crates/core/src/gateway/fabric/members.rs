@@ -1,4 +1,4 @@
-//! Gateways that gossip reports, and which of them this gateway dials.
+//! The gateways whose addresses are known, and which of them this gateway dials.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,9 +12,9 @@ use crate::{
     gateway::{fabric::names::NameUse, task::Task},
 };
 
-/// The gateways that gossip reports or has reported, and when each of them is dialled.
+/// The gateways that discovery reports or has reported, and when each of them is dialled.
 ///
-/// Limit: [`crate::Limits::gateways_max`]. A member that gossip has lost is removed after
+/// Limit: [`crate::Limits::gateways_max`]. A member that is lost is removed after
 /// [`LOST_FOR`].
 #[derive(Debug)]
 pub(crate) struct Members {
@@ -26,12 +26,14 @@ pub(crate) struct Members {
     pub(crate) dialing: Task,
 }
 
-/// A gateway that gossip reports or has reported.
+/// A gateway that discovery reports or has reported.
 #[derive(Debug)]
 pub(crate) struct Known {
     pub(crate) member: Member,
-    /// When gossip lost it.
+    /// When it was lost.
     lost: Option<Duration>,
+    /// True if more than a record showed that it exists, when it was last lost.
+    is_confirmed: bool,
     /// When and why its link went down, if that was so long ago that the session was given up.
     pub(crate) down: Option<(Duration, String)>,
 }
@@ -62,7 +64,7 @@ impl Members {
         match self.known.get_mut(&member.gateway) {
             Some(known) => (known.member, known.lost) = (member, None),
             None => {
-                let known = Known { lost: None, down: None, member };
+                let known = Known { lost: None, is_confirmed: false, down: None, member };
                 self.known.insert(known.member.gateway.clone(), known);
             }
         }
@@ -82,7 +84,7 @@ impl Members {
         }
     }
 
-    /// Removes a lost member to make room for one that gossip reports.
+    /// Removes a lost member to make room for one that discovery reports.
     fn forget_lost_member(&mut self) {
         let lost = self.known.iter().find(|(_, known)| known.lost.is_some());
         if let Some(gateway) = lost.map(|(gateway, _)| gateway.clone()) {
@@ -97,7 +99,7 @@ impl Members {
 }
 
 impl Known {
-    /// Returns true if gossip reports it now.
+    /// Returns true if discovery reports it now.
     pub(crate) fn is_seen(&self) -> bool {
         self.lost.is_none()
     }
@@ -134,7 +136,7 @@ impl Gateway {
         self.members.enter(member);
     }
 
-    /// Dials the listed gateways that gossip does not report, at their listed addresses.
+    /// Dials the listed gateways that discovery does not report, at their listed addresses.
     pub(crate) fn enter_listed_members(&mut self) {
         for member in self.listed_members() {
             let known = self.members.get(&member.gateway);
@@ -155,7 +157,7 @@ impl Gateway {
         self.members.review_due();
     }
 
-    /// Stops dialling the gateways that gossip does not report, if their region is listed without
+    /// Stops dialling the gateways that discovery does not report, if their region is listed without
     /// them.
     pub(crate) fn forget_unlisted_members(&mut self) {
         let is_unlisted = |(name, known): &(&GatewayId, &Known)| {
@@ -205,7 +207,7 @@ impl Gateway {
         }
     }
 
-    /// Returns true if gossip also sees a gateway of another region under the name of this member,
+    /// Returns true if discovery also reports a gateway of another region under the name of this member,
     /// and the name does not fit this member's region better.
     fn has_better_member(&self, member: &Member) -> bool {
         let Some(known) = self.members.get(&member.gateway) else { return false };
@@ -214,15 +216,20 @@ impl Gateway {
         known.is_seen() && other != region && fit(other) >= fit(region)
     }
 
-    /// Handles a gateway that gossip has lost. If it did not say goodbye, it may come back at the
-    /// same address, which gossip cannot notice while we are separated. So this gateway still dials
-    /// it from time to time.
+    /// Handles a gateway that no links lead to. If it did not say goodbye, it may come back at the same
+    /// address, which gossip cannot report while we are separated. So this gateway still dials it
+    /// from time to time.
     pub(crate) fn on_member_gone(&mut self, gateway: &GatewayId) {
         let Some(known) = self.members.get_mut(gateway) else { return };
-        let leaves = known.leaves();
         known.lost.get_or_insert(self.now.mono);
+        known.is_confirmed |= known.down.is_some()
+            || self.peers.contains(gateway)
+            || self.fabric.database.topology(gateway).is_some();
+        // Gossip also has the records of gateways that ended before this one started.
+        let is_over = known.leaves() || !known.is_confirmed;
         self.members.dialing.wake();
-        if leaves {
+        self.actions.push(Action::MemberLost { gateway: gateway.clone() });
+        if is_over {
             self.members.forget(gateway);
             return self.enter_listed_members();
         }
@@ -230,7 +237,7 @@ impl Gateway {
         self.members.dialer.slow_down(gateway, self.now.mono);
     }
 
-    /// Removes members that gossip lost days ago, such as machines that are gone for good.
+    /// Removes members that were lost days ago, such as machines that are gone for good.
     pub(crate) fn expire_members(&mut self) {
         if self.members.due.is_none_or(|due| self.now.mono < due) {
             return;
@@ -299,14 +306,14 @@ impl Gateway {
         courtesy + self.spoke_dial_delay(gateway, region)
     }
 
-    /// Returns the region of a gateway that gossip reports or has reported. If several regions use
+    /// Returns the region of a gateway that is or was a member. If several regions use
     /// its name, only one of them counts.
     #[must_use]
     pub fn region_of_member(&self, gateway: &GatewayId) -> Option<&RegionId> {
         self.members.get(gateway).map(|known| &known.member.region)
     }
 
-    /// Returns true if a gateway is in our region, as far as gossip or a link shows.
+    /// Returns true if a gateway is in our region, as far as discovery or a link shows.
     #[must_use]
     pub fn is_sibling(&self, gateway: &GatewayId) -> bool {
         let region = self.region_of_member(gateway);

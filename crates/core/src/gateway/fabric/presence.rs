@@ -11,14 +11,11 @@ use std::{
 
 use crate::{
     AdvertDraft, AdvertKey, AdvertKind, Gateway, GatewayId, Incarnation, LinkId, Member, Presence,
-    Release, SUSPECT_COST, Stamp, gateway::fabric::peer::Peer,
+    Release, SUSPECT_COST, Stamp, fabric::discovery::MEMBER_GRACE, gateway::fabric::peer::Peer,
 };
 
 /// Least time between two searches, because each visits all gateways. Routes do not wait for it.
 const SPACING: Duration = Duration::from_secs(1);
-/// Time for which a gateway stays a member after the links to it are gone. Members are dialled more
-/// often than lost gateways.
-const MEMBER_GRACE: Duration = Duration::from_secs(15);
 
 /// The result of the last search. Limit: one entry for each advert that is kept.
 #[derive(Debug, Default)]
@@ -32,7 +29,6 @@ pub(crate) struct Presences {
     not_before: Duration,
     /// When the next gateway ceases to be a member.
     grace_ends: Option<Duration>,
-    searches: u64,
 }
 
 impl Presences {
@@ -67,8 +63,7 @@ impl Gateway {
     }
 
     /// Returns the other gateways that advertise their addresses, and are present or recently were.
-    #[must_use]
-    pub fn advertised_members(&self) -> Vec<Member> {
+    pub(crate) fn advertised_members(&self) -> Vec<Member> {
         let database = &self.fabric.database;
         let current = database.topologies().filter(|(gateway, ..)| {
             **gateway != self.me.gateway
@@ -89,12 +84,6 @@ impl Gateway {
         members.collect()
     }
 
-    /// Returns a number that grows whenever [`Self::advertised_members`] may have changed.
-    #[must_use]
-    pub const fn member_reviews(&self) -> u64 {
-        self.fabric.presences.searches
-    }
-
     /// Returns the presence that this gateway advertises.
     pub(crate) fn presence(&self) -> Presence {
         let contact = self.config.contact.clone();
@@ -102,7 +91,7 @@ impl Gateway {
         let unrouted =
             self.peers.iter().filter(|(_, peer)| works(peer) && (peer.disabled || is_bystander));
         let unrouted = unrouted.map(|(gateway, _)| gateway.clone()).collect();
-        Presence { contact, reach: self.config.reach, unrouted }
+        Presence { contact, reach: self.config.reach, unrouted, gossips: self.gossip.is_on() }
     }
 
     /// Returns the first link on the way to a gateway that is present.
@@ -187,7 +176,7 @@ impl Gateway {
             // A doubted advert has expired, and a peer may have a valid one.
             self.recheck_agreement();
         }
-        let next_hops = self.search();
+        let next_hops = self.search(|_| true, |_| true);
         let held = self.holdable(next_hops.keys(), &doubted);
         for gateway in self.fabric.database.hold(held, self.now.mono) {
             self.hints.store.release(&gateway, self.now.mono);
@@ -200,17 +189,24 @@ impl Gateway {
             changes: Some(database.changes()),
             not_before: self.now.mono + SPACING,
             grace_ends: absent.filter_map(|(gateway, ..)| self.grace_end(gateway)).min(),
-            searches: self.fabric.presences.searches + 1,
         };
+        self.review_addresses();
         self.send_all_owed();
     }
 
-    /// Returns the gateways that are present, each with the peer on a shortest way to it.
-    fn search(&self) -> BTreeMap<GatewayId, GatewayId> {
-        let peers = self.peers.iter().filter(|(_, peer)| works(peer)).map(|(peer, _)| (peer, peer));
+    /// Returns the gateways that working links lead to, each with the peer on a shortest way to it.
+    /// The ways begin only at the peers, and continue only at the gateways, that the filters accept.
+    pub(super) fn search(
+        &self,
+        is_first: impl Fn(&GatewayId) -> bool,
+        is_next: impl Fn(&GatewayId) -> bool,
+    ) -> BTreeMap<GatewayId, GatewayId> {
+        let peers = self.peers.iter().filter(|(gateway, peer)| works(peer) && is_first(gateway));
+        let peers = peers.map(|(peer, _)| (peer, peer));
         let mut frontier: VecDeque<(&GatewayId, &GatewayId)> = peers.collect();
         let mut found: BTreeMap<_, _> = frontier.iter().copied().collect();
-        let known = self.fabric.database.topologies().map(|(gateway, ..)| gateway);
+        let known =
+            self.fabric.database.topologies().map(|(gateway, ..)| gateway).filter(|it| is_next(it));
         let mut missing: BTreeSet<&GatewayId> =
             known.filter(|it| **it != self.me.gateway && !found.contains_key(it)).collect();
         while !missing.is_empty()

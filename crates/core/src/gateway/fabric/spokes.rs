@@ -79,14 +79,32 @@ impl Gateway {
     }
 
     /// Returns true if this gateway has a link with one of its spokes under this name.
-    #[must_use]
-    pub fn is_hub_of(&self, gateway: &GatewayId) -> bool {
+    pub(crate) fn is_hub_of(&self, gateway: &GatewayId) -> bool {
         self.peers.get(gateway).is_some_and(|peer| self.is_our_spoke(peer))
     }
 
     /// Returns true if our seeds agree that our region is a spoke.
     pub(crate) fn is_spoke(&self) -> bool {
         !self.fabric.role.accepted.is_empty()
+    }
+
+    /// Returns true if a seed or a peer names our region as a spoke, even if others do not.
+    pub(crate) fn is_named_as_spoke(&self) -> bool {
+        let seeds = self.fabric.role.seeds.values().map(|notice| &notice.spokes);
+        let mut named = seeds.chain(self.peers.values().filter_map(Peer::spokes));
+        named.any(|spokes| spokes.contains(self.region()))
+    }
+
+    /// Returns true if a peer has sent its digest, and neither end has named the peer as a spoke.
+    pub(crate) fn is_link_without_spoke(&self, peer: &Peer) -> bool {
+        let region = &peer.hello.region;
+        !self.config.spokes.contains(region) && peer.spokes().is_some_and(|it| !it.contains(region))
+    }
+
+    /// Returns true if a seed in another region has sent its notice or its digest, or if there is no
+    /// such seed.
+    pub(crate) fn has_heard_a_seed(&self) -> bool {
+        !self.fabric.role.seeds.is_empty() || self.has_heard_all_seeds()
     }
 
     /// Returns the patterns for spokes that apply here.
@@ -235,6 +253,7 @@ impl Gateway {
         if !self.fabric.role.task.begin(self.now.mono) {
             return;
         }
+        self.gossip.task.wake();
         self.review_seed_notices();
         let seeds = &self.fabric.role.seeds;
         let names_us = |notice: &SpokeNotice| notice.spokes.contains(self.region());

@@ -62,6 +62,9 @@ impl Gateway {
             && let AdvertContent::Topology(topology) = &draft.content
         {
             self.fabric.stale.others.insert(draft.gateway.clone());
+            if self.peers.contains(&draft.gateway) {
+                self.gossip.on_peer_changed(&draft.gateway, topology);
+            }
             // A hub reports that on the link itself, if its topology leaves the link out.
             if !topology.hub || topology.adjacencies.contains_key(&self.me.gateway) {
                 let unheard = topology.silent.contains(&self.me.gateway);

@@ -259,13 +259,10 @@ impl Gateway {
         let member = known.map(|known| &known.member);
         let table = self.fabric.routes.peek(&self.me.region);
         let observes = self.observes(gateway);
+        let region = advertised.map(|(region, _)| region).or(member.map(|member| &member.region));
         Some(MemberView {
             gateway: gateway.clone(),
-            region: advertised
-                .map(|(region, _)| region)
-                .or(member.map(|member| &member.region))
-                .or(lost)?
-                .clone(),
+            region: region.or(lost)?.clone(),
             state: advertised.map(|(_, topology)| self.state_of(gateway, topology)),
             // Beside siblings that forward, an observing gateway hides its broker.
             broker: advertised
@@ -288,7 +285,8 @@ impl Gateway {
             },
             heard: self.heard(gateway).map(|at| now.mono.saturating_sub(at)),
             observes,
-            gossip: known.is_some_and(Known::is_seen),
+            is_member: known.is_some_and(Known::is_seen),
+            address_source: region.and_then(|region| self.address_source(gateway, region)),
             route: table
                 .and_then(|table| table.gateway(gateway))
                 .filter(|route| !route.is_suspect())

@@ -190,13 +190,20 @@ fn a_gateway_that_only_its_siblings_can_dial_is_dialled_by_them_alone() {
     assert_eq!(dialled(&mut bench, members()), ["eu-2", "us-1"].map(str::to_owned).into());
 }
 
+/// Reports `ap-1`, which only its siblings can dial, and which has had a link with this gateway.
+fn know_closed_gateway(bench: &mut Bench) {
+    let closed = Member { reach: Reach::Siblings, ..testing::member("ap", "ap-1") };
+    bench.handle(Event::MemberSeen(closed));
+    bench.handle(Event::LinkUp { link: LINK, peer: hello("ap", "ap-1", 1), dialed: None });
+    bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+}
+
 #[test]
 fn a_seed_that_opens_its_links_itself_is_dialled_only_until_it_is_known() {
     let endpoints = ["ap-1", "us-1"].map(|name| testing::member("ap", name).endpoint);
     let seeds = endpoints.to_vec();
     let mut bench = Bench::unlinked(Config { seeds, ..config("eu", "eu-1") });
-    let closed = Member { reach: Reach::Siblings, ..testing::member("ap", "ap-1") };
-    bench.handle(Event::MemberSeen(closed));
+    know_closed_gateway(&mut bench);
     for endpoint in endpoints.clone() {
         let failure = crate::DialFailure::Unreachable { reason: "timeout".to_owned() };
         bench.handle(Event::DialFailed { target: DialTarget::Seed { endpoint }, failure });
@@ -211,11 +218,10 @@ fn a_seed_that_opens_its_links_itself_is_dialled_only_until_it_is_known() {
 
 #[test]
 fn a_seed_is_dialled_again_after_the_gateway_that_accepted_no_dials_is_given_up() {
-    let closed = Member { reach: Reach::Siblings, ..testing::member("ap", "ap-1") };
-    let endpoint = closed.endpoint.clone();
+    let endpoint = testing::member("ap", "ap-1").endpoint;
     let seeds = vec![endpoint.clone()];
     let mut bench = Bench::unlinked(Config { seeds, ..config("eu", "eu-1") });
-    bench.handle(Event::MemberSeen(closed));
+    know_closed_gateway(&mut bench);
     let target = DialTarget::Seed { endpoint };
     let failure = crate::DialFailure::Unreachable { reason: "timeout".to_owned() };
     bench.handle(Event::DialFailed { target: target.clone(), failure });

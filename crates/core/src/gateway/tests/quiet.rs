@@ -1,6 +1,7 @@
 //! A fabric in which nothing changes: held adverts, renewals, checksums and the pace of links.
 
 mod clocks;
+mod discovery;
 mod net;
 mod pings;
 

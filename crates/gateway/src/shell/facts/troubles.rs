@@ -143,8 +143,7 @@ impl Troubles {
         self.answered.retain(|target, _| stays(target));
     }
 
-    /// Forgets failed dials to a gateway that gossip has forgotten, because it is not dialled any
-    /// more.
+    /// Forgets failed dials to a gateway that is gone.
     pub(in crate::shell) fn gone(&mut self, gateway: &GatewayId) {
         self.dials.remove(&Target::Member(gateway.clone()));
     }
