@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use antiphon_text::read_sound_text;
+use antiphon_text::{read_sound_text, replace_file};
 use clap::{
     Arg, Command,
     builder::{ArgPredicate, Resettable},
@@ -141,10 +141,8 @@ impl Contexts {
             path: path.into(),
             source: io::Error::new(io::ErrorKind::InvalidInput, error),
         })?;
-        let beside = path.with_extension("toml.part");
         let written = fs::create_dir_all(path.parent().unwrap_or(path))
-            .and_then(|()| fs::write(&beside, text))
-            .and_then(|()| fs::rename(&beside, path));
+            .and_then(|()| replace_file(path, text.as_bytes()));
         written.map_err(|source| ContextError::File { path: path.into(), source })
     }
 

@@ -4,11 +4,13 @@
 //! Windows and from spreadsheets work like any other.
 
 mod file;
+mod replace;
 mod toml;
 mod value;
 mod yaml;
 
 pub use file::{Text, UNDECODABLE, read_sound_text, read_text};
+pub use replace::replace_file;
 pub use toml::{PATTERNS_IN_TOML, control_character, line_at, toml_problem};
 pub use value::untyped_value;
 pub use yaml::{Yaml, YamlError, YamlKey, YamlNode, merged, yaml_documents};

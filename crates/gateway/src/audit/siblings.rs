@@ -82,9 +82,7 @@ pub(super) fn store(log: &Path, seen: &Seen) -> io::Result<()> {
     if !log.is_file() {
         return Ok(());
     }
-    let new = file(log, "siblings.new");
-    fs::write(&new, serde_json::to_vec(seen)?)?;
-    fs::rename(new, file(log, "siblings"))
+    antiphon_text::replace_file(&file(log, "siblings"), &serde_json::to_vec(seen)?)
 }
 
 /// Returns a hidden file, so that patterns for logs do not match it.

@@ -3,11 +3,7 @@
 //! It has two lines of JSON: a [`Header`], and the content. A changed byte in a caller's name would
 //! lift a halt, and a missing entry would bring a removed region back, so the header has a digest.
 
-use std::{
-    fs::{self, File},
-    io::{self, Write as _},
-    path::PathBuf,
-};
+use std::{fs, io, path::PathBuf};
 
 use antiphon_core::RegionId;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -84,13 +80,7 @@ impl StateFile {
             fabric: self.fabric.clone(),
             sha256: checksum(&self.fabric, &content),
         })?;
-        let beside = self.path.with_added_extension("new");
-        let mut file = File::create(&beside)?;
-        file.write_all(format!("{header}\n{content}").as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&beside, &self.path)?;
-        // The new name survives a loss of power only once its folder is written.
-        self.path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+        antiphon_text::replace_file(&self.path, format!("{header}\n{content}").as_bytes())
     }
 }
 
