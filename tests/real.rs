@@ -37,6 +37,7 @@ mod renewal;
 mod rolling;
 mod services;
 mod shown;
+mod ssh;
 mod strangers;
 mod tasks;
 mod teams;

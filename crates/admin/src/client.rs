@@ -1,5 +1,7 @@
 //! The client of the admin service, for the command line and for tests.
 
+mod ssh;
+
 use std::{fmt, io, path::PathBuf, str::FromStr, time::Duration};
 
 use antiphon_core::{
@@ -27,6 +29,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tonic::{Code, Status};
 
+pub use self::ssh::SshAddress;
 use crate::{
     Answer, PolicyOutcome, Purpose, Question, Report,
     earlier::{RELEASE, with_release},
@@ -40,18 +43,20 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Largest reply, in bytes. A snapshot with thousands of gateways and accounts fits.
 const REPLY_BYTES_MAX: usize = 64 << 20;
 
-/// The address of a gateway's admin service: `unix:PATH` or `host:port`.
+/// The address of a gateway's admin service: `unix:PATH`, `host:port` or `ssh://…`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Address {
     /// A Unix socket.
     Unix(PathBuf),
     /// TCP with certificates on both sides.
     Tcp(Endpoint),
+    /// A Unix socket on another machine, which `ssh` forwards.
+    Ssh(SshAddress),
 }
 
 /// The error for a text that is not an [`Address`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is neither unix:PATH nor host:port")]
+#[error("{text:?} is neither unix:PATH nor host:port nor ssh://[USER@]HOST[:PORT][/SOCKET]")]
 pub struct AddressError {
     /// The text, as given.
     pub text: String,
@@ -128,7 +133,21 @@ impl Client {
         let failed = |source| AdminError::Connect { address: address.clone(), source };
         match address {
             Address::Unix(path) => {
-                Self::over(UnixStream::connect(path).await.map_err(failed)?, address).await
+                Self::over(UnixStream::connect(path).await.map_err(failed)?, address, None).await
+            }
+            Address::Ssh(remote) => {
+                let (stream, ssh) = remote.connect().await.map_err(failed)?;
+                // `ssh` accepts the connection before it knows whether it can open the socket.
+                if let Ok(mut client) = Self::over(stream, address, Some(ssh)).await
+                    && client.is_answering().await
+                {
+                    return Ok(client);
+                }
+                Err(failed(io::Error::other(format!(
+                    "cannot open {} there: add the path of the gateway's socket to the address, and \
+                     log in as a user who may open it",
+                    remote.socket()
+                ))))
             }
             Address::Tcp(endpoint) => {
                 let missing = || AdminError::NoCertificate { address: address.clone() };
@@ -140,7 +159,7 @@ impl Client {
                 let place = (endpoint.host(), endpoint.port());
                 let handshake = |tcp| connector.connect(name.clone(), tcp);
                 let connected = tcp::open_with(place, CONNECT_TIMEOUT, handshake).await;
-                Self::over(connected.map_err(failed)?.map_err(failed)?, address).await
+                Self::over(connected.map_err(failed)?.map_err(failed)?, address, None).await
             }
         }
     }
@@ -318,6 +337,7 @@ impl Client {
     async fn over(
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         address: &Address,
+        ssh: Option<tokio::process::Child>,
     ) -> Result<Self, AdminError> {
         let (sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream))
             .await
@@ -328,6 +348,7 @@ impl Client {
             if let Err(error) = connection.await {
                 tracing::debug!(%error, "the connection to the gateway ended");
             }
+            drop(ssh);
         });
         let client = AdminClient::with_origin(SingleConnection(sender), Uri::from_static(ORIGIN));
         Ok(Self { client: client.max_decoding_message_size(REPLY_BYTES_MAX) })
@@ -365,7 +386,11 @@ impl FromStr for Address {
         if let Some(path) = text.strip_prefix("unix:").filter(|path| !path.is_empty()) {
             return Ok(Self::Unix(path.into()));
         }
-        text.parse().map(Self::Tcp).map_err(|_| AddressError { text: text.to_owned() })
+        let parsed = match text.strip_prefix("ssh://") {
+            Some(rest) => rest.parse().ok().map(Self::Ssh),
+            None => text.parse().ok().map(Self::Tcp),
+        };
+        parsed.ok_or_else(|| AddressError { text: text.to_owned() })
     }
 }
 
@@ -374,6 +399,7 @@ impl fmt::Display for Address {
         match self {
             Self::Unix(path) => write!(f, "unix:{}", path.display()),
             Self::Tcp(endpoint) => endpoint.fmt(f),
+            Self::Ssh(remote) => remote.fmt(f),
         }
     }
 }

@@ -48,7 +48,7 @@ pub struct AddArgs {
     /// The name of the context: letters, digits, dots, - and _
     #[arg(value_parser = name)]
     name: String,
-    /// A gateway's admin address: unix:PATH or host:port
+    /// A gateway's admin address: unix:PATH, host:port or ssh://[USER@]HOST[:PORT][/SOCKET]
     #[arg(long, value_name = "ADDR", conflicts_with = "lab")]
     admin: Option<Address>,
     /// The client certificate for an admin address on TCP
@@ -149,7 +149,7 @@ fn absolute_path(path: PathBuf) -> Result<PathBuf, Failure> {
 fn whole_address(address: Address) -> Result<Address, Failure> {
     Ok(match address {
         Address::Unix(path) => Address::Unix(absolute(path)?),
-        Address::Tcp(_) => address,
+        Address::Tcp(_) | Address::Ssh(_) => address,
     })
 }
 

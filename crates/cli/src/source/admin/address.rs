@@ -21,7 +21,7 @@ pub enum ChoiceError {
     #[error(
         "no gateway found on this machine: no socket in {}\n\
         try a fabric on this machine:  antiphon lab demo\n\
-        ask a gateway elsewhere:       --admin unix:PATH or host:port, or --lab DIR\n\
+        ask a gateway elsewhere:       --admin ssh://HOST, unix:PATH or host:port, or --lab DIR\n\
         start one of your own:         antiphon config new",
         folder.display()
     )]
