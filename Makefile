@@ -187,7 +187,7 @@ test-upgrade: ## test: Upgrade a fabric under load from PREVIOUS, the binary of 
 # At 100 requests a second. PROFILE=dev sends 20, because two processors carry only some 50 without
 # optimisation.
 TESTED = $(PROFILE:dev=test)
-test-regions: ## test: Follow docs/regions.md under load: add, change and remove regions and gateways
+test-regions: ## test: Follow docs/regions.md under load: change regions, gateways, CAs and keys
 	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && $(if $(filter dev,$(PROFILE)),RATE=20) \
 	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::regions:: --nocapture
 

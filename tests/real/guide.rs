@@ -76,7 +76,8 @@ async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
     bash.args(["-c", &script])
         .current_dir(folder.path())
         .env("PATH", path)
-        .env("STATE_DIRECTORY", folder.path())
+        .env("XDG_CONFIG_HOME", folder.path())
+        .env_remove("STATE_DIRECTORY")
         .stdin(Stdio::null())
         .env_remove("ANTIPHON_ADMIN");
     let bash = bash.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -89,7 +90,7 @@ async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
     let (said, error) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{said}{error}");
-    for answer in ["web1.eu ", "web1.us ", "reaches the broker of us"] {
-        assert!(said.contains(answer), "{answer}: {said}{error}");
+    for answer in ["web1.eu ", "web1.us ", "reaches the broker of us", "confirmed by 2 of 2"] {
+        assert!(said.contains(answer) || error.contains(answer), "{answer}: {said}{error}");
     }
 }

@@ -1,6 +1,7 @@
 //! Tests that follow `docs/regions.md` under load: `make test-regions`.
 
 mod operator;
+mod replace;
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
@@ -36,7 +37,7 @@ async fn tasks_of_a_first_year_need_no_restart_and_lose_nothing() {
     operator.follow("rename-gateway").await;
     operator.until_linked(&[&ALL[..], &["us-4"]].concat()).await;
     export(&mut operator).await;
-    let mallory = shut_out_a_user(&mut operator).await;
+    let mallory = shut_out_a_user(&mut operator, &["eu", "us", "ap"]).await;
     operator.finish("add and rename a gateway, export, shut out a user", load).await;
 
     // The messages for `us` that the stolen gateway holds cannot be saved.
@@ -89,21 +90,20 @@ async fn export(operator: &mut Operator) {
     known.await.expect("eu learns of the collective");
 }
 
-async fn shut_out_a_user(operator: &mut Operator) -> Caller {
+async fn shut_out_a_user(operator: &mut Operator, regions: &[&str]) -> Caller {
     let pki = operator.fabric.lab.region("us").unwrap().pki();
     pki.issue(&[Profile::client("mallory.mcollective")], &|_| ()).unwrap();
     let files = pki.files("mallory.mcollective");
     operator.copy(&files.certificate, "mallory.pem");
     let mallory =
         Caller::holding(&files.certificate, &files.key).called("choria=mallory.mcollective");
-    let all = operator.nodes(&["eu", "us", "ap"]);
-    let ping = async || (operator.ping("us", &mallory, 3).await == all).then_some(());
+    let all = operator.nodes(regions);
+    let ping = async || (operator.ping("us", &mallory, all.len()).await == all).then_some(());
     wait::until(PATIENCE, ping).await.expect("the user reaches all regions at first");
 
-    // The revocation is enough, and so is the halt, which the last check shows.
-    operator.succeed("eu-1", "antiphon region revoke us --certificate mallory.pem").await;
+    let revoked = operator.follow("revoke-user").await;
+    assert!(revoked.contains("renew the file of [regions] list"), "{revoked}");
     assert_eq!(operator.ping("us", &mallory, 3).await, operator.nodes(&["us"]));
-    operator.follow("revoke-user").await;
     mallory
 }
 
@@ -123,7 +123,7 @@ async fn is_shut_out(operator: &Operator, name: &str) {
     assert!(!asked.status.success() && asked.stdout.is_empty(), "{name} gets a report of eu-1");
 }
 
-/// Checks the removed region, the revoked gateway and the halted user, while a load runs in `eu`.
+/// Checks the removed region, the revoked gateway and the revoked user, while a load runs in `eu`.
 async fn all_stay_shut_out(operator: &Operator, mallory: &Caller) {
     operator.until_linked(&STAYING).await;
     for name in ["ap-1", "ap-2", "us-4"] {
@@ -140,7 +140,7 @@ async fn all_stay_shut_out(operator: &Operator, mallory: &Caller) {
     assert_eq!(operator.ping("ap", &Caller::of(lab, "ap"), 2).await, operator.nodes(&["ap"]));
     assert_eq!(operator.ping("us", mallory, 2).await, operator.nodes(&["us"]));
     let drops = operator.succeed("us-1", "antiphon drops --all-gateways || true").await;
-    assert!(drops.contains("halted"), "{drops}");
+    assert!(drops.contains("caller-unproved"), "{drops}");
 }
 
 async fn blames_no_correct_gateway(operator: &Operator) {

@@ -165,7 +165,12 @@ impl Fault<'_> {
             | Self::Outdated(_)
             | Self::NoRoute(_)
             | Self::MonitorSlow(_)
-            | Self::List(ListFault::Excluded(_) | ListFault::OwnRejection(_))
+            | Self::List(
+                ListFault::Excluded(_)
+                | ListFault::OwnRejection(_)
+                | ListFault::Disputed(..)
+                | ListFault::SharedNames(_),
+            )
             | Self::BucketStalled(..)
             | Self::Alarm(
                 Alarm::NativelyJoined { .. }

@@ -1,6 +1,7 @@
 //! The signed list of regions: signatures, files, and what gateways report about it. The rules are
 //! those of [`antiphon_core::regions`].
 
+mod document;
 mod files;
 mod revoke;
 mod signing;
@@ -11,7 +12,7 @@ pub use antiphon_identity::v2::Seed;
 
 pub use self::{
     files::{ListFile, Request},
-    revoke::{revoke_certificate, revoke_listed},
+    revoke::{Revocable, bundle, denied},
     signing::{open, public_key, seal, sign},
     view::{REGIONS_SCHEMA, RegionsQuery, RegionsView, Submitted},
 };

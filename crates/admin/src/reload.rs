@@ -10,6 +10,8 @@ use crate::Reply;
 pub struct ReloadQuery {
     /// True if the gateway only reports what would change.
     pub dry_run: bool,
+    /// True if the file is applied even if the admission of the gateway's own region lapses.
+    pub force: bool,
     /// The operator or signal, for the audit log.
     pub by: String,
 }

@@ -98,6 +98,8 @@ pub struct Config {
     pub vouch: Option<Arc<Vouching>>,
     /// The address at which the gateway answers operators' commands.
     pub admin: Admin,
+    /// The file of `[regions] list`.
+    pub list_file: Option<PathBuf>,
     /// The address that serves `/metrics`, `/healthz` and `/readyz`; `None`: they are not served.
     pub http: Option<SocketAddr>,
     /// Time limit for a drain.
@@ -205,6 +207,8 @@ pub enum Admin {
     },
     /// A TCP port, with certificates on both sides.
     Tcp {
+        /// A socket beside the port, only for root and the gateway's own user.
+        socket: Option<PathBuf>,
         /// The address to listen on.
         listen: SocketAddr,
         /// The certificate that the gateway presents, and the CAs that it trusts.
@@ -214,6 +218,17 @@ pub enum Admin {
         /// too.
         operators: BTreeMap<String, Rights>,
     },
+}
+
+impl Admin {
+    /// Returns the path of the Unix socket, if there is one.
+    #[must_use]
+    pub fn socket(&self) -> Option<&PathBuf> {
+        match self {
+            Self::Unix { path, .. } => Some(path),
+            Self::Tcp { socket, .. } => socket.as_ref(),
+        }
+    }
 }
 
 /// Settings for the file of the audit log.

@@ -39,13 +39,21 @@ impl Inspected {
     /// Returns an error if the file is missing, contains no certificate, or contains one that
     /// cannot be parsed.
     pub fn from_file(path: &Path) -> Result<Vec<Self>, CredentialsError> {
-        let (what, file) = ("certificate", || path.to_owned());
         let text = fs::read(path).map_err(|source| CredentialsError::Read {
-            what,
-            path: file(),
+            what: "certificate",
+            path: path.to_owned(),
             source,
         })?;
-        let found = pem::certificates(&text).map_err(|error| CredentialsError::Pem {
+        Self::from_pem(&text, path)
+    }
+
+    /// Parses all certificates of a PEM text. `path` is only used in error messages.
+    ///
+    /// # Errors
+    /// Returns an error if the text has no certificate, or a damaged one.
+    pub fn from_pem(text: &[u8], path: &Path) -> Result<Vec<Self>, CredentialsError> {
+        let (what, file) = ("certificate", || path.to_owned());
+        let found = pem::certificates(text).map_err(|error| CredentialsError::Pem {
             what,
             path: file(),
             detail: error.to_string(),

@@ -44,7 +44,7 @@ pub use statement::{
     Context, SignError, Signature, Signer, Statement, StatementVerifier, VerifyError,
 };
 pub use trust::{
-    Authority, Denied, IssuingCa, ListedCas, ListedRegion, OtherCas, Purpose, Revocation, Standing,
-    TrustBundle, TrustError, key_of,
+    Authority, Denied, IssuingCa, Lineage, ListedCas, ListedRegion, OtherCas, Purpose, Revocation,
+    Standing, TrustBundle, TrustError, key_of,
 };
 pub use validity::Validity;

@@ -153,6 +153,12 @@ impl Names {
         self.regions.get(&dns_name.to_ascii_lowercase()).map(String::as_str)
     }
 
+    /// Returns true if a DNS name or a pattern is configured for this region.
+    pub(crate) fn has_region(&self, region: &str) -> bool {
+        self.regions.values().any(|named| named == region)
+            || self.patterns().any(|(_, named)| named == region)
+    }
+
     /// Returns each pattern with its region.
     pub(crate) fn patterns(&self) -> impl Iterator<Item = (&str, &str)> {
         self.patterns.iter().map(|(pattern, region)| (pattern.as_str(), region.as_str()))

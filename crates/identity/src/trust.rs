@@ -15,7 +15,7 @@ use crate::pem;
 use crate::validity::Validity;
 pub use denied::{Denied, key_of};
 use hierarchy::Hierarchy;
-pub use issuers::IssuingCa;
+pub use issuers::{IssuingCa, Lineage};
 use listed::Listed;
 pub use listed::{ListedCas, ListedRegion, Standing};
 pub use purpose::Purpose;
@@ -59,6 +59,8 @@ pub struct TrustBundle {
     denied: Option<Denied>,
     /// The list of regions, which takes precedence for the gateways of the regions in it.
     listed: Arc<Listed>,
+    /// The only region that is trusted without being a member of the list; `None`: all are.
+    only_unlisted: Option<String>,
 }
 
 /// The rule for CAs that are not in a file, but below a CA that is above another one of the file.
@@ -182,6 +184,7 @@ impl TrustBundle {
             only: None,
             denied: None,
             listed: Arc::default(),
+            only_unlisted: None,
         };
         for (index, certificate) in certificates.iter().enumerate() {
             bundle.add(certificate).map_err(|detail| TrustError::Authority {

@@ -121,7 +121,6 @@ impl Operator {
             } else {
                 let at = match comment {
                     "# on the old gateway:" => self.old,
-                    "# on a gateway of us:" => "us-1",
                     _ => usual,
                 };
                 messages += &self.succeed(at, &self.with_addresses(line)).await;
@@ -148,7 +147,7 @@ impl Operator {
     }
 
     /// Runs a line with `config new --install`.
-    async fn install(&mut self, line: &str) {
+    pub(crate) async fn install(&mut self, line: &str) {
         let host = *HOSTS.iter().find(|host| line.contains(&format!("{host}.pem"))).unwrap();
         let region = self.fabric.lab.region(&host[..2]).unwrap();
         let (url, monitor) =
@@ -162,6 +161,11 @@ impl Operator {
         let mut file: toml::Table = fs::read_to_string(&config).unwrap().parse().unwrap();
         let admin = format!("unix:{}/{host}.sock", folder.display());
         file["admin"]["listen"] = admin.clone().into();
+        // The broker keeps its CA when that of the links is replaced.
+        for (key, end) in [("certificate", ".pem"), ("key", "-key.pem")] {
+            self.copy(&folder.join(format!("{host}{end}")), &format!("{host}-broker{end}"));
+            file["broker"]["tls"][key] = format!("{host}-broker{end}").into();
+        }
         fs::write(&config, file.to_string()).unwrap();
         let http = file["http"]["listen"].as_str().unwrap().parse().unwrap();
         let arguments =

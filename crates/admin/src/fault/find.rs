@@ -7,7 +7,7 @@ use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, Snapshot};
 use antiphon_identity::{ExpiryStage, Lifetime};
 
 use super::Fault;
-use crate::{CaSetting, Daemon, RegionsFacts, Report, Use};
+use crate::{Daemon, RegionsFacts, Report, Use};
 
 impl Report {
     /// Returns all faults, in the order in which `antiphon status` shows those of one severity.
@@ -77,7 +77,7 @@ impl Report {
     pub fn rejects_beacons(&self) -> bool {
         self.cas_in_use().iter().any(|used| {
             let for_links = used.issued.contains(&Use::Link)
-                || used.trusted_in.contains(&CaSetting::Beside(Use::Link));
+                || used.trusted_in.contains(&self.link_ca_setting());
             for_links && used.needed && used.ca.not_after < self.at
         })
     }

@@ -4,7 +4,8 @@ use antiphon_core::RegionId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Description, ListError, RegionList, SealedEntry, SignedEntry, Signers, Source, open, parse,
+    Description, ListError, RegionList, SealedEntry, SignedEntry, Signers, Source, document, open,
+    parse,
     signing::{check_description, digest},
 };
 
@@ -32,6 +33,9 @@ pub struct ListFile {
     pub signers: Vec<Signers>,
     /// The entries.
     pub entries: Vec<SignedEntry>,
+    /// The entries that a saved change replaces or lifts, so that its signers see the difference.
+    /// Gateways ignore them, and so does the fingerprint.
+    pub base: Vec<SignedEntry>,
 }
 
 /// The JSON of a [`ListFile`].
@@ -41,6 +45,8 @@ struct ListDocument {
     #[serde(default)]
     signers: Vec<Signers>,
     entries: Vec<SealedEntry>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    base: Vec<SealedEntry>,
 }
 
 #[derive(Serialize)]
@@ -56,9 +62,11 @@ impl Request {
     /// # Errors
     /// Returns an error if the text is not a request, or has an invalid CA or name.
     pub fn parse(text: &str) -> Result<Self, ListError> {
-        let request: Self = parse(text, REQUEST_FORMAT, "the request of a region")?;
-        check_description(&request.description)?;
-        Ok(request)
+        document::read(text, |text| {
+            let request: Self = parse(text, REQUEST_FORMAT, "the request of a region")?;
+            check_description(&request.description)?;
+            Ok(request)
+        })
     }
 
     /// Returns the text of the file.
@@ -82,6 +90,7 @@ impl ListFile {
             fabric: list.fabric().clone(),
             signers: list.signers().to_vec(),
             entries: list.entries().cloned().collect(),
+            base: Vec::new(),
         }
     }
 
@@ -90,24 +99,31 @@ impl ListFile {
     /// # Errors
     /// Returns an error if the text is not such a file, or has an invalid entry.
     pub fn parse(text: &str) -> Result<Self, ListError> {
-        let ListDocument { fabric, signers, entries } =
-            parse(text, LIST_FORMAT, "a list of regions")?;
-        let entries = entries.into_iter().map(open).collect::<Result<_, _>>()?;
-        Ok(Self { fabric, signers, entries })
+        document::read(text, |text| {
+            let ListDocument { fabric, signers, entries, base } =
+                parse(text, LIST_FORMAT, "a list of regions")?;
+            let opened = |all: Vec<_>| all.into_iter().map(open).collect::<Result<_, _>>();
+            Ok(Self { fabric, signers, entries: opened(entries)?, base: opened(base)? })
+        })
     }
 
     /// Returns the text of the file.
     #[must_use]
     pub fn to_text(&self) -> String {
-        let entries = self.entries.iter().map(|signed| signed.sealed.clone()).collect();
-        let (fabric, signers) = (self.fabric.clone(), self.signers.clone());
-        to_text(LIST_FORMAT, &ListDocument { fabric, signers, entries })
+        let sealed = |all: &[SignedEntry]| all.iter().map(|signed| signed.sealed.clone()).collect();
+        let document = ListDocument {
+            fabric: self.fabric.clone(),
+            signers: self.signers.clone(),
+            entries: sealed(&self.entries),
+            base: sealed(&self.base),
+        };
+        to_text(LIST_FORMAT, &document)
     }
 
     /// Returns a fingerprint of the whole content, signers included, for two people to compare.
     #[must_use]
     pub fn fingerprint(&self) -> String {
-        fingerprint(&self.to_text())
+        fingerprint(&Self { base: Vec::new(), ..self.clone() }.to_text())
     }
 
     /// Returns the list as a gateway with the file's signers has it.

@@ -50,11 +50,7 @@ pub fn open(sealed: SealedEntry) -> Result<SignedEntry, ListError> {
     at_most("signatures of an entry", sealed.signatures.len(), SIGNATURES_MAX)?;
     let entry: Entry = parse(&sealed.text, ENTRY_FORMAT, "an entry of the list of regions")?;
     at_most("replaced or lifted entries", entry.replaces.len().max(entry.lifts.len()), NAMED_MAX)?;
-    let revoked = match &entry.content {
-        Content::Revoked(revoked) => Some(revoked),
-        Content::Member(_) | Content::Removed(_) => None,
-    };
-    let mut hosts = revoked.into_iter().flat_map(|revoked| &revoked.hosts);
+    let mut hosts = entry.content.revoked().into_iter().flat_map(|revoked| &revoked.hosts);
     hosts.try_for_each(|host| check_host(host, b"-._"))?;
     entry.content.description().map_or(Ok(()), check_names)?;
     let id = digest(sealed.text.as_bytes());
@@ -69,7 +65,8 @@ pub fn open(sealed: SealedEntry) -> Result<SignedEntry, ListError> {
 /// Checks that a description has usable CAs and names, and nothing secret.
 pub(super) fn check_description(description: &Description) -> Result<(), ListError> {
     let callers = description.callers_ca.iter().map(|pem| ("callers_ca", pem));
-    for (field, pem) in [("ca", &description.ca)].into_iter().chain(callers) {
+    let issuers = Some(("issuers", &description.issuers)).filter(|(_, pem)| !pem.is_empty());
+    for (field, pem) in [("ca", &description.ca)].into_iter().chain(callers).chain(issuers) {
         if contains_private_key(pem.as_bytes()) {
             return Err(ListError::Invalid(format!("{field} contains a private key")));
         }

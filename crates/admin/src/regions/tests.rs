@@ -86,3 +86,23 @@ fn fingerprint_of_a_request_depends_on_its_content_not_on_its_line_ends() {
     assert_eq!(fingerprint(request.to_text().replace('\n', "\r\n")), request.fingerprint());
     assert_ne!(fingerprint(request.to_text().replace("7440", "7441")), request.fingerprint());
 }
+
+#[test]
+fn text_around_a_document_is_skipped_and_damage_is_named() {
+    let list = ListFile::parse(V1).unwrap();
+    let around = format!("fingerprint {{x}}: 12\r\n{}\r\n-- \nBob", V1.replace('\n', "\r\n  "));
+    assert_eq!(ListFile::parse(&around), Ok(list));
+    for (damaged, reason) in [
+        (V1.replacen("BEGIN CERT", "BEGIN\nCERT", 1), "was wrapped"),
+        (
+            V1.replacen("\"fabric\"", "\u{201c}fabric\u{201d}", 1),
+            "characters in line 3 were replaced",
+        ),
+        (V1.replacen("-----", "\u{2014}", 1), "were replaced"),
+        (V1.replace('\n', "\n> "), "was quoted"),
+        (V1.repeat(2), "more than one document"),
+    ] {
+        let error = ListFile::parse(&damaged).unwrap_err().to_string();
+        assert!(error.contains(reason), "{reason}: {error}");
+    }
+}

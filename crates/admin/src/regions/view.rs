@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_core::RegionId;
+use antiphon_core::{GatewayId, RegionId};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -53,6 +53,9 @@ pub struct Submitted {
     pub refused: Vec<String>,
     /// Results that are probably not intended, such as conflicts.
     pub warnings: Vec<String>,
+    /// The gateways whose certificates would no longer be trusted, although the entries neither
+    /// remove nor revoke them, with the reason. Only if the entries are tried.
+    pub distrusted: BTreeMap<GatewayId, String>,
 }
 
 impl RegionsView {
@@ -65,6 +68,7 @@ impl RegionsView {
             fabric: fabric.clone(),
             signers: self.settings.clone().unwrap_or_default().signers,
             entries: self.entries.iter().cloned().map(open).collect::<Result<_, _>>()?,
+            base: Vec::new(),
         })
     }
 

@@ -8,7 +8,7 @@ use std::{
 use antiphon_core::RegionId;
 use antiphon_identity::{ExpiryStage, Lifetime};
 
-use super::{AuthorityFacts, Report, Use};
+use super::{AuthorityFacts, Report, Use, VouchedFacts};
 
 /// The most refusals and failed dials that are searched for the date of an expired CA. Reports of
 /// other regions may contain any number.
@@ -19,6 +19,10 @@ const TROUBLES_MAX: usize = 256;
 pub enum CaSetting<'a> {
     /// The `ca` beside the certificate for this purpose. For links, also `[identity] cas`.
     Beside(Use),
+    /// The CAs of gateways in the list of regions, together with the configured ones.
+    ListedGateways,
+    /// The CAs of callers in the list of regions.
+    ListedCallers,
     /// `ca` in `[policy.callers]`.
     PolicyCallers,
     /// `ca` in the `[[vouch.callers]]` entry for these regions.
@@ -49,20 +53,40 @@ impl CaInUse<'_> {
     }
 }
 
+impl VouchedFacts {
+    /// Returns the setting that names the CAs of these callers.
+    fn setting(&self) -> CaSetting<'_> {
+        // Only an entry with `from = "listed"` has this placeholder.
+        if self.names.contains("{region}") {
+            return CaSetting::ListedCallers;
+        }
+        CaSetting::VouchedCallers(&self.from)
+    }
+}
+
 impl Report {
+    /// Returns the setting that names the CAs of gateways.
+    pub(crate) const fn link_ca_setting(&self) -> CaSetting<'static> {
+        if self.daemon.regions.is_some() {
+            CaSetting::ListedGateways
+        } else {
+            CaSetting::Beside(Use::Link)
+        }
+    }
+
     /// Returns every setting that names CAs, with these CAs.
     pub fn ca_settings(&self) -> impl Iterator<Item = (CaSetting<'_>, &[AuthorityFacts])> {
         let trust = &self.daemon.trust;
         let own = self.daemon.certificates.iter().map(|own| (own.of, &own.trusted));
         let beside =
             [(Use::Link, &trust.link), (Use::Broker, &trust.broker)].into_iter().chain(own);
-        let beside = beside.map(|(of, cas)| (CaSetting::Beside(of), cas));
+        let beside = beside.map(|(of, cas)| {
+            (if of == Use::Link { self.link_ca_setting() } else { CaSetting::Beside(of) }, cas)
+        });
         let callers = trust.callers.iter();
         let callers = callers.map(|callers| (CaSetting::PolicyCallers, &callers.authorities));
-        let vouched = trust
-            .vouched
-            .iter()
-            .map(|entry| (CaSetting::VouchedCallers(&entry.from), &entry.proved_by.authorities));
+        let vouched =
+            trust.vouched.iter().map(|entry| (entry.setting(), &entry.proved_by.authorities));
         let all = beside.chain(callers).chain(vouched).filter(|(_, cas)| !cas.is_empty());
         all.map(|(setting, cas)| (setting, cas.as_slice()))
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::{
-    RegionId,
+    GatewayId, RegionId,
     regions::{Exclusion, Signers},
 };
 use serde::{Deserialize, Serialize};
@@ -36,6 +36,23 @@ pub struct RegionsFacts {
     pub own_rejection: Option<String>,
     /// The regions whose callers are not vouched for because of their name, with the reason.
     pub unvouched: BTreeMap<RegionId, String>,
+    /// True if the gateway carries nothing because its own region has lapsed. `exclusion` does not
+    /// have this reason, because commands of 0.2.0 could not read it.
+    pub lapsed: bool,
+    /// The linked siblings that hold entries which this gateway cannot accept, with their regions.
+    pub disputes: BTreeMap<GatewayId, BTreeSet<RegionId>>,
+    /// True if the gateway started without a stored list, and has not compared its list with a peer.
+    pub uncompared: bool,
+    /// The linked regions that the list does not describe.
+    pub unlisted: BTreeSet<RegionId>,
+    /// The names in `[regions] refuse` that differ only in case from a listed region.
+    pub misspelt: BTreeSet<RegionId>,
+    /// The names that gateways of several members have.
+    pub shared_names: BTreeSet<GatewayId>,
+    /// The members whose callers are proved by a file of `[[vouch.callers]]`, and not by the list.
+    pub vouched_by_file: BTreeSet<RegionId>,
+    /// The name of the file of `[regions] list`, if it lacks a removal or revocation in force.
+    pub outdated_file: Option<String>,
 }
 
 /// A fault of the list of regions.
@@ -55,21 +72,33 @@ pub enum ListFault<'a> {
     Refused(&'a str),
     /// The callers of a region are not vouched for, for this reason.
     Unvouched(&'a RegionId, &'a str),
+    /// This sibling holds entries of these regions that the gateway cannot accept.
+    Disputed(&'a GatewayId, &'a BTreeSet<RegionId>),
+    /// The list may be outdated, because it was neither stored nor compared with a peer.
+    Uncompared,
+    /// These names in `[regions] refuse` refuse nothing, because of their case.
+    Misspelt(&'a BTreeSet<RegionId>),
+    /// Gateways of several regions have these names.
+    SharedNames(&'a BTreeSet<GatewayId>),
 }
 
 impl RegionsFacts {
     /// Returns all faults of the list.
     pub fn faults(&self) -> impl Iterator<Item = ListFault<'_>> {
         let single = [
-            self.exclusion.map(ListFault::Excluded),
+            self.exclusion.or(self.lapsed.then_some(Exclusion::Lapsed)).map(ListFault::Excluded),
             self.own_rejection.as_deref().map(ListFault::OwnRejection),
             (!self.conflicts.is_empty()).then_some(ListFault::Conflicts(&self.conflicts)),
             (!self.unsigned.is_empty()).then_some(ListFault::Unsigned(&self.unsigned)),
             self.not_stored.as_deref().map(ListFault::NotStored),
             self.refused.as_deref().map(ListFault::Refused),
+            self.uncompared.then_some(ListFault::Uncompared),
+            (!self.misspelt.is_empty()).then_some(ListFault::Misspelt(&self.misspelt)),
+            (!self.shared_names.is_empty()).then_some(ListFault::SharedNames(&self.shared_names)),
         ];
+        let disputes = self.disputes.iter().map(|(sibling, of)| ListFault::Disputed(sibling, of));
         let unvouched =
             self.unvouched.iter().map(|(region, why)| ListFault::Unvouched(region, why));
-        single.into_iter().flatten().chain(unvouched)
+        single.into_iter().flatten().chain(disputes).chain(unvouched)
     }
 }

@@ -92,7 +92,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon region request --fabric acme --region ap --ca ca.pem --certificate ap-1.pem", ""),
     ("antiphon region init eu.request us.request --key operator.key > acme.regions", ""),
     ("antiphon region add ap.request --key operator.key > ap.join", ""),
-    ("antiphon region update ap --ca new-ca.pem", "a new CA"),
+    ("antiphon region update ap --ca both.pem", "the old CA and a new one"),
     ("antiphon region update ap --certificate ap-3.pem", "one more gateway"),
     ("antiphon region revoke ap --gateway ap-2", "a stolen gateway"),
     ("antiphon region revoke ap --crl crl.pem", "all that its CA has revoked"),

@@ -15,6 +15,25 @@ const GARBLED: [&str; 2] = ["TLS alert DecodeError", "TLS alert UnexpectedMessag
 pub(super) const OWN_ADDRESS: &str = "give each gateway an address of its own in [link] advertise; \
     a load balancer must not spread one address over several gateways";
 
+/// The advice if gateways that use a list of regions do not trust each other.
+const COMPARE_LISTS: &str = "compare antiphon region list at both gateways. If one is outdated, run \
+    antiphon region export at the other, and antiphon region apply there. If both lack the CA or the \
+    gateway, run antiphon region update or add";
+
+/// The source of a gateway's trust in other gateways.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Trust {
+    Configured,
+    /// The list of regions. The CAs and names in the file do not apply to its members.
+    Listed,
+}
+
+impl Trust {
+    pub(super) const fn of(report: &Report) -> Self {
+        if report.daemon.regions.is_some() { Self::Listed } else { Self::Configured }
+    }
+}
+
 /// A failed dial.
 pub(super) struct FailedDial<'a> {
     /// The gateway that dialled.
@@ -23,6 +42,8 @@ pub(super) struct FailedDial<'a> {
     pub(super) ca: &'a str,
     /// True if a host name identifies its region, and not a URI.
     pub(super) by_host_name: bool,
+    /// The source of its trust in other gateways.
+    pub(super) trust: Trust,
     pub(super) endpoint: &'a str,
     pub(super) reason: &'a str,
 }
@@ -39,6 +60,7 @@ pub(super) fn of_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
         from: report.core.gateway.as_str(),
         ca: &report.daemon.certificate.issuer,
         by_host_name: is_named_by_host(&report.daemon.settings, &report.core.region),
+        trust: Trust::of(report),
         endpoint: &dial.endpoint,
         reason: &dial.reason,
     };
@@ -49,8 +71,10 @@ impl FailedDial<'_> {
     pub(super) fn advice(&self) -> Option<Advice> {
         let kind = |reason: &'_ str| reason.split(':').next().unwrap_or_default().to_owned();
         match self.reason.strip_prefix(BY_PEER) {
-            Some(reason) => self.of_alert(reason).or_else(|| of_kind(&kind(reason), self.endpoint)),
-            None => of_kind(&kind(self.reason), self.from),
+            Some(reason) => {
+                self.of_alert(reason).or_else(|| of_kind(&kind(reason), self.endpoint, self.trust))
+            }
+            None => of_kind(&kind(self.reason), self.from, self.trust),
         }
     }
 
@@ -58,7 +82,10 @@ impl FailedDial<'_> {
     fn of_alert(&self, reason: &str) -> Option<Advice> {
         let Self { from, endpoint, .. } = self;
         let is = |start: &str| reason.starts_with(start);
-        Some(if is(reasons::NAME_REJECTED) {
+        let is_distrusted = is(reasons::NAME_REJECTED) || is(reasons::CERTIFICATE_REJECTED);
+        Some(if is_distrusted && self.trust == Trust::Listed {
+            Advice::hint(COMPARE_LISTS)
+        } else if is(reasons::NAME_REJECTED) {
             let advice = Advice::hint("add the host name in the certificate of ").value(from);
             advice.words(" to [identity] names of the gateway at ").value(endpoint)
         } else if is(reasons::CERTIFICATE_REJECTED) {
@@ -69,6 +96,8 @@ impl FailedDial<'_> {
             advice.words("antiphon status there shows whether a CA has expired")
         } else if is(reasons::CERTIFICATE_EXPIRED) {
             Advice::hint("renew the certificate of ").value(from)
+        } else if is(reasons::CA_EXPIRED) && self.trust == Trust::Listed {
+            Advice::hint("replace the CA: docs/regions.md#replace-a-ca")
         } else if is(reasons::CA_EXPIRED) {
             Advice::hint("replace the CA: docs/certificates.md#change-the-ca")
         } else if is(reasons::CERTIFICATE_REVOKED) {
@@ -97,8 +126,11 @@ impl FailedDial<'_> {
 }
 
 /// Returns the advice if the gateway `by` has refused a peer or its statement with this stable word.
-pub(super) fn of_kind(kind: &str, by: &str) -> Option<Advice> {
+pub(super) fn of_kind(kind: &str, by: &str, trust: Trust) -> Option<Advice> {
     Some(match kind {
+        "unknown-region" | "untrusted" | "foreign-ca" | "ambiguous" if trust == Trust::Listed => {
+            Advice::hint(COMPARE_LISTS)
+        }
         "unknown-region" => Advice::hint("add that name to [identity] names of ")
             .value(by)
             .words(", such as us = [\"us-1.example.net\"]"),
@@ -134,4 +166,24 @@ pub(super) fn of_kind(kind: &str, by: &str) -> Option<Advice> {
         "tls" => Advice::hint("correct the address or the port: what answers is not a gateway"),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_names_the_list_where_the_file_has_no_effect() {
+        let rejected = format!("{BY_PEER}{}", reasons::CERTIFICATE_REJECTED);
+        for reason in [&rejected, "untrusted: its issuer is unknown", "unknown-region: gw"] {
+            let advice = |trust| {
+                let (from, endpoint) = ("eu-1", "us-1:7440");
+                let dial =
+                    FailedDial { from, ca: "", by_host_name: false, trust, endpoint, reason };
+                dial.advice().unwrap().to_string()
+            };
+            assert!(advice(Trust::Configured).contains("[identity]"), "{reason}");
+            assert_eq!(advice(Trust::Listed), COMPARE_LISTS);
+        }
+    }
 }

@@ -83,7 +83,9 @@ pub(super) const CHECKS: &[Check] = &[
                   known region, or has expired. Or a dial reached the wrong gateway. Health checks \
                   and other connections without a certificate do not count. After a repair, the \
                   finding stays for an hour, with the time of the last refusal.",
-        next: Advice::hint("correct the certificate, [link] tls.ca, or [identity] cas or names"),
+        next: Advice::hint(
+            "correct the certificate, or the list of regions; without a list, [link] tls.ca or [identity]",
+        ),
         test: Test::Running(refused_links),
     },
     Check {
@@ -91,7 +93,9 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No signed statement was refused within the hour",
         meaning: "An advert, a gossip record or a beacon had an invalid signature, or named \
                   another gateway than its certificate does. It was neither used nor passed on.",
-        next: Advice::hint("compare [identity] names and the CAs of the regions"),
+        next: Advice::hint(
+            "compare the lists of regions; without a list, [identity] names and the CAs",
+        ),
         test: Test::Running(refused_statements),
     },
     Check {
@@ -287,7 +291,7 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
                 "nothing, if this has been repaired since: the finding disappears after an hour",
             );
         }
-        let advice = dial_advice::of_kind(kind, gateway.as_str());
+        let advice = dial_advice::of_kind(kind, gateway.as_str(), dial_advice::Trust::of(report));
         finding.next_if_known(advice.filter(|_| refusal.place != "caller"))
     });
     Outcome::of(findings, "none")

@@ -90,7 +90,9 @@ pub(super) const CHECKS: &[Check] = &[
         title: "The right gateway answers each dial",
         meaning: "A gateway dialled another one, and a different gateway or another fabric \
                   answered, or one of the two did not accept the other's certificate.",
-        next: Advice::hint("compare [link] tls and [identity] names of both gateways"),
+        next: Advice::hint(
+            "compare the lists of regions of both gateways; without a list, [link] tls and [identity] names",
+        ),
         test: Test::Running(refused),
     },
     Check {

@@ -204,7 +204,10 @@ fn advice_for_lost(evidence: &Evidence, gateway: &GatewayId) -> Advice {
     let is_revoked = evidence
         .links()
         .any(|(_, link)| link.gateway == *gateway && link.reason.ends_with(&revoked.to_string()));
-    let of_link = || dial_advice::of_kind(revoked.kind(), "").filter(|_| is_revoked);
+    let of_link = || {
+        dial_advice::of_kind(revoked.kind(), "", dial_advice::Trust::Configured)
+            .filter(|_| is_revoked)
+    };
     of_dial.or_else(of_link).unwrap_or_else(|| {
         if evidence.report_of(gateway).is_some() || failed.is_some_and(|(_, dial)| dial.refused) {
             Advice::hint("run antiphon links on ").value(gateway).words(", which is running")

@@ -9,6 +9,8 @@ pub(super) mod files;
 mod identity;
 mod init;
 mod keys;
+mod known;
+mod neighbours;
 mod revoke;
 mod show;
 mod sign;
@@ -42,7 +44,7 @@ pub enum Command {
     /// Give a file to the fabric, and wait until all gateways have stored it
     Apply(apply::Args),
     /// Print the list as a file, for config new --join or for --list
-    Export(source::SourceArgs),
+    Export(source::VerifiedArgs),
     /// Print the identity section for a gateway of 0.1.0, which knows no list
     Identity(identity::Args),
 }

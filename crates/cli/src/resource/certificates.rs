@@ -85,6 +85,8 @@ pub(crate) fn setting(setting: CaSetting<'_>) -> String {
         CaSetting::Beside(Use::Broker | Use::Monitor) => "[broker] tls.ca".to_owned(),
         CaSetting::Beside(Use::Admin) => "[admin] tls.ca".to_owned(),
         CaSetting::Beside(Use::Vouch) => "[vouch] ca".to_owned(),
+        CaSetting::ListedGateways => "the list of regions or [link] tls.ca".to_owned(),
+        CaSetting::ListedCallers => "the list of regions, for callers".to_owned(),
         CaSetting::PolicyCallers => "[policy.callers]".to_owned(),
         CaSetting::VouchedCallers(from) => format!("[[vouch.callers]] for {}", human::list(from)),
     }

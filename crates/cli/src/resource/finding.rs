@@ -195,9 +195,35 @@ fn describe_list(fault: ListFault<'_>) -> String {
         ListFault::Excluded(Exclusion::Revoked) => {
             "carries nothing, because it is revoked".to_owned()
         }
+        ListFault::Excluded(Exclusion::Lapsed) => {
+            "carries nothing, because too few of the keys in [[regions.signers]] have signed the \
+             admission of its region: undo the change of that section, or run antiphon region apply \
+             here with a list that has the signatures"
+                .to_owned()
+        }
         ListFault::OwnRejection(reason) => format!(
-            "the entry of its region does not fit its certificate ({reason}): run antiphon region \
-             update"
+            "the entry of its region does not fit its certificate ({reason}): if its list is outdated, \
+             run antiphon region apply here with a new export; else run antiphon region update"
+        ),
+        ListFault::Disputed(sibling, regions) => format!(
+            "cannot verify entries of {} that its sibling {sibling} holds, and refuses the requests \
+             that they remove or revoke: give both the same [[regions.signers]] and a new export in \
+             [regions] list, and reload them",
+            human::list(regions)
+        ),
+        ListFault::Uncompared => {
+            "started without a stored list of regions, and has not compared its list with a peer yet: \
+             it may trust what was removed or revoked"
+                .to_owned()
+        }
+        ListFault::Misspelt(names) => format!(
+            "[regions] refuse has no effect for {}: write it in the case that the list has",
+            human::list(names)
+        ),
+        ListFault::SharedNames(names) => format!(
+            "several regions have a gateway {}, and these never link: rename one with antiphon region \
+             update --remove-gateway, --certificate and --gateway",
+            human::list(names)
         ),
         ListFault::Conflicts(regions) => format!(
             "two operators changed {} at once, and one change is lost: see antiphon region list",

@@ -9,7 +9,8 @@ use antiphon_core::RegionId;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-pub(crate) use self::entry::Described;
+use self::entry::Described;
+pub(crate) use self::entry::changes;
 use crate::output::{
     human,
     table::{Cell, Column, Table, Tone},

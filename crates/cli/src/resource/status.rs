@@ -74,7 +74,10 @@ fn list_line(list: &RegionsFacts) -> String {
         return "none yet".to_owned();
     }
     let members = human::count(list.members as u64, "member");
-    format!("{members}, {} removed or refused, checksum {}", list.removed.len(), list.digest)
+    let file =
+        list.outdated_file.as_ref().map(|file| format!("; {file} lacks removals or revocations"));
+    let (removed, file) = (list.removed.len(), file.unwrap_or_default());
+    format!("{members}, {removed} removed or refused, checksum {}{file}", list.digest)
 }
 
 /// Returns one row for each gateway, for `--all`.

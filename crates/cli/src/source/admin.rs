@@ -31,6 +31,9 @@ pub use address::{ChoiceError, LabError};
 /// The time that a gateway may take to answer. A healthy one answers at once.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The time for a login with `ssh`, which may ask the user for a password.
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// The most open questions on one connection. A gateway takes 32 calls on a connection, and the time
 /// that a further one waits would count against its timeout.
 pub(crate) const QUESTIONS_MAX: usize = 24;
@@ -45,8 +48,8 @@ const POLL: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Which gateway")]
 pub struct AdminArgs {
-    /// The gateway's admin address, unix:PATH or host:port [default: $ANTIPHON_ADMIN, or the only
-    /// socket in /run/antiphon]
+    /// The gateway's admin address, unix:PATH, host:port or ssh://[USER@]HOST[:PORT][/SOCKET]
+    /// [default: $ANTIPHON_ADMIN, or the only socket in /run/antiphon]
     #[arg(long, value_name = "ADDR")]
     admin: Option<Address>,
     /// Use the first gateway of the lab in this folder
@@ -165,7 +168,8 @@ impl AdminArgs {
     pub async fn connect_to(&self, address: &Address) -> Result<AdminConnection, Failure> {
         let tls = self.tls.files();
         let connecting = Box::pin(Client::connect(address, tls.as_ref()));
-        let client = in_time(address, connecting).await?;
+        let limit = if matches!(address, Address::Ssh(_)) { LOGIN_TIMEOUT } else { ANSWER_TIMEOUT };
+        let client = within(limit, address, connecting).await?;
         let questions = Arc::new(Semaphore::new(QUESTIONS_MAX));
         Ok(AdminConnection { client, address: address.clone(), questions })
     }
@@ -297,12 +301,16 @@ impl AdminConnection {
         in_time(&self.address, self.client.apply_policy(text, purpose)).await
     }
 
-    /// Gives entries of the list of regions to the gateway, which passes them on.
+    /// Gives entries of the list of regions to the gateway, which passes them on, or only tries them.
     ///
     /// # Errors
     /// Fails if the gateway does not answer, or if the operator may not change it.
-    pub async fn submit_regions(&mut self, entries: &ListFile) -> Result<Submitted, Failure> {
-        in_time(&self.address, self.client.submit_regions(entries, Purpose::Apply, who())).await
+    pub async fn submit_regions(
+        &mut self,
+        entries: &ListFile,
+        purpose: Purpose,
+    ) -> Result<Submitted, Failure> {
+        in_time(&self.address, self.client.submit_regions(entries, purpose, who())).await
     }
 
     /// Waits until the gateway no longer answers. Its admin service ends with the process.
@@ -330,9 +338,16 @@ async fn in_time<T>(
     address: &Address,
     answer: impl Future<Output = Result<T, AdminError>>,
 ) -> Result<T, Failure> {
-    let late = |_| anyhow!("{address}: no answer within {}s", ANSWER_TIMEOUT.as_secs());
-    let answer =
-        timeout(ANSWER_TIMEOUT, answer).await.map_err(late).map_err(Failure::unanswered)?;
+    within(ANSWER_TIMEOUT, address, answer).await
+}
+
+async fn within<T>(
+    limit: Duration,
+    address: &Address,
+    answer: impl Future<Output = Result<T, AdminError>>,
+) -> Result<T, Failure> {
+    let late = |_| anyhow!("{address}: no answer within {}s", limit.as_secs());
+    let answer = timeout(limit, answer).await.map_err(late).map_err(Failure::unanswered)?;
     answer.map_err(|error| failure(address, error))
 }
 

@@ -59,6 +59,8 @@ fn a_healthy_fabric_passes_every_check() {
             "IDENT-015",
             "IDENT-016",
             "IDENT-020",
+            "IDENT-021",
+            "IDENT-022",
             "RUNT-010",
             "E2E-004",
         ];

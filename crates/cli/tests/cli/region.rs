@@ -1,5 +1,7 @@
 //! Tests of `antiphon region` and `config new --join` on files, as on a machine without a gateway.
 
+mod guards;
+
 use std::{
     fs,
     path::Path,
@@ -64,6 +66,7 @@ impl Desk {
     fn run(&self, words: &str) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_antiphon"));
         command.args(words.split_whitespace()).current_dir(self.path()).stdin(Stdio::null());
+        command.env("XDG_CONFIG_HOME", self.path());
         command.env_remove("ANTIPHON_OPERATOR_KEY").env_remove("ANTIPHON_ADMIN").output().unwrap()
     }
 
@@ -72,6 +75,14 @@ impl Desk {
         let output = self.run(words);
         assert!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Runs a command that must succeed, and returns its messages.
+    fn messages(&self, words: &str) -> String {
+        let output = self.run(words);
+        let messages = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success(), "{words}: {messages}");
+        messages
     }
 
     fn refuses(&self, words: &str, reason: &str) {
@@ -110,6 +121,7 @@ fn join_file_configures_a_gateway_of_the_new_region() {
     let names = [config.fabric.as_str(), config.region.as_str(), config.gateway.as_str()];
     assert_eq!(names, ["acme", "ap", "ap-2"]);
     assert_eq!(config.link.advertise.to_string(), "ap-2.example.net:7440");
+    assert_eq!(config.core.regions.as_ref().unwrap().unlisted, regions::Unlisted::Refuse);
     let signers = &config.core.regions.as_ref().unwrap().signers;
     let alice = desk.ok("region key alice.key --show").trim().parse().unwrap();
     assert_eq!(signers[0].keys, [alice].into());

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="139" failures="4" errors="0" skipped="110">
-  <testsuite name="identity" tests="18" failures="0" errors="0" skipped="18">
+<testsuites name="antiphon check" tests="141" failures="4" errors="0" skipped="112">
+  <testsuite name="identity" tests="20" failures="0" errors="0" skipped="20">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-003 All gateways trust the same CAs"><skipped message="not checked at us-2, which did not answer (the rest: 1 CA everywhere)"/></testcase>
@@ -19,6 +19,8 @@
     <testcase classname="antiphon.check.identity" name="IDENT-016 Revocation lists for links are current"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-017 Only the listed CAs prove callers"><skipped message="not checked at us-2, which did not answer (the rest: no gateway trusts other CAs below a shared root)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-020 The list of regions is in order"><skipped message="not checked at us-2, which did not answer"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-021 All linked regions are listed"><skipped message="not checked at us-2, which did not answer"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-022 The list proves the callers of listed regions"><skipped message="not checked at us-2, which did not answer"/></testcase>
   </testsuite>
   <testsuite name="membership" tests="16" failures="1" errors="0" skipped="10">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>

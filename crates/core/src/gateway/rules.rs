@@ -1,5 +1,6 @@
 //! Rules for requests: the policy in force, the orders of operators, and verified callers.
 
+pub(crate) mod disputes;
 pub(crate) mod facts;
 pub(crate) mod membership;
 pub(crate) mod node_events;

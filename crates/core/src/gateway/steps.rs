@@ -82,6 +82,8 @@ const STEPS: &[Step] = &[
     step(Gateway::update_links, Due(|gateway| gateway.peers.next_deadline())),
     // If a link has just been lost or measured, update routes and adverts at once.
     step(Gateway::follow_links, Event),
+    step(Gateway::review_disputes, Changed(Gateway::has_stale_disputes)),
+    step(Gateway::note_compared_list, Changed(Gateway::has_just_compared_list)),
     step(Gateway::note_ended_events, Changed(|gateway| gateway.traffic.account.has_ended_events())),
     step(Gateway::send_receipts, Due(|gateway| gateway.traffic.receipts.next_deadline())),
     step(Gateway::dial, When::Task(|gateway| &gateway.members.dialing)),

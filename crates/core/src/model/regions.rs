@@ -26,7 +26,7 @@ pub use self::{
     hex::{Digest, HexError, OperatorKey, Signature},
     list::{EntryRefusal, Merged, RegionList, Source},
     record::{RegionState, RegionStatus},
-    signers::{ListSettings, Signers},
+    signers::{ListSettings, Signers, Unlisted},
 };
 use crate::model::id::RegionId;
 
@@ -81,6 +81,8 @@ pub enum Exclusion {
     Removed,
     /// Its name or its certificate is revoked.
     Revoked,
+    /// Too few of its keys have signed the admission of its region.
+    Lapsed,
 }
 
 /// Returns true if an operator's entries can be the first list of a gateway in this region. A single

@@ -21,6 +21,13 @@ enum RawAudience {
     Regions(Vec<String>),
 }
 
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "must be an address, or a list of a socket and a port")]
+enum RawListen {
+    One(String),
+    Several(Vec<String>),
+}
+
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum AudienceWord {
@@ -39,15 +46,22 @@ pub(super) fn admin(
     let rights: BTreeMap<String, Vec<Right>> = table.get("rights").or_default();
     let mut operators: BTreeMap<String, Rights> =
         rights.into_iter().map(|(name, rights)| (name, rights.into_iter().collect())).collect();
-    let listen = match table.text("listen").optional() {
-        Some(listen) => listen,
-        None => format!("unix:{ADMIN_FOLDER_DEFAULT}/{}.sock", gateway?),
+    let default = gateway.map(|gateway| format!("unix:{ADMIN_FOLDER_DEFAULT}/{gateway}.sock"));
+    let addresses = match table.get("listen").optional().or(default.map(RawListen::One))? {
+        RawListen::One(address) => vec![address],
+        RawListen::Several(addresses) => addresses,
     };
-    if let Some(path) = listen.strip_prefix("unix:") {
-        let path = table.resolve(path);
-        if path.as_os_str().len() > SOCKET_PATH_BYTES_MAX {
-            table.problem("listen", "is longer than the 107 bytes that a socket path may have");
-        }
+    let (mut sockets, mut ports): (Vec<_>, Vec<_>) =
+        addresses.into_iter().partition(|address| address.starts_with("unix:"));
+    if sockets.len().max(ports.len()) != 1 {
+        table.problem("listen", "must name a socket, a port, or one of each");
+        return None;
+    }
+    let socket = sockets.pop().and_then(|it| Some(table.resolve(it.strip_prefix("unix:")?)));
+    if socket.as_ref().is_some_and(|path| path.as_os_str().len() > SOCKET_PATH_BYTES_MAX) {
+        table.problem("listen", "is longer than the 107 bytes that a socket path may have");
+    }
+    let Some(listen) = ports.pop() else {
         if table.has("tls") {
             table.warn("tls", "has no effect, because admin.listen is a socket");
         }
@@ -57,8 +71,8 @@ pub(super) fn admin(
             table.warn("allow", reason);
         }
         warn_of_unknown_users(&operators, table);
-        return Some(Admin::Unix { path, users: operators });
-    }
+        return Some(Admin::Unix { path: socket?, users: operators });
+    };
     if !table.has("tls") {
         table.problem("tls", "is missing: an admin address on TCP needs certificates");
     }
@@ -72,7 +86,12 @@ pub(super) fn admin(
         let reason = "is missing: list the names of the certificates that may connect over TCP";
         table.problem("allow", reason);
     }
-    Some(Admin::Tcp { listen: table.keep("listen", address(listen))?, tls: tls?, operators })
+    Some(Admin::Tcp {
+        socket,
+        listen: table.keep("listen", address(listen))?,
+        tls: tls?,
+        operators,
+    })
 }
 
 /// Warns of names that match no user. It is not an error, because the configuration may be checked on

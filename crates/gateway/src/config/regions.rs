@@ -1,10 +1,14 @@
 //! The section `[regions]`: the keys that may sign the list of regions, and a first list.
 
-use std::{collections::BTreeSet, path::Path, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use antiphon_admin::regions::{
     EntryRefusal, ListFile, ListSettings, OperatorKey, RegionList, SIGNATURES_MAX, SignedEntry,
-    Signers, Source,
+    Signers, Source, Unlisted,
 };
 use antiphon_config::{Table, read_text};
 use antiphon_core::{Config as Core, RegionId};
@@ -13,9 +17,9 @@ use antiphon_identity::{Credentials, CredentialsError};
 use super::{Config, core_keys};
 use crate::credentials::listed::ListedTrust;
 
-/// Reads the section, and the list that it names.
-pub(super) fn read(root: &Table<'_>, core: &mut Core) {
-    let Some(table) = root.table("regions").optional() else { return };
+/// Reads the section, and the list that it names. Returns the file of that list.
+pub(super) fn read(root: &Table<'_>, core: &mut Core) -> Option<PathBuf> {
+    let table = root.table("regions").optional()?;
     let groups = table.tables("signers");
     if groups.is_empty() {
         table.problem("signers", "is missing: add [[regions.signers]] with the operators' keys");
@@ -24,8 +28,10 @@ pub(super) fn read(root: &Table<'_>, core: &mut Core) {
     if refuse.contains(&core.region) {
         table.problem("refuse", "contains our own region");
     }
-    let list = table.file("list").try_map(|path| entries(&path, &core.fabric));
-    core.region_entries = list.optional();
+    let list =
+        table.file("list").try_map(|path| entries(&path, &core.fabric).map(|all| (path, all)));
+    let (file, entries) = list.optional().unzip();
+    core.region_entries = entries;
     let signers: Vec<Signers> = groups.iter().map(signers).collect();
     let mut list = RegionList::new(core.fabric.clone(), signers.clone());
     let merged = list.merge(core.region_entries.iter().flatten().cloned(), Source::Trusted);
@@ -33,7 +39,14 @@ pub(super) fn read(root: &Table<'_>, core: &mut Core) {
     if let Some(refusal) = refusals.find(|it| matches!(it, EntryRefusal::TooFewSignatures { .. })) {
         table.warn("list", format_args!("has admissions that do not count: {refusal}"));
     }
-    core.regions = Some(ListSettings { signers, refuse });
+    for name in refuse.iter().filter(|name| list.status(name).is_none()) {
+        if let Some(twin) = list.twin_of(name) {
+            table.warn("refuse", format_args!("{name} refuses nothing: the list has {twin}"));
+        }
+    }
+    let unlisted = table.get("unlisted").or(Unlisted::Allow);
+    core.regions = Some(ListSettings { signers, refuse, unlisted });
+    file
 }
 
 fn signers(table: &Table<'_>) -> Signers {

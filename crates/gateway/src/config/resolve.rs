@@ -79,12 +79,13 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     );
     core.hints.monitors = !broker.monitors.is_empty();
     core_keys::read(&root, teams, &mut core);
-    regions::read(&root, &mut core);
+    let list_file = regions::read(&root, &mut core);
     let replace = super::buckets::read(&root.section("buckets"), &mut core);
     let config = Config {
         file: path.into(),
         text: String::new(),
         always_observes: false,
+        list_file,
         core,
         broker,
         link: link?,

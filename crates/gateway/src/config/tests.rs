@@ -446,8 +446,14 @@ fn an_admin_address_on_tcp_needs_certificates() {
     assert_problem(&problems(&authority(), &tcp), "admin.allow: is missing");
     let tls = "tls = { certificate = \"gw.pem\", key = \"gw-key.pem\", ca = \"ca.pem\" }\n\
                allow = [\"ops\"]\n";
-    let config = check_text(&authority(), &(tcp + tls)).unwrap();
-    assert!(matches!(config.admin, Admin::Tcp { .. }));
+    let config = check_text(&authority(), &(tcp.clone() + tls)).unwrap();
+    assert!(matches!(config.admin, Admin::Tcp { socket: None, .. }));
+    let listen = |addresses| tcp.replace("\"127.0.0.1:7441\"", addresses) + tls;
+    let both = check_text(&authority(), &listen("['unix:/s', '127.0.0.1:7441']")).unwrap();
+    assert!(matches!(both.admin, Admin::Tcp { socket: Some(_), .. }));
+    for wrong in ["[]", "['unix:/a', 'unix:/b']"] {
+        assert_problem(&problems(&authority(), &listen(wrong)), "admin.listen: must name a socket");
+    }
 }
 
 #[test]

@@ -2,21 +2,20 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::Path,
     sync::Arc,
 };
 
-use antiphon_core::{
-    RegionId,
-    regions::{Description, RegionList, RegionState, Revoked},
-};
-use antiphon_identity::{
-    Credentials, Denied, Fingerprint, ListedCas, ListedRegion, Standing, TrustBundle,
-};
+use antiphon_admin::regions::{Description, RegionList, RegionState, Revoked, bundle, denied};
+use antiphon_core::RegionId;
+use antiphon_identity::{Credentials, Denied, ListedCas, ListedRegion, Standing, TrustBundle};
 
 /// The regions of the list, with their parsed CAs. The list limits their number.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ListedTrust(BTreeMap<RegionId, Region>);
+pub(crate) struct ListedTrust {
+    regions: BTreeMap<RegionId, Region>,
+    /// Our own region, if all other unlisted ones are refused.
+    only_unlisted: Option<RegionId>,
+}
 
 #[derive(Clone, Debug, Default)]
 struct Region {
@@ -40,7 +39,9 @@ impl ListedTrust {
     pub(crate) fn update(&mut self, list: &RegionList, config: &antiphon_core::Config) {
         let refused = config.regions.iter().flat_map(|settings| &settings.refuse);
         let refused: BTreeSet<&RegionId> = refused.collect();
-        let mut before = std::mem::take(&mut self.0);
+        let is_strict = config.regions.as_ref().is_some_and(|it| !it.unlisted.is_allowed());
+        self.only_unlisted = is_strict.then(|| config.region.clone());
+        let mut before = std::mem::take(&mut self.regions);
         for name in list.regions().chain(refused.iter().copied()).collect::<BTreeSet<_>>() {
             let is_removed = list.is_removed(name) || refused.contains(name);
             let description = if is_removed { list.description(name) } else { list.member(name) };
@@ -54,31 +55,43 @@ impl ListedTrust {
                 None if has_lapsed(list, name, config) => Standing::Member,
                 None => Standing::Configured,
             };
-            region.gateways.denied = denied(list.revoked(name));
-            self.0.insert(name.clone(), region);
+            region.gateways.denied = denied(&list.revoked(name));
+            self.regions.insert(name.clone(), region);
         }
     }
 
     /// Returns the configured credentials with the trust of the list.
     pub(crate) fn apply(&self, configured: &Credentials) -> Credentials {
-        if self.0.is_empty() {
+        if self.regions.is_empty() && self.only_unlisted.is_none() {
             return configured.clone();
         }
-        let regions = self.0.iter().map(|(name, it)| (name.to_string(), it.gateways.clone()));
+        let regions = self.regions.iter().map(|(name, it)| (name.to_string(), it.gateways.clone()));
         // A removed region may have shared our CA with regions that are not listed.
         let ours = configured.issuers().iter().map(|ca| ca.authority().fingerprint).collect();
         let trust = TrustBundle::clone(configured.trust()).with_list(regions.collect(), &ours);
-        configured.with_trust(trust)
+        configured.with_trust(match &self.only_unlisted {
+            Some(own) => trust.without_unlisted(own.as_str()),
+            None => trust,
+        })
     }
 
-    /// Returns the callers of all regions but ours.
-    pub(crate) fn callers(&self, ours: &RegionId) -> BTreeMap<RegionId, ListedCallers> {
+    /// Returns the callers of all regions but ours. `disputed` are revocations that the list lacks.
+    pub(crate) fn callers(
+        &self,
+        ours: &RegionId,
+        disputed: &BTreeMap<RegionId, Revoked>,
+    ) -> BTreeMap<RegionId, ListedCallers> {
         let callers = |region: &Region| ListedCallers {
             cas: region.callers.clone().filter(|_| region.gateways.standing == Standing::Member),
             denied: region.gateways.denied.clone(),
         };
-        let others = self.0.iter().filter(|(name, _)| *name != ours);
-        others.map(|(name, region)| (name.clone(), callers(region))).collect()
+        let mut all: BTreeMap<_, _> =
+            self.regions.iter().map(|(name, region)| (name.clone(), callers(region))).collect();
+        for (name, revoked) in disputed {
+            all.entry(name.clone()).or_default().denied.extend(denied(revoked));
+        }
+        all.remove(ours);
+        all
     }
 }
 
@@ -86,12 +99,16 @@ impl Region {
     /// Parses the CAs. Those that cannot be read prove nothing.
     fn parse(description: Option<&Description>) -> Self {
         let Some(description) = description else { return Self::default() };
-        let bundle = |pem: &String| TrustBundle::from_pem(pem.as_bytes(), Path::new("list")).ok();
-        let callers = description.callers_ca.as_ref().and_then(bundle);
+        let callers = description.callers_ca.as_deref().and_then(bundle);
+        let cas = bundle(&description.ca).map(ListedCas::from);
         Self {
             description: Some(description.clone()),
             gateways: ListedRegion {
-                cas: bundle(&description.ca).map(ListedCas::from),
+                cas: match bundle(&description.issuers) {
+                    Some(issuers) => cas.map(|cas| cas.with_issuers(issuers)),
+                    None => cas,
+                },
+                former_cas: description.former_cas.iter().map(|ca| ca.0.into()).collect(),
                 names: description.host_names().map(str::to_owned).collect(),
                 ..ListedRegion::default()
             },
@@ -106,16 +123,6 @@ impl Region {
 fn has_lapsed(list: &RegionList, region: &RegionId, config: &antiphon_core::Config) -> bool {
     let state = list.status(region).map(|status| status.state);
     config.regions.is_some() && *region != config.region && state == Some(RegionState::Lapsed)
-}
-
-fn denied(revoked: Revoked) -> Denied {
-    let Revoked { gateways, hosts, keys, serials } = revoked;
-    Denied {
-        gateways: gateways.iter().map(ToString::to_string).collect(),
-        hosts: hosts.iter().map(|host| host.to_ascii_lowercase()).collect(),
-        keys: keys.iter().map(|key| Fingerprint::from(key.0)).collect(),
-        serials: serials.into_iter().map(|(ca, serials)| (ca.0.into(), serials)).collect(),
-    }
 }
 
 #[cfg(test)]

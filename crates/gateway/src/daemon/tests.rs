@@ -137,6 +137,7 @@ impl Fabric {
             vault: None,
             policy: crate::config::PolicySource::default(),
             vouch: None,
+            list_file: None,
             admin: Admin::Unix {
                 path: self.sockets.path().join(format!("{gateway}.sock")),
                 users: BTreeMap::new(),

@@ -68,12 +68,20 @@ impl Reloader {
         let policies = self.policies.clone();
         let mut source = policies.lock().await;
         let before = self.shell.call(Shell::policy_in_force).await?;
-        let Candidate { mut outcome, text, new } =
+        let Candidate { mut outcome, text, mut new } =
             Candidate::read(&self.config, before.clone(), &query.by).await;
         if let Some(config) = new.as_ref().map(|new| Arc::clone(&new.config)) {
-            outcome
-                .warnings
-                .extend(self.shell.call(move |shell| shell.lapses_with(&config)).await?);
+            let lapses = move |shell: &mut Shell| {
+                (shell.own_lapse_with(&config), shell.lapses_with(&config))
+            };
+            match self.shell.call(lapses).await? {
+                (Some(reason), _) if !query.force => {
+                    outcome.problems.push(reason);
+                    outcome.accepted = false;
+                    new = None;
+                }
+                (_, warning) => outcome.warnings.extend(warning),
+            }
         }
         if query.dry_run {
             return Ok(outcome);

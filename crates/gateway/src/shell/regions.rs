@@ -1,14 +1,20 @@
 //! The list of regions in the daemon: stores it, derives trust from it, and answers commands.
 
+mod facts;
 mod file;
+mod trial;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_admin::{
-    Purpose, RegionsFacts,
+    Purpose,
     regions::{
-        EntryRefusal, RegionList, RegionState, RegionStatus, RegionsQuery, RegionsView,
-        SealedEntry, SignedEntry, Source, Submitted, is_whole_list,
+        Digest, EntryRefusal, RegionStatus, RegionsQuery, RegionsView, SealedEntry, SignedEntry,
+        Source, Submitted, bundle,
     },
 };
 use antiphon_core::{Event, GatewayId, RegionId};
@@ -16,7 +22,7 @@ use antiphon_identity::UnixTime;
 
 pub use self::file::RegionsFileError;
 use super::{Shell, stored::Stored, trust::TrustChange};
-use crate::{config::Config, credentials::listed::ListedTrust};
+use crate::credentials::listed::{ListedCallers, ListedTrust};
 
 /// Time for which a refused entry is reported.
 const REFUSAL_LASTS: Duration = Duration::from_secs(600);
@@ -32,6 +38,10 @@ pub(crate) struct Regions {
     applied: Option<u64>,
     /// True if the list has changed since it was stored and applied.
     is_stale: bool,
+    /// True if the gateway started with a list that it had not stored, and that may be outdated.
+    is_unconfirmed: bool,
+    /// The entries that need no further line in the audit log; `None` until there is a first list.
+    audited: Option<BTreeSet<Digest>>,
     /// The reason why an entry from a peer was last refused, and when.
     refused: Option<(String, Duration)>,
 }
@@ -83,7 +93,29 @@ impl Shell {
             self.derive_trust();
             let configured = self.trust_users.configured.clone();
             self.replace_trust(configured, self.notary.names(), TrustChange::Operator);
+        } else {
+            // The revocations that only a sibling holds may have changed.
+            self.verifiers.vouch_for_listed(self.listed_callers());
         }
+        self.audit_entries();
+    }
+
+    /// Writes a line to the audit log for each entry that is new since the first list.
+    fn audit_entries(&mut self) {
+        let list = self.core.region_list();
+        let all = list.entries().map(|signed| signed.id).collect();
+        let Some(before) = self.list.audited.replace(all) else { return };
+        for signed in list.entries().filter(|signed| !before.contains(&signed.id)) {
+            let is_signer = |key: &&_| list.signers().iter().any(|group| group.keys.contains(key));
+            let keys = signed.sealed.signatures.keys().filter(is_signer).map(ToString::to_string);
+            let keys = keys.collect::<Vec<_>>().join(", ");
+            self.audit.note(&format!("keys {keys}"), "region entry", &describe(signed));
+        }
+    }
+
+    /// Returns the callers of other regions, without those that the list or a sibling's list revokes.
+    pub(super) fn listed_callers(&self) -> BTreeMap<RegionId, ListedCallers> {
+        self.list.trust.callers(&self.config.region, self.core.list_disputes().revoked())
     }
 
     /// Derives the trust of the list again. [`Shell::replace_trust`] must follow.
@@ -92,7 +124,7 @@ impl Shell {
         self.list.trust.update(list, &self.config);
         self.list.applied = self.core.has_region_list().then(|| list.digest());
         self.list.refused = None;
-        self.verifiers.vouch_for_listed(self.list.trust.callers(&self.config.region));
+        self.verifiers.vouch_for_listed(self.listed_callers());
     }
 
     /// Returns the event that informs the core of the trust in force.
@@ -111,82 +143,12 @@ impl Shell {
         entries: Vec<Arc<SignedEntry>>,
         purpose: Purpose,
     ) -> (Submitted, impl Future<Output = ()> + Send + use<>) {
-        let submitted = self.try_regions(&entries);
+        let submitted = self.try_regions(&entries, purpose);
         if purpose == Purpose::Apply && submitted.refused.is_empty() {
             self.drive(Event::Listed { entries, source: Source::Untrusted });
             self.follow_list();
         }
         (submitted, self.list.stored.written())
-    }
-
-    fn try_regions(&self, entries: &[Arc<SignedEntry>]) -> Submitted {
-        let refuse =
-            |reason: &str| Submitted { refused: vec![reason.into()], ..Default::default() };
-        if self.config.regions.is_none() {
-            return refuse(
-                "this gateway uses no list: add [[regions.signers]] to its configuration",
-            );
-        }
-        if !self.core.has_region_list() && !is_whole_list(entries, &self.config.region) {
-            return refuse(
-                "this gateway has no list yet, and the first one must be whole and admit its region",
-            );
-        }
-        let mut list = self.core.region_list().clone();
-        let merged = list.merge(entries.iter().cloned(), Source::Untrusted);
-        let mut refused: Vec<_> = merged.refused.iter().map(|(_, why)| why.to_string()).collect();
-        refused.extend(self.refused_names(&list, &merged.changed));
-        let statuses = merged.changed.iter().filter_map(|region| list.status(region));
-        let warnings = statuses.filter(|status| !status.conflicts.is_empty()).map(|status| {
-            format!(
-                "region {} was also changed elsewhere: check which entry has won",
-                status.region
-            )
-        });
-        Submitted { warnings: warnings.collect(), changed: merged.changed, refused }
-    }
-
-    /// Returns the reasons why our region cannot vouch for those of these regions that are new to it.
-    fn refused_names(&self, list: &RegionList, changed: &BTreeSet<RegionId>) -> Vec<String> {
-        let (Some(configured), Some(before)) = (&self.config.vouch, self.verifiers.vouching())
-        else {
-            return Vec::new();
-        };
-        let mut trust = self.list.trust.clone();
-        trust.update(list, &self.config);
-        let after = configured.with_list(&trust.callers(&self.config.region));
-        // A region that is in the list already must still be able to get revocations.
-        let new = changed.iter().filter(|region| !before.listed().contains_key(*region));
-        let reasons =
-            new.filter_map(|region| Some((region, after.listed().get(region)?.as_ref()?)));
-        reasons.map(|(region, why)| format!("the name {region} cannot be used: {why}")).collect()
-    }
-
-    /// Returns a warning for the members whose admissions a new configuration would end.
-    pub(crate) fn lapses_with(&self, config: &Config) -> Option<String> {
-        if config.regions == self.config.regions {
-            return None;
-        }
-        if config.regions.is_some()
-            && config.region_entries.is_none()
-            && !self.core.has_region_list()
-        {
-            let warning = "regions.list: is missing, so this gateway carries nothing until a \
-                           sibling supplies a list";
-            return Some(warning.to_owned());
-        }
-        let before = self.core.region_list();
-        let after = config.region_list(before.entries().cloned().map(Arc::new));
-        let lapses =
-            |region: &&RegionId| before.member(region).is_some() && after.member(region).is_none();
-        let lapsed: Vec<&str> = before.regions().filter(lapses).map(RegionId::as_str).collect();
-        (!lapsed.is_empty()).then(|| {
-            format!(
-                "regions.signers: the admissions of {} no longer count: sign them again with \
-                 antiphon region sign",
-                lapsed.join(", ")
-            )
-        })
     }
 
     pub(super) fn regions_view(&self, query: &RegionsQuery) -> RegionsView {
@@ -201,47 +163,9 @@ impl Shell {
             stored: !self.list.is_stale && self.list.stored.is_written(),
             regions: list.statuses().filter(|status| is_asked(&status.region)).collect(),
             held: entries().map(|signed| (signed.id, keys(signed))).collect(),
-            replaced: replacing.flat_map(|signed| &signed.entry.replaces).copied().collect(),
+            replaced: replacing.flat_map(SignedEntry::replaced).copied().collect(),
             entries: entries().filter(|_| query.entries).map(|it| it.sealed.clone()).collect(),
         }
-    }
-
-    /// Returns the facts for a report, unless the gateway has never used a list.
-    pub(super) fn regions_facts(&self) -> Option<RegionsFacts> {
-        let (list, has_list) = (self.core.region_list(), self.core.has_region_list());
-        if self.config.regions.is_none() && !has_list {
-            return None;
-        }
-        let statuses: Vec<RegionStatus> = list.statuses().collect();
-        let with = |wanted: fn(&RegionStatus) -> bool| {
-            statuses.iter().filter(|status| wanted(status)).map(|it| it.region.clone()).collect()
-        };
-        let vouching = self.verifiers.vouching();
-        let listed = vouching.iter().flat_map(|vouching| vouching.listed());
-        Some(RegionsFacts {
-            has_list,
-            digest: format!("{:016x}", list.digest()),
-            signers: list.signers().to_vec(),
-            members: statuses.iter().filter(|it| it.state == RegionState::Member).count(),
-            removed: self.core.removed_regions().clone(),
-            exclusion: self.core.exclusion(),
-            conflicts: with(|it| it.state == RegionState::Member && !it.conflicts.is_empty()),
-            unsigned: with(|status| !status.unsigned.is_empty()),
-            not_stored: self.list.stored.problem(),
-            refused: self.recent_refusal().cloned(),
-            own_rejection: self.own_rejection(),
-            unvouched: listed.filter_map(|(of, why)| Some((of.clone(), why.clone()?))).collect(),
-        })
-    }
-
-    /// Returns the reason why the entry of our region does not fit our certificate.
-    fn own_rejection(&self) -> Option<String> {
-        self.core.region_list().member(&self.config.region)?;
-        let (own, names) = (self.notary.credentials(), self.notary.names());
-        let purpose = antiphon_identity::Purpose::Statement;
-        let identity = own.verify_member(&names, self.unix_time(), purpose);
-        let rejection = identity.and_then(|it| it.require_region(self.config.region.as_str()));
-        rejection.err().filter(|_| self.core.exclusion().is_none()).map(|error| error.to_string())
     }
 
     fn recent_refusal(&self) -> Option<&String> {
@@ -252,4 +176,20 @@ impl Shell {
     fn unix_time(&self) -> UnixTime {
         UnixTime::since_unix_epoch(self.clock.now().unix)
     }
+}
+
+/// Describes an entry for the audit log: its kind, its id, and its CAs or its note.
+fn describe(SignedEntry { id, entry, .. }: &SignedEntry) -> String {
+    let mut parts = vec![format!("{} of region {}, id {id}", entry.content.kind(), entry.region)];
+    if let Some(description) = entry.content.description() {
+        let callers = description.callers_ca.as_ref().filter(|pem| **pem != description.ca);
+        for (what, pem) in [("CA", Some(&description.ca)), ("callers' CA", callers)] {
+            let cas = pem.and_then(|pem| bundle(pem));
+            let cas = cas.iter().flat_map(|cas| cas.authorities());
+            parts.extend(cas.map(|ca| format!("{what} {} ({})", ca.name, ca.fingerprint)));
+        }
+    }
+    let note = entry.content.revoked().map(|revoked| revoked.note.clone());
+    parts.extend(note.filter(|note| !note.is_empty()));
+    parts.join("; ")
 }

@@ -95,7 +95,7 @@ impl Shell {
             return self.verifiers.vouch_with(None);
         };
         let (voucher, following) = Voucher::start(vouching, self.certificates.clone());
-        voucher.set_list(self.list.trust.callers(&self.config.region));
+        voucher.set_list(self.listed_callers());
         self.reloadable.vouch.replace(following);
         self.verifiers.vouch_with(Some(voucher));
     }

@@ -49,7 +49,10 @@ impl TrustBundle {
             }
             Err(error) => return Err(error),
         };
-        let validity = self.verify_in(&identity.region, (leaf, intermediates), now, purpose)?;
+        let region = identity.region.as_str();
+        let rules =
+            if self.is_unnamed(region, names) { &self.listed.unnamed } else { &self.regions };
+        let validity = self.verify_in((region, rules), (leaf, intermediates), now, purpose)?;
         let listed = self.listed.regions.get(&identity.region).zip(identity.gateway.as_ref());
         if listed.is_some_and(|(listed, gateway)| listed.denied.gateways.contains(gateway)) {
             return Err(IdentityError::Revoked);
@@ -57,17 +60,24 @@ impl TrustBundle {
         Ok((identity, validity))
     }
 
-    /// Verifies a chain with the CAs that may issue certificates for `region`.
+    /// Verifies a chain with the CAs that may issue certificates for `region`. The rules
+    /// `configured` apply unless it is listed.
     pub(super) fn verify_in(
         &self,
-        region: &str,
+        (region, configured): (&str, &RegionCas),
         (leaf, intermediates): (&CertificateDer<'_>, &[CertificateDer<'_>]),
         now: UnixTime,
         purpose: Purpose,
     ) -> Result<Validity, IdentityError> {
         let listed = self.listed.regions.get(region);
         let (bundle, rules) = match self.standing(region) {
-            Standing::Configured => (self, &self.regions),
+            Standing::Configured
+                if self.only_unlisted.as_ref().is_some_and(|own| own != region) =>
+            {
+                let detail = format!("region {region} is not in the list of regions");
+                return Err(IdentityError::Untrusted { detail });
+            }
+            Standing::Configured => (self, configured),
             Standing::Removed => return Err(IdentityError::Removed { region: region.to_owned() }),
             Standing::Member => {
                 let detail = || format!("the list of regions has no valid CA for region {region}");

@@ -36,6 +36,16 @@ pub fn key_of(text: &[u8]) -> Result<Fingerprint, IdentityError> {
 }
 
 impl Denied {
+    /// Adds all that another one contains.
+    pub fn extend(&mut self, Self { gateways, hosts, keys, serials }: Self) {
+        self.gateways.extend(gateways);
+        self.hosts.extend(hosts);
+        self.keys.extend(keys);
+        for (ca, serials) in serials {
+            self.serials.entry(ca).or_default().extend(serials);
+        }
+    }
+
     /// Returns true if the certificate of a path is revoked, or one of the CAs that it presents.
     pub(super) fn covers(&self, path: &VerifiedPath<'_>) -> bool {
         let leaf = path.end_entity().der();
@@ -67,11 +77,25 @@ impl TrustBundle {
         self
     }
 
+    /// Returns the subject of a CA of the bundle that `denied` contains. That has no effect, because
+    /// each CA of a bundle is trusted by itself.
+    #[must_use]
+    pub fn denied_ca(&self, denied: &Denied) -> Option<&str> {
+        let mut cas = self.certificates.iter().zip(self.authorities());
+        let found = cas.find(|(der, ca)| {
+            // The issuer need not be in the bundle, but then the serial number is not known to be its.
+            let above = self.lineage(std::slice::from_ref(der));
+            denied.contains(der, above.cas().first().copied().unwrap_or(ca.fingerprint))
+        });
+        found.map(|(_, ca)| ca.name)
+    }
+
     /// Returns the serial numbers in revocation lists (PEM or DER), in hexadecimal, by the CA of
-    /// this bundle that signed them. Lists of other CAs are ignored.
+    /// this bundle that signed them. Empty lists of other CAs are ignored.
     ///
     /// # Errors
-    /// Returns an error if the text cannot be read, or if no CA of the bundle has signed a list.
+    /// Returns an error if the text cannot be read, if no CA of the bundle has signed a list, or if
+    /// another CA has revoked a certificate.
     pub fn serials_in(
         &self,
         text: &[u8],

@@ -5,6 +5,7 @@ use webpki::anchor_from_trusted_cert;
 
 use super::{Authority, TrustBundle, fingerprint, has_signed};
 use crate::certificate::{Fingerprint, parse_x509, validity_of};
+use crate::pem;
 use crate::validity::Validity;
 
 /// A CA above a certificate. The fields are those of an [`Authority`].
@@ -13,6 +14,18 @@ pub struct IssuingCa {
     name: String,
     fingerprint: Fingerprint,
     validity: Validity,
+}
+
+/// The CA that issued a certificate, followed by the CAs above it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Lineage(Vec<Fingerprint>);
+
+impl Lineage {
+    /// Returns the CAs, beginning with the issuer.
+    #[must_use]
+    pub fn cas(&self) -> &[Fingerprint] {
+        &self.0
+    }
 }
 
 impl IssuingCa {
@@ -24,6 +37,33 @@ impl IssuingCa {
 }
 
 impl TrustBundle {
+    /// Returns the CAs above the first certificate of `chain`, as far as the chain and the bundle
+    /// contain them.
+    #[must_use]
+    pub fn lineage(&self, chain: &[CertificateDer<'_>]) -> Lineage {
+        Lineage(self.issuers(chain).into_iter().map(|ca| ca.fingerprint).collect())
+    }
+
+    /// Returns the lineage of the certificates that a CA of the bundle issues.
+    #[must_use]
+    pub fn lineage_below(&self, ca: Fingerprint) -> Lineage {
+        let mut own = self.anchors.iter().zip(&self.certificates);
+        let own = own.find(|(anchor, _)| fingerprint(anchor) == ca);
+        let above = own.map(|(_, der)| self.lineage(std::slice::from_ref(der))).unwrap_or_default();
+        Lineage([ca].into_iter().chain(above.0).collect())
+    }
+
+    /// Returns true if a region with these CAs accepts certificates of this lineage.
+    #[must_use]
+    pub fn accepts(&self, lineage: &Lineage) -> bool {
+        self.file_cas().have_issued(&lineage.0)
+    }
+
+    /// Returns the certificate of each CA as PEM, in the order of [`authorities`](Self::authorities).
+    pub fn pems(&self) -> impl Iterator<Item = String> {
+        self.certificates.iter().map(|der| pem::encode_certificates(std::slice::from_ref(der)))
+    }
+
     /// Returns the CAs above the first certificate of `chain`, beginning with its issuer, as far as
     /// the chain and the bundle contain them. Of a renewed CA, the certificate that expires last
     /// counts.

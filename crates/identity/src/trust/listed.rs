@@ -12,12 +12,15 @@ use super::regions::{FileCas, RegionCas};
 use super::{Authority, Denied, Purpose, TrustBundle};
 use crate::certificate::Fingerprint;
 use crate::error::IdentityError;
+use crate::names::Names;
 
 /// The CAs of a listed region. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ListedCas {
     bundle: Arc<TrustBundle>,
     rules: FileCas,
+    /// The CAs through which the certificates of its gateways lead to `bundle`.
+    issuers: Option<Arc<TrustBundle>>,
 }
 
 /// All that the list of regions contains about one region.
@@ -27,6 +30,8 @@ pub struct ListedRegion {
     pub standing: Standing,
     /// Its CAs; `None`: the list has none that can be used.
     pub cas: Option<ListedCas>,
+    /// The CAs that it had earlier.
+    pub former_cas: Vec<Fingerprint>,
     /// The DNS names of its gateways. `*` matches any characters.
     pub names: Vec<String>,
     /// Its revoked gateways and certificates.
@@ -51,15 +56,29 @@ pub(super) struct Listed {
     pub(super) regions: BTreeMap<String, ListedRegion>,
     /// The rules for the CAs of members. A CA of one region may be below that of another.
     pub(super) cas: RegionCas,
+    /// The rules for regions that neither the list nor the configuration names.
+    pub(super) unnamed: RegionCas,
 }
 
 impl From<TrustBundle> for ListedCas {
     fn from(bundle: TrustBundle) -> Self {
-        Self { rules: bundle.file_cas(), bundle: Arc::new(bundle) }
+        Self { rules: bundle.file_cas(), bundle: Arc::new(bundle), issuers: None }
     }
 }
 
 impl ListedCas {
+    /// Adds the CAs through which the certificates of the region's gateways lead to these.
+    #[must_use]
+    pub fn with_issuers(mut self, issuers: TrustBundle) -> Self {
+        self.rules.issuers = issuers.authorities().map(|ca| ca.fingerprint).collect();
+        Self { issuers: Some(Arc::new(issuers)), ..self }
+    }
+
+    /// Returns true if one of these CAs has signed a certificate.
+    pub(super) fn have_signed(&self, certificate: &CertificateDer<'_>) -> bool {
+        self.issuers.iter().chain([&self.bundle]).any(|cas| cas.signer_of(certificate).is_some())
+    }
+
     pub(super) fn bundle(&self) -> &TrustBundle {
         &self.bundle
     }
@@ -70,6 +89,8 @@ impl TrustBundle {
     ///
     /// The configured revocation lists also apply to listed CAs. A CA that only removed regions have
     /// no longer issues certificates for regions without a CA of their own, unless it is in `kept`.
+    /// A CA that one member has or had issues none for regions that the configuration does not name,
+    /// with the same exception.
     #[must_use]
     pub fn with_list(
         mut self,
@@ -80,12 +101,21 @@ impl TrustBundle {
             let all = regions.iter().filter(move |(_, listed)| listed.standing == standing);
             all.filter_map(|(name, listed)| Some((name, &listed.cas.as_ref()?.rules)))
         };
-        let in_use: BTreeSet<_> = with(Standing::Member).flat_map(|(_, cas)| cas.all()).collect();
+        let mut in_use = BTreeMap::<Fingerprint, usize>::new();
+        for ca in with(Standing::Member).flat_map(|(_, cas)| cas.all()) {
+            *in_use.entry(ca).or_default() += 1;
+        }
         let retired = with(Standing::Removed).flat_map(|(_, cas)| cas.lowest());
         let retired: Vec<_> =
-            retired.filter(|ca| !in_use.contains(ca) && !kept.contains(ca)).collect();
+            retired.filter(|ca| !in_use.contains_key(ca) && !kept.contains(ca)).collect();
         self.regions.retire(retired);
         let cas = self.regions.with(with(Standing::Member));
+        let former = regions.values().flat_map(|listed| listed.former_cas.iter().copied());
+        let removed = with(Standing::Removed).flat_map(|(_, cas)| cas.all());
+        let bound = in_use.keys().copied().chain(former).chain(removed);
+        let bound = bound.filter(|ca| in_use.get(ca) <= Some(&1) && !kept.contains(ca));
+        let mut unnamed = self.regions.clone();
+        unnamed.retire(bound.collect());
         if !self.revoked.is_empty() {
             for listed in regions.values_mut().filter_map(|region| region.cas.as_mut()) {
                 let own = Arc::make_mut(&mut listed.bundle);
@@ -93,8 +123,21 @@ impl TrustBundle {
                 own.revoked_cas = own.hierarchy().revoked(&own.revoked);
             }
         }
-        self.listed = Arc::new(Listed { regions, cas });
+        self.listed = Arc::new(Listed { regions, cas, unnamed });
         self
+    }
+
+    /// Rejects all regions that are not members of the list, except `own`.
+    #[must_use]
+    pub fn without_unlisted(self, own: &str) -> Self {
+        Self { only_unlisted: Some(own.to_owned()), ..self }
+    }
+
+    /// Returns true if the list leaves a region to the configuration, and that does not name it.
+    pub(super) fn is_unnamed(&self, region: &str, names: &Names) -> bool {
+        !self.listed.regions.is_empty()
+            && !self.regions.has_region(region)
+            && !names.has_region(region)
     }
 
     /// Returns the CAs of the list's members.
@@ -107,7 +150,8 @@ impl TrustBundle {
     #[must_use]
     pub fn revokes(&self, region: &str, chain: &[CertificateDer<'_>], now: UnixTime) -> bool {
         chain.split_first().is_some_and(|chain| {
-            self.verify_in(region, chain, now, Purpose::Statement) == Err(IdentityError::Revoked)
+            let verified = self.verify_in((region, &self.regions), chain, now, Purpose::Statement);
+            verified == Err(IdentityError::Revoked)
         })
     }
 

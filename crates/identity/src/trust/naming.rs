@@ -93,9 +93,7 @@ impl TrustBundle {
         }
         claims.retain(|(_, region)| self.standing(region) != Standing::Member);
         for (region, listed) in &self.listed.regions {
-            let is_issuer = || {
-                listed.cas.as_ref().is_some_and(|cas| cas.bundle().signer_of(certificate).is_some())
-            };
+            let is_issuer = || listed.cas.as_ref().is_some_and(|cas| cas.have_signed(certificate));
             let matching = || listed.names.iter().chain(&listed.denied.hosts).filter(|it| has(it));
             if matching().any(|name| !name.contains('*')) {
                 claims.push((if is_issuer() { Claim::Listed } else { Claim::NameOnly }, region));
@@ -107,7 +105,7 @@ impl TrustBundle {
     }
 
     /// Returns the CA of the bundle whose key has signed a certificate.
-    fn signer_of(&self, certificate: &CertificateDer<'_>) -> Option<Fingerprint> {
+    pub(super) fn signer_of(&self, certificate: &CertificateDer<'_>) -> Option<Fingerprint> {
         let x509 = parse_x509(certificate).ok()?;
         let issuer = x509.issuer().to_string();
         let (message, signature) = (x509.tbs_certificate.as_ref(), &x509.signature_value.data);

@@ -16,6 +16,9 @@ pub(super) struct FileCas {
     lowest: BTreeSet<Fingerprint>,
     /// The CAs above these.
     upper: BTreeSet<Fingerprint>,
+    /// The CAs that are known to issue the certificates of the region's gateways. For them, the files
+    /// of other regions do not matter.
+    pub(super) issuers: BTreeSet<Fingerprint>,
 }
 
 impl FileCas {
@@ -25,7 +28,7 @@ impl FileCas {
         upper: BTreeSet<Fingerprint>,
     ) -> Self {
         let lowest = cas.into_iter().filter(|ca| !upper.contains(ca)).collect();
-        Self { lowest, upper }
+        Self { lowest, upper, issuers: BTreeSet::new() }
     }
 
     /// Returns true if a certificate comes from a CA of the file. `issuers` are the CA that issued
@@ -75,7 +78,7 @@ impl RegionCas {
         }
         // A root above the CAs of several regions issues certificates for none of them.
         for file in regions.values_mut() {
-            file.upper.retain(|ca| files.get(ca) == Some(&1));
+            file.upper.retain(|ca| files.get(ca) == Some(&1) || file.issuers.contains(ca));
         }
         Self { listed: files.into_keys().collect(), regions }
     }
@@ -105,10 +108,18 @@ impl RegionCas {
         // An intermediate CA that is in no file belongs to the next CA above it that is in one.
         let issuer = issuers.iter().enumerate().find(|(_, ca)| self.is_bound(**ca));
         match (self.regions.get(region), issuer) {
+            (Some(file), _) if issuers.first().is_some_and(|ca| file.issuers.contains(ca)) => {
+                file.have_issued(issuers)
+            }
             (Some(file), Some((between, ca))) => file.covers(ca, between),
             (Some(_), None) | (None, Some(_)) => false,
             (None, None) => true,
         }
+    }
+
+    /// Returns true if the region has a file.
+    pub(super) fn has_region(&self, region: &str) -> bool {
+        self.regions.contains_key(region)
     }
 
     /// Returns true if no CA is bound.

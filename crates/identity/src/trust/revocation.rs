@@ -145,7 +145,12 @@ pub(super) fn signed_serials(
 ) -> Result<BTreeMap<Fingerprint, BTreeSet<String>>, String> {
     let mut all = BTreeMap::<_, BTreeSet<_>>::new();
     for list in read(text, cas)? {
-        let Some(signer) = list.signer else { continue };
+        let Revocation { issuer, revoked, .. } = &list.facts;
+        let signer = match list.signer {
+            Some(signer) => signer,
+            None if *revoked == 0 => continue,
+            None => return Err(format!("the CRL of {issuer} is not signed by a CA of the region")),
+        };
         let (_, parsed) =
             CertificateRevocationList::from_der(&list.der).map_err(|error| error.to_string())?;
         let serials = parsed.iter_revoked_certificates().map(|it| it.serial().to_str_radix(16));

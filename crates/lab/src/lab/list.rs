@@ -133,6 +133,8 @@ impl<'a> List<'a> {
         let failed = |reason| UpError::Command { command: typed.to_string(), reason };
         let mut command = tokio::process::Command::new(self.program);
         command.args(arguments).current_dir(self.dir).stdin(Stdio::null()).kill_on_drop(true);
+        // The lab's signers are recorded in its folder, and not among the user's fabrics.
+        command.env("XDG_CONFIG_HOME", self.dir);
         let output = command.output().await.map_err(|error| failed(error.to_string()))?;
         let messages = String::from_utf8_lossy(&output.stderr);
         if !output.status.success() {

@@ -31,6 +31,9 @@ pub struct Args {
     /// Only check the files, and show what would change
     #[arg(long)]
     dry_run: bool,
+    /// Apply new signers even if the admission of the gateway's own region then lapses
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     admin: AdminArgs,
 }
@@ -46,7 +49,7 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
         let mut targets = if args.whole_region { siblings(&core) } else { Vec::new() };
         // The connected gateway is the last, because its reload may end the operator's rights.
         targets.push(Target::of(&core));
-        let query = ReloadQuery { dry_run: args.dry_run, by: who() };
+        let query = ReloadQuery { dry_run: args.dry_run, force: args.force, by: who() };
         let mut exit = Exit::Good;
         for target in targets {
             exit = exit.max(match asked.ask(&target, &query, TIMEOUT).await? {

@@ -2,15 +2,18 @@
 
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
-use antiphon_admin::regions::{ListFile, RegionList, RegionState, SignedEntry, Source};
-use antiphon_core::{OrderView, RegionId, Snapshot};
+use antiphon_admin::{
+    Purpose, Report,
+    regions::{ListFile, RegionList, RegionState, SignedEntry, Source, Submitted},
+};
+use antiphon_core::{GatewayId, OrderView, RegionId, Snapshot};
 use anyhow::anyhow;
 
 use super::{confirmations, files, source};
 use crate::{
     Exit, Failure,
     command::runtime,
-    output::{screen::message, text::clean_line},
+    output::{human, screen::message, text::clean_line},
     source::admin::AdminArgs,
 };
 
@@ -20,59 +23,100 @@ pub struct Args {
     /// A saved change or a whole list; - means standard input
     file: PathBuf,
     #[command(flatten)]
-    wait: WaitArgs,
+    submit: SubmitArgs,
     #[command(flatten)]
     admin: AdminArgs,
 }
 
-/// The option that limits the wait for other gateways.
+/// The options for giving a change to the fabric.
 #[derive(Clone, Debug, clap::Args)]
-pub(super) struct WaitArgs {
+pub(super) struct SubmitArgs {
     /// The longest time to wait for other gateways
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     wait: Duration,
+    /// Apply an admission even if a running gateway is no longer trusted with it
+    #[arg(long)]
+    force: bool,
 }
 
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let file = files::read_list(&args.file)?;
-    let regions = file.entries.iter().map(|signed| &signed.entry.region).collect();
-    let (exit, _) = submit(&args.admin, &file, regions, &args.wait)?;
+    let regions = file.entries.iter().map(|signed| signed.entry.region.clone()).collect();
+    let (exit, _) = args.submit.send(&args.admin, &file, &regions)?;
     Ok(exit)
 }
 
-/// Submits entries, and waits until all gateways have what is in force for these regions. Returns
-/// the exit code, and the list of the connected gateway.
-pub(super) fn submit(
-    admin: &AdminArgs,
-    change: &ListFile,
-    regions: BTreeSet<&RegionId>,
-    WaitArgs { wait }: &WaitArgs,
-) -> Result<(Exit, ListFile), Failure> {
-    runtime()?.block_on(async {
-        let mut asked = admin.connect().await?;
-        // Read first: the gateway forgets others when it stops trusting them.
-        let report = asked.report().await?;
-        let gateway = &report.core.gateway;
-        let before = source::of_gateway(&asked, &report.core).await?.file.list();
-        require_bystander(&report.core, &before, change)?;
-        let submitted = asked.submit_regions(change).await?;
-        if !submitted.refused.is_empty() {
-            let reasons = submitted.refused.join("; ");
-            let reasons = clean_line(&reasons);
-            return Err(Failure::usage(anyhow!("{gateway} has changed nothing: {reasons}")));
-        }
-        for warning in &submitted.warnings {
-            message(format_args!("{gateway}: {} (warning)", clean_line(warning)));
-        }
-        let loaded = source::of_gateway(&asked, &report.core).await?;
-        let after = loaded.file.list();
-        show_ended_orders(&report.core, &after);
-        let conflicts = show_conflicts(&after, change, &regions);
-        let targets = confirmations::targets(&report, &before, &after, &loaded.refused);
-        let entries = in_force(&after, &regions);
-        let confirmed = confirmations::wait(&asked, &report.core, targets, entries, *wait).await?;
-        Ok((confirmed.max(conflicts), loaded.file))
-    })
+impl SubmitArgs {
+    /// Submits entries, and waits until all gateways have what is in force for these regions. Returns
+    /// the exit code, and the list of the connected gateway.
+    pub(super) fn send(
+        &self,
+        admin: &AdminArgs,
+        change: &ListFile,
+        regions: &BTreeSet<RegionId>,
+    ) -> Result<(Exit, ListFile), Failure> {
+        runtime()?.block_on(async {
+            let mut asked = admin.connect().await?;
+            // Read first: the gateway forgets others when it stops trusting them.
+            let report = asked.report().await?;
+            let gateway = &report.core.gateway;
+            let before = source::of_gateway(&asked, &report.core).await?.file.list();
+            require_bystander(&report.core, &before, change)?;
+            if !self.force && change.entries.iter().any(SignedEntry::is_admission) {
+                let tried = asked.submit_regions(change, Purpose::Try).await?;
+                require_trusted(&report.core, &tried)?;
+            }
+            let submitted = asked.submit_regions(change, Purpose::Apply).await?;
+            if !submitted.refused.is_empty() {
+                let reasons = submitted.refused.join("; ");
+                let reasons = clean_line(&reasons);
+                return Err(Failure::usage(anyhow!("{gateway} has changed nothing: {reasons}")));
+            }
+            for warning in &submitted.warnings {
+                message(format_args!("{gateway}: {} (warning)", clean_line(warning)));
+            }
+            let loaded = source::of_gateway(&asked, &report.core).await?;
+            let after = loaded.file.list();
+            show_ended_orders(&report.core, &after);
+            let conflicts = show_conflicts(&after, change, regions);
+            let targets = confirmations::targets(&report, &before, &after, &loaded.refused);
+            let entries = in_force(&after, regions);
+            let confirmed =
+                confirmations::wait(&asked, &report.core, targets, entries, self.wait).await?;
+            if !change.entries.iter().all(SignedEntry::is_admission) {
+                show_outdated_file(&asked.report().await?);
+            }
+            Ok((confirmed.max(conflicts), loaded.file))
+        })
+    }
+}
+
+/// Fails if a change would distrust a gateway that is running.
+fn require_trusted(core: &Snapshot, tried: &Submitted) -> Result<(), Failure> {
+    let is_running = |gateway: &GatewayId| {
+        *gateway == core.gateway
+            || core.gateways.iter().any(|it| it.gateway == *gateway && it.route.is_some())
+    };
+    let cut_off = tried.distrusted.iter().filter(|(gateway, _)| is_running(gateway));
+    let Some((_, reason)) = cut_off.clone().next() else { return Ok(()) };
+    Err(Failure::usage(anyhow!(
+        "nothing has changed, because this would cut off {} ({}): first renew the certificates, as in \
+         docs/regions.md#replace-a-ca, or add --force",
+        human::list(cut_off.map(|(gateway, _)| gateway)),
+        clean_line(reason)
+    )))
+}
+
+/// Names the file with which a gateway that has lost its state would trust too much.
+fn show_outdated_file(Report { core, daemon, .. }: &Report) {
+    if let Some(file) = daemon.regions.as_ref().and_then(|list| list.outdated_file.as_ref()) {
+        message(format_args!(
+            "renew the file of [regions] list at all gateways ({} at {}) with antiphon region export, \
+             and reload them: without its state directory, a gateway starts from that file",
+            clean_line(file),
+            core.gateway
+        ));
+    }
 }
 
 /// Fails if a change shuts out the connected gateway, which could then confirm nothing.
@@ -111,7 +155,7 @@ fn show_ended_orders(core: &Snapshot, list: &RegionList) {
 }
 
 /// Shows the conflicts of these regions. It is a problem if a submitted entry has lost one.
-fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<&RegionId>) -> Exit {
+fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<RegionId>) -> Exit {
     let mut exit = Exit::Good;
     for status in regions.iter().filter_map(|region| list.status(region)) {
         let is_ours = |id| change.entries.iter().any(|signed| signed.id == id);
@@ -133,7 +177,7 @@ fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<&Regi
 }
 
 /// Returns the entries that decide about these regions, and that other gateways would accept.
-fn in_force(list: &RegionList, regions: &BTreeSet<&RegionId>) -> Vec<SignedEntry> {
+fn in_force(list: &RegionList, regions: &BTreeSet<RegionId>) -> Vec<SignedEntry> {
     let mut ids = BTreeSet::new();
     for status in regions.iter().filter_map(|region| list.status(region)) {
         let all = status.entry.into_iter().chain(status.revocations);

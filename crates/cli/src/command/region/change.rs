@@ -7,7 +7,8 @@ use std::{
 };
 
 use antiphon_admin::regions::{
-    self, Change, Description, ListFile, RegionList, Request, SignedEntry, Source,
+    self, Change, Description, EntryRefusal, ListFile, RegionList, Request, Signature, SignedEntry,
+    Source,
 };
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_errors::with_sources;
@@ -15,11 +16,12 @@ use antiphon_gateway::Clock;
 use anyhow::anyhow;
 
 use super::{
-    apply::{self, WaitArgs},
+    apply::SubmitArgs,
     describe::Facts,
     files::{self, invalid},
     keys::{self, KeyArgs},
-    sign,
+    known::{Known, Purpose},
+    neighbours, sign,
     source::SourceArgs,
 };
 use crate::{
@@ -37,7 +39,7 @@ pub(super) struct ChangeArgs {
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
     #[command(flatten)]
-    wait: WaitArgs,
+    submit: SubmitArgs,
     #[command(flatten)]
     source: SourceArgs,
 }
@@ -94,12 +96,12 @@ pub(super) struct Changed {
 pub(super) fn add(args: &AddArgs) -> Result<Exit, Failure> {
     let request = files::read_request(&args.request)?;
     files::compare(&args.request, &request.fingerprint(), args.fingerprint.as_deref())?;
-    let changed = args.change.make(&request.region, |list| {
+    let changed = args.change.make(&request.region, Purpose::Build, |list| {
         if *list.fabric() != request.fabric {
             let reason = format!("is for fabric {}, expected {}", request.fabric, list.fabric());
             return Err(invalid(&args.request, reason));
         }
-        Ok(vec![Change::Add(request.description.clone())])
+        neighbours::fit(list, &request.region, request.description.clone()).map(Change::Add)
     })?;
     match changed.list.filter(|_| !io::stdout().is_terminal()) {
         Some(list) => files::print_list(&list)?,
@@ -110,7 +112,7 @@ pub(super) fn add(args: &AddArgs) -> Result<Exit, Failure> {
 
 pub(super) fn update(args: &UpdateArgs) -> Result<Exit, Failure> {
     let region = &args.region;
-    let changed = args.change.make(region, |list| {
+    let changed = args.change.make(region, Purpose::Build, |list| {
         let mut description = described(list, region)?.clone();
         for gateway in &args.remove_gateway {
             require_gateway(&description, region, gateway)?;
@@ -125,17 +127,20 @@ pub(super) fn update(args: &UpdateArgs) -> Result<Exit, Failure> {
         let mut request =
             Request { fabric: list.fabric().clone(), region: region.clone(), description };
         args.facts.apply(&mut request)?;
-        Ok(vec![Change::Update(request.description)])
+        neighbours::fit(list, region, request.description).map(Change::Update)
     })?;
     Ok(changed.exit)
 }
 
 pub(super) fn remove(args: &RemoveArgs) -> Result<Exit, Failure> {
-    let changed = args.change.make(&args.region, |list| {
+    let changed = args.change.make(&args.region, Purpose::Restrict, |list| {
         if !args.unlisted && !list.is_removed(&args.region) {
             described(list, &args.region).map_err(advise_unlisted)?;
         }
-        let sharing = sharing_a_ca(list, &args.region);
+        let shared =
+            list.description(&args.region).map(|it| neighbours::shared_cas(list, &args.region, it));
+        let sharing: BTreeSet<_> =
+            shared.into_iter().flatten().flat_map(|(_, others)| others).collect();
         if !sharing.is_empty() {
             message(format_args!(
                 "a CA of {} is listed for {} too, and can still issue certificates in their name. \
@@ -144,22 +149,9 @@ pub(super) fn remove(args: &RemoveArgs) -> Result<Exit, Failure> {
                 human::list(sharing)
             ));
         }
-        Ok(vec![Change::Remove])
+        Ok(Change::Remove)
     })?;
     Ok(changed.exit)
-}
-
-/// Returns the other members for which a CA of this region may issue certificates.
-fn sharing_a_ca<'a>(list: &'a RegionList, region: &RegionId) -> Vec<&'a RegionId> {
-    let issuers = |description: &Description| -> BTreeSet<_> {
-        let texts = description.callers_ca.iter().chain([&description.ca]);
-        texts.flat_map(|pem| files::issuing_cas(pem)).collect()
-    };
-    let ours = list.description(region).map(issuers).unwrap_or_default();
-    let shares = |other: &&RegionId| {
-        *other != region && list.member(other).is_some_and(|it| !issuers(it).is_disjoint(&ours))
-    };
-    list.regions().filter(shares).collect()
 }
 
 /// Returns the description of a region, or the error for a name that may be mistyped.
@@ -204,40 +196,68 @@ pub(super) fn draft(
         .map_err(|error| Failure::usage(anyhow!("region {region}: {}", with_sources(&error))))
 }
 
-/// Fails if a host name of a region's description belongs to another member, because gateways could
-/// not tell the two regions apart.
-fn require_own_hosts(list: &RegionList, signed: &SignedEntry) -> Result<(), Failure> {
-    let described = signed.entry.content.description().filter(|_| signed.is_admission());
-    let ours: Vec<&str> = described.into_iter().flat_map(Description::host_names).collect();
-    for other in list.regions().filter(|other| **other != signed.entry.region) {
-        let mut theirs = list.member(other).into_iter().flat_map(Description::host_names);
-        if let Some(host) = theirs.find(|host| !host.contains('*') && ours.contains(host)) {
-            return Err(Failure::usage(anyhow!("{host} is a gateway of region {other} already")));
-        }
+/// Fails if the list has no room for these entries, so that the operators do not sign what gateways refuse.
+fn require_room(list: &RegionList, entries: &[SignedEntry]) -> Result<(), Failure> {
+    // Only signed entries count towards the limits. A merge does not verify signatures.
+    let keys = list.signers().iter().flat_map(|group| &group.keys);
+    let as_signed = entries.iter().cloned().map(|mut signed| {
+        signed.sealed.signatures.extend(keys.clone().map(|key| (*key, Signature([0; 64]))));
+        signed
+    });
+    let refused = list.clone().merge(as_signed, Source::Untrusted).refused;
+    match refused.iter().find(|(_, reason)| matches!(reason, EntryRefusal::Full(_))) {
+        Some((_, reason)) => Err(Failure::usage(anyhow!(
+            "{reason}, so nothing has changed: see docs/configuration.md#which-entries-count"
+        ))),
+        None => Ok(()),
     }
-    Ok(())
+}
+
+/// Returns the entries of the list that these replace or lift.
+fn base_of(list: &RegionList, entries: &[SignedEntry]) -> Vec<SignedEntry> {
+    let mut base = Vec::new();
+    for SignedEntry { entry, .. } in entries.iter().filter(|signed| !signed.is_revocation()) {
+        base.extend(list.decider(&entry.region).filter(|signed| signed.is_admission()));
+        base.extend(list.restrictions(&entry.region).filter(|it| entry.lifts.contains(&it.id)));
+    }
+    base.into_iter().cloned().collect()
 }
 
 impl ChangeArgs {
-    /// Signs the changes that `plan` derives from the list, and saves or applies them.
+    /// Signs the change that `plan` derives from the list, and saves or applies it.
     pub(super) fn make(
         &self,
         region: &RegionId,
-        plan: impl FnOnce(&RegionList) -> Result<Vec<Change>, Failure>,
+        purpose: Purpose,
+        plan: impl FnOnce(&RegionList) -> Result<Change, Failure>,
+    ) -> Result<Changed, Failure> {
+        self.make_all(region, purpose, |list| Ok(vec![draft(list, region, plan(list)?)?]))
+    }
+
+    /// Does the same for any number of entries, also of further regions.
+    pub(super) fn make_all(
+        &self,
+        region: &RegionId,
+        purpose: Purpose,
+        plan: impl FnOnce(&RegionList) -> Result<Vec<SignedEntry>, Failure>,
     ) -> Result<Changed, Failure> {
         if let Some(file) = self.save.as_ref().filter(|file| file.exists()) {
             return Err(invalid(file, "exists already"));
         }
         let keys = self.keys.read()?;
         let file = self.source.load()?.file;
-        if !keys.may_sign(&file.signers, region) {
+        let known = Known::of(&file.fabric, self.source.admin.lab());
+        known.verify(&file, &keys, purpose)?;
+        let mut list = file.list();
+        let mut entries = plan(&list)?;
+        let changed = entries.iter().map(|signed| signed.entry.region.clone());
+        let regions: BTreeSet<_> = changed.chain([region.clone()]).collect();
+        if let Some(region) = regions.iter().find(|it| !keys.may_sign(&file.signers, it)) {
             return Err(keys.refusal(format_args!("for region {region}")));
         }
-        let mut list = file.list();
-        let drafts = plan(&list)?.into_iter().map(|change| draft(&list, region, change));
-        let mut entries = drafts.collect::<Result<Vec<_>, _>>()?;
-        entries.iter().try_for_each(|signed| require_own_hosts(&list, signed))?;
-        keys.sign(entries.iter_mut().collect())?;
+        require_room(&list, &entries)?;
+        let file = ListFile { base: base_of(&list, &entries), ..file };
+        keys.sign(entries.iter_mut().collect(), &file.base, &file.signers)?;
         let lacking = entries.iter().find_map(|signed| keys::refusal(&file.signers, signed));
         let change = ListFile { entries, ..file };
         if let Some(path) = &self.save {
@@ -254,7 +274,9 @@ impl ChangeArgs {
             sign::save(path, &whole)?;
             return Ok(Changed { exit: Exit::Good, list: Some(whole) });
         }
-        let (exit, list) = apply::submit(&self.source.admin, &change, [region].into(), &self.wait)?;
-        Ok(Changed { exit, list: Some(list) })
+        let (exit, held) = self.submit.send(&self.source.admin, &change, &regions)?;
+        // The gateway's answer is not verified, so only its signed entries are passed on.
+        list.merge(change.entries.into_iter().chain(held.entries), Source::Untrusted);
+        Ok(Changed { exit, list: Some(ListFile::of(&list)) })
     }
 }

@@ -46,7 +46,11 @@ pub(super) fn targets(
     after: &RegionList,
     refused: &BTreeSet<RegionId>,
 ) -> Vec<Target> {
-    let (earlier, later) = (listed(before), listed(after));
+    let later = listed(after);
+    // A gateway whose list does not count has not heard of the others, although they run.
+    let is_repaired =
+        report.daemon.regions.as_ref().is_some_and(|list| list.lapsed || !list.has_list);
+    let earlier = if is_repaired { later.clone() } else { listed(before) };
     let known = report.core.gateways.iter().map(|member| (&member.gateway, &member.region));
     let mut all: BTreeMap<&GatewayId, &RegionId> =
         earlier.clone().into_iter().chain(known).collect();
@@ -63,8 +67,10 @@ pub(super) fn targets(
     all.into_iter().map(target).collect()
 }
 
+/// Returns the gateways of members, and of regions that have lapsed.
 fn listed(list: &RegionList) -> BTreeMap<&GatewayId, &RegionId> {
-    let members = list.regions().filter_map(|region| Some((region, list.member(region)?)));
+    let regions = list.regions().filter(|region| !list.is_removed(region));
+    let members = regions.filter_map(|region| Some((region, list.description(region)?)));
     members.flat_map(|(region, it)| it.gateways.keys().map(move |id| (id, region))).collect()
 }
 
@@ -155,7 +161,8 @@ fn conclude(results: &BTreeMap<GatewayId, Progress>) -> Exit {
         }
     }
     let all = human::count(results.len() as u64, "gateway");
-    let later = "; one that is cut off or down applies it when it has a link again";
+    let later = "; one that is cut off or down applies it when it has a link again. If it cannot \
+                 link with its own list, run antiphon region apply there";
     let later = if exit == Exit::Unanswered { later } else { "" };
     message(format_args!("confirmed by {confirmed} of {all}{later}"));
     exit

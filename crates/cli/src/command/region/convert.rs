@@ -5,9 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use antiphon_admin::regions::{Description, ListedGateway, Request};
+use antiphon_admin::{
+    Address,
+    regions::{Description, ListedGateway, Request},
+};
 use antiphon_core::{Endpoint, MemberView, RegionId};
-use antiphon_gateway::config::{self, Admin, Config};
+use antiphon_gateway::config::{self, Config};
 use anyhow::anyhow;
 
 use super::files;
@@ -43,11 +46,9 @@ pub(super) fn requests(file: &Path, admin: &AdminArgs) -> Result<Vec<Request>, F
 
 /// Returns the gateways whose signed adverts the configuration's gateway holds.
 fn members(config: &Config, admin: &AdminArgs) -> Result<Vec<MemberView>, Failure> {
-    let address = match &config.admin {
-        Admin::Unix { path, .. } if !admin.is_named() => {
-            format!("unix:{}", path.display()).parse().map_err(Failure::usage)?
-        }
-        Admin::Unix { .. } | Admin::Tcp { .. } => admin.address()?,
+    let address = match config.admin.socket().filter(|_| !admin.is_named()) {
+        Some(path) => Address::Unix(path.clone()),
+        None => admin.address()?,
     };
     let asking = async { admin.connect_to(&address).await?.report().await };
     let mut core = runtime()?.block_on(asking)?.core;
@@ -94,12 +95,12 @@ fn describe(
 /// Returns the CAs for a region that `[identity] cas` does not name: those of `[link] tls.ca` that
 /// are not bound to another region.
 fn unbound_cas(config: &Config, region: &RegionId) -> Result<String, Failure> {
-    const END: &str = "-----END CERTIFICATE-----\n";
     let trust = &config.link.tls.files;
     let bound = trust.region_cas.values().map(|file| files::read_cas(file));
     let bound = bound.collect::<Result<String, _>>()?;
     let all = files::read_cas(&trust.ca)?;
-    let unbound: String = all.split_inclusive(END).filter(|ca| !bound.contains(ca)).collect();
+    let unbound: String =
+        all.split_inclusive(files::PEM_END).filter(|ca| !bound.contains(ca)).collect();
     match files::issuing_cas(&unbound).len() {
         0 => Err(files::invalid(&trust.ca, format_args!("has no CA for region {region}"))),
         1 => Ok(unbound),

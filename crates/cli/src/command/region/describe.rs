@@ -5,9 +5,10 @@ use std::{
     str::FromStr,
 };
 
-use antiphon_admin::regions::{Description, ListedGateway, Request};
+use antiphon_admin::regions::{Description, ListedGateway, Request, bundle};
 use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_errors::with_sources;
+use antiphon_identity::{inspect::Inspected, only_certificates};
 use anyhow::anyhow;
 
 use super::files::{self, invalid};
@@ -82,6 +83,50 @@ fn at_host(host: &str) -> Option<Endpoint> {
     format!("{host}:{LINK_PORT}").parse().ok()
 }
 
+/// Returns the name of the gateway on a host, unless the operator gives another.
+pub(super) fn default_name(host: &str) -> Option<GatewayId> {
+    host.split('.').next()?.parse().ok()
+}
+
+/// Adds the CAs through which a gateway's certificate leads to those of its region, unless its issuer
+/// is one of the region's issuing CAs.
+fn add_issuers(file: &Path, description: &mut Description) -> Result<(), Failure> {
+    let chain = Inspected::from_file(file).map_err(Failure::usage)?;
+    let chain: Vec<_> = chain.into_iter().map(|it| it.certificate).collect();
+    let presented = only_certificates(&files::read(file)?).unwrap_or_default();
+    let above = presented.split_once(files::PEM_END).unwrap_or_default().1;
+    let (Some(listed), Some(all)) =
+        (bundle(&description.ca), bundle(&(description.ca.clone() + above)))
+    else {
+        return Ok(());
+    };
+    let lineage = all.lineage(&chain);
+    let is_listed = |ca: &_| listed.authorities().any(|listed| listed.fingerprint == *ca);
+    let issuing = files::issuing_cas(&description.ca);
+    let direct = lineage.cas().first().filter(|ca| !issuing.contains(ca));
+    let wanted: Vec<_> =
+        lineage.cas().iter().take_while(|ca| !is_listed(ca)).chain(direct).collect();
+    for (ca, pem) in all.authorities().zip(all.pems()) {
+        if wanted.contains(&&ca.fingerprint) && !description.issuers.contains(&pem) {
+            description.issuers += &pem;
+        }
+    }
+    Ok(())
+}
+
+/// Returns those of a description's issuers that are still below its CAs.
+fn remaining_issuers(Description { ca, issuers, .. }: &Description) -> String {
+    let (Some(listed), Some(issuers), Some(all)) =
+        (bundle(ca), bundle(issuers), bundle(&format!("{ca}{issuers}")))
+    else {
+        return String::new();
+    };
+    let pems = issuers.authorities().zip(issuers.pems());
+    pems.filter(|(ca, _)| listed.accepts(&all.lineage_below(ca.fingerprint)))
+        .map(|(_, pem)| pem)
+        .collect()
+}
+
 pub(super) fn request(args: &RequestArgs) -> Result<Exit, Failure> {
     let mut holder = Holder::default();
     if let Some(first) = args.facts.certificate.first() {
@@ -116,7 +161,9 @@ impl Facts {
         }
         let mut certified = Vec::new();
         for file in &self.certificate {
-            let Some((gateway, listed)) = self.certified(file, request)? else { continue };
+            let found = self.certified(file, request)?;
+            add_issuers(file, &mut request.description)?;
+            let Some((gateway, listed)) = found else { continue };
             if certified.contains(&gateway) {
                 let advice = "name one of them with --gateway NAME=HOST";
                 return Err(invalid(file, format_args!("two gateways are {gateway}: {advice}")));
@@ -144,6 +191,7 @@ impl Facts {
                 description.callers_ca = Some(ca.clone());
             }
             description.ca = ca;
+            description.issuers = remaining_issuers(description);
         }
         if self.no_callers || self.callers_ca.is_some() {
             description.callers_ca = self.callers_ca.as_deref().map(files::read_cas).transpose()?;
@@ -172,7 +220,8 @@ impl Facts {
             (_, None) => {
                 let no_name = || invalid(file, "has no antiphon:// URI, and no DNS name");
                 let host = host.clone().ok_or_else(no_name)?;
-                (Some(self.name_of(&host, description).ok_or_else(no_name)?), Some(host))
+                let taken = || invalid(file, "its gateway needs a name: add --gateway NAME=HOST");
+                (Some(self.name_of(&host, request).ok_or_else(taken)?), Some(host))
             }
         };
         let Some(gateway) = gateway else { return Ok(None) };
@@ -186,8 +235,13 @@ impl Facts {
     }
 
     /// Returns the name of the gateway on a host: that of the option with this host or of the only
-    /// one, that in the list, or the first part of the host name.
-    fn name_of(&self, host: &str, description: &Description) -> Option<GatewayId> {
+    /// one, that in the list, or the first part of the host name. If another host of the region has
+    /// that, the region is put in front.
+    fn name_of(
+        &self,
+        host: &str,
+        Request { region, description, .. }: &Request,
+    ) -> Option<GatewayId> {
         let only = match (self.gateways.as_slice(), self.certificate.len()) {
             ([only], 1) => Some(only),
             _ => None,
@@ -196,6 +250,13 @@ impl Facts {
         let mut listed = description.gateways.iter();
         let listed = listed.find(|(_, listed)| listed.host.as_deref() == Some(host));
         let known = named.map(|named| &named.gateway).or(listed.map(|(gateway, _)| gateway));
-        known.cloned().or_else(|| host.split('.').next()?.parse().ok())
+        known.cloned().or_else(|| {
+            let short = default_name(host)?;
+            let long = format!("{region}-{short}").parse().ok();
+            let is_free = |name: &GatewayId| {
+                description.gateways.get(name).is_none_or(|listed| listed.host.is_none())
+            };
+            [short].into_iter().chain(long).find(is_free)
+        })
     }
 }

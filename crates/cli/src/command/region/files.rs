@@ -22,6 +22,8 @@ use crate::{
 
 /// The file name that means standard input.
 const STDIN: &str = "-";
+/// The last line of a certificate in the texts of the list.
+pub(super) const PEM_END: &str = "-----END CERTIFICATE-----\n";
 /// Limit on a file, in bytes. The largest list that gateways accept fits.
 const BYTES_MAX: u64 = 128 << 20;
 
@@ -93,8 +95,7 @@ pub(super) fn write(file: &Path, text: &str) -> Result<(), Failure> {
     if file.as_os_str() == STDIN {
         return Ok(print(text)?);
     }
-    let beside = file.with_added_extension("part");
-    let written = fs::write(&beside, text).and_then(|()| fs::rename(&beside, file));
+    let written = antiphon_text::replace_file(file, text.as_bytes());
     written.map_err(|error| invalid(file, format_args!("cannot be written: {error}")))
 }
 

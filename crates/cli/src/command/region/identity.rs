@@ -10,7 +10,7 @@ use antiphon_admin::regions::{Description, RegionList, Revoked};
 use antiphon_core::RegionId;
 use toml::Value;
 
-use super::{files, source::SourceArgs};
+use super::{files, source::VerifiedArgs};
 use crate::{
     Exit, Failure,
     output::screen::{message, print},
@@ -23,7 +23,7 @@ pub struct Args {
     #[arg(long, value_name = "DIR")]
     folder: PathBuf,
     #[command(flatten)]
-    source: SourceArgs,
+    source: VerifiedArgs,
 }
 
 /// The settings that replace the list.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use antiphon_admin::regions::{
-    Change, ListFile, OperatorKey, RegionList, Request, SIGNATURES_MAX, Signers, Source,
+    Change, ListFile, RegionList, Request, SIGNATURES_MAX, Signers, Source, Unlisted,
 };
 use anyhow::anyhow;
 
@@ -11,6 +11,8 @@ use super::{
     change::draft,
     convert, files,
     keys::{self, KeyArgs, Keys},
+    known::Known,
+    neighbours,
 };
 use crate::{
     Exit, Failure, command::config::regions_section, output::screen::message,
@@ -26,9 +28,6 @@ pub struct Args {
     /// List the regions that this gateway's configuration trusts; run this on the gateway
     #[arg(long, value_name = "FILE", conflicts_with = "requests")]
     config: Option<PathBuf>,
-    /// The public key of an operator who may sign, besides those of --key; may be repeated
-    #[arg(long, value_name = "KEY")]
-    signer: Vec<OperatorKey>,
     /// The number of operators who must sign each change
     #[arg(long, value_name = "N", default_value_t = 1)]
     required: usize,
@@ -44,7 +43,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let requests = args.requests()?;
     let first = requests.first().ok_or_else(|| Failure::usage(anyhow!("no region to list")))?;
     let mut list = RegionList::new(first.fabric.clone(), signers.clone());
-    let (mut entries, mut hosts) = (Vec::new(), BTreeSet::new());
+    let mut entries = Vec::new();
     for Request { fabric, region, description } in requests {
         if fabric != *list.fabric() {
             let expected = list.fabric();
@@ -53,23 +52,24 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
         if list.description(&region).is_some() {
             return Err(Failure::usage(anyhow!("two requests are for region {region}")));
         }
-        let own: BTreeSet<_> = description.host_names().map(str::to_owned).collect();
-        if let Some(host) = own.intersection(&hosts).find(|host| !host.contains('*')) {
-            return Err(Failure::usage(anyhow!("{host} is a gateway of two regions")));
-        }
-        hosts.extend(own);
+        let description = neighbours::fit(&list, &region, description)?;
         let signed = draft(&list, &region, Change::Add(description))?;
         list.merge([signed.clone()], Source::Stored);
         entries.push(signed);
     }
-    keys.sign(entries.iter_mut().collect())?;
-    let file = ListFile { fabric: list.fabric().clone(), signers, entries };
+    keys.sign(entries.iter_mut().collect(), &[], &signers)?;
+    let file = ListFile { fabric: list.fabric().clone(), signers, entries, base: Vec::new() };
+    Known::of(&file.fabric, args.admin.lab()).record(&file.signers);
     files::print_list(&file)?;
     if let Some(reason) = file.entries.iter().find_map(|it| keys::refusal(&file.signers, it)) {
         message(format_args!("{reason}. Next, an operator runs: antiphon region sign FILE"));
     }
     if args.config.is_some() {
-        let section = regions_section(format!("{}.regions", file.fabric).as_ref(), &file.signers);
+        let section = regions_section(
+            format!("{}.regions", file.fabric).as_ref(),
+            &file.signers,
+            Unlisted::Allow,
+        );
         message(format_args!(
             "Copy the signed list to all gateways, add this to their files with its name, and \
              reload them:\n\n{section}"
@@ -80,7 +80,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
 
 impl Args {
     fn signers(&self, own: &Keys) -> Result<Signers, Failure> {
-        let keys: BTreeSet<_> = self.signer.iter().copied().chain(own.public()).collect();
+        let keys: BTreeSet<_> = own.named().collect();
         if keys.is_empty() {
             return Err(Failure::usage(anyhow!("no operator: add --key FILE or --signer KEY")));
         }

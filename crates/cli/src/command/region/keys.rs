@@ -1,9 +1,10 @@
 //! Operators' keys, and the signatures that they make.
 
 use std::{
+    collections::BTreeSet,
     fs::OpenOptions,
     io::{self, IsTerminal, Write},
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 
@@ -21,7 +22,7 @@ use crate::{
         screen::{message, print},
         text::clean_line,
     },
-    resource::region_list::Described,
+    resource::region_list::changes,
 };
 
 /// The arguments of `antiphon region key`.
@@ -40,7 +41,10 @@ pub(super) struct KeyArgs {
     /// Your secret key, from `antiphon region key`; may be repeated
     #[arg(long, value_name = "FILE", env = "ANTIPHON_OPERATOR_KEY", hide_env_values = true)]
     key: Vec<PathBuf>,
-    /// Sign without asking, as without a terminal
+    /// The public key of a further operator who may sign; may be repeated
+    #[arg(long, value_name = "KEY")]
+    signer: Vec<OperatorKey>,
+    /// Ask nothing, as without a terminal
     #[arg(short, long)]
     yes: bool,
 }
@@ -48,13 +52,35 @@ pub(super) struct KeyArgs {
 /// The keys with which a command signs.
 pub(super) struct Keys {
     seeds: Vec<Seed>,
+    /// The public keys of `--signer`.
+    pub(super) accepted: BTreeSet<OperatorKey>,
     asks: bool,
 }
 
 pub(super) fn run(Args { file, show }: &Args) -> Result<Exit, Failure> {
-    let seed = if *show { Seed::from_file(file).map_err(Failure::usage)? } else { create(file)? };
+    let seed = if *show { read(file)? } else { create(file)? };
     print(&format!("{}\n", regions::public_key(&seed)))?;
     Ok(Exit::Good)
+}
+
+/// Reads a secret key, and warns if other users can read it too.
+fn read(file: &Path) -> Result<Seed, Failure> {
+    let is_key = |word: &str| word.parse::<OperatorKey>().is_ok();
+    let name = file.to_string_lossy();
+    // The usual error would print the name.
+    if !file.exists() && name.split(|c: char| !c.is_ascii_hexdigit()).any(is_key) {
+        let text =
+            "--key and ANTIPHON_OPERATOR_KEY take the name of a file, and not the key itself";
+        return Err(Failure::usage(anyhow!(text)));
+    }
+    let seed = Seed::from_file(file).map_err(Failure::usage)?;
+    let metadata = file.metadata().ok().filter(std::fs::Metadata::is_file);
+    if metadata.is_some_and(|metadata| metadata.permissions().mode() & 0o077 != 0) {
+        message(format_args!(
+            "{name}: other users have access to this key: run chmod 600 (warning)"
+        ));
+    }
+    Ok(seed)
 }
 
 fn create(file: &Path) -> Result<Seed, Failure> {
@@ -78,9 +104,11 @@ fn create(file: &Path) -> Result<Seed, Failure> {
 impl KeyArgs {
     /// Reads the keys, of which there may be none.
     pub(super) fn read_any(&self) -> Result<Keys, Failure> {
-        let seeds: Result<_, _> = self.key.iter().map(|file| Seed::from_file(file)).collect();
+        let seeds: Result<_, _> = self.key.iter().map(|file| read(file)).collect();
         let asks = !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal();
-        Ok(Keys { seeds: seeds.map_err(Failure::usage)?, asks })
+        let keys = Keys { seeds: seeds?, accepted: self.signer.iter().copied().collect(), asks };
+        keys.require_public(self.signer.iter())?;
+        Ok(keys)
     }
 
     /// Reads at least one key.
@@ -99,6 +127,37 @@ impl Keys {
         self.seeds.iter().map(regions::public_key)
     }
 
+    /// Returns the public keys of `--key` and of `--signer`.
+    pub(super) fn named(&self) -> impl Iterator<Item = OperatorKey> {
+        self.public().chain(self.accepted.iter().copied())
+    }
+
+    /// Fails if one of these signers is the secret of a named key. Both look alike.
+    pub(super) fn require_public<'a>(
+        &self,
+        mut signers: impl Iterator<Item = &'a OperatorKey>,
+    ) -> Result<(), Failure> {
+        let named: BTreeSet<_> = self.named().collect();
+        if signers.any(|key| named.contains(&regions::public_key(&Seed::from_bytes(key.0)))) {
+            return Err(Failure::usage(anyhow!(
+                "a secret key is given as a signer: antiphon region key FILE --show prints the public \
+                 one. If others have seen the secret, replace the key"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Asks the operator, and returns true for yes. Returns `None` without a terminal.
+    pub(super) fn confirm(&self, question: &str) -> io::Result<Option<bool>> {
+        if !self.asks {
+            return Ok(None);
+        }
+        write!(io::stderr(), "{question} [y/N] ")?;
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer)?;
+        Ok(Some(["y", "yes"].contains(&answer.trim().to_lowercase().as_str())))
+    }
+
     /// Returns true if one of the keys may sign for a region.
     pub(super) fn may_sign(&self, signers: &[Signers], region: &RegionId) -> bool {
         let applies =
@@ -115,21 +174,23 @@ impl Keys {
         Failure::usage(anyhow!("the key {keys} may not sign {what}: see [[regions.signers]]"))
     }
 
-    /// Shows entries, asks the operator at a terminal, and signs them.
-    pub(super) fn sign(&self, entries: Vec<&mut SignedEntry>) -> Result<(), Failure> {
+    /// Shows what entries change, asks the operator at a terminal, and signs them. `base` contains
+    /// the entries before them.
+    pub(super) fn sign(
+        &self,
+        entries: Vec<&mut SignedEntry>,
+        base: &[SignedEntry],
+        signers: &[Signers],
+    ) -> Result<(), Failure> {
+        // An invented base could hide a part of the change.
+        let base: Vec<_> = base.iter().filter(|it| refusal(signers, it).is_none()).collect();
         for signed in &entries {
-            for (name, value) in Described::from(&**signed).lines() {
-                message(format_args!("{name:<11} {}", clean_line(&value)));
-            }
+            changes(signed, &base).iter().for_each(|line| message(clean_line(line)));
             message("");
         }
-        if self.asks && !self.seeds.is_empty() && !entries.is_empty() {
-            write!(io::stderr(), "Sign this? [y/N] ")?;
-            let mut answer = String::new();
-            io::stdin().read_line(&mut answer)?;
-            if !["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) {
-                return Err(Failure::usage(anyhow!("not signed; nothing has changed")));
-            }
+        let signs = !self.seeds.is_empty() && !entries.is_empty();
+        if signs && self.confirm("Sign this?")? == Some(false) {
+            return Err(Failure::usage(anyhow!("not signed; nothing has changed")));
         }
         for signed in entries {
             self.seeds.iter().for_each(|seed| regions::sign(signed, seed));

@@ -2,24 +2,34 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use antiphon_admin::regions::{self, Change, Description, Digest, RegionList, Revoked};
+use antiphon_admin::regions::{
+    Change, Description, Digest, RegionList, Revocable, Revoked, SignedEntry,
+};
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_errors::with_sources;
 use anyhow::anyhow;
 
 use super::{
-    change::{ChangeArgs, advise_unlisted, described, require_gateway},
+    change::{ChangeArgs, advise_unlisted, described, draft, require_gateway},
     files::{self, invalid},
+    known::Purpose,
+    neighbours,
 };
-use crate::{Exit, Failure, output::screen::message};
+use crate::{
+    Exit, Failure,
+    output::{human, screen::message, text::clean_line},
+};
 
+/// The most characters of a revocation's note.
+const NOTE_MAX: usize = 512;
 /// The least number of digits by which an operator names a revocation.
 const ID_DIGITS_MIN: usize = 8;
 
 /// The things on a stolen gateway that the list cannot revoke, and what to do about each.
 const REMAINING: [&str; 4] = [
     "its login at the broker: remove its user, token or certificate name there. Brokers read no \
-     revocation lists, so it can still read requests, and take some of those for other regions",
+     revocation lists, so it can still read requests, and take some of those for other regions. If \
+     the broker accepts every certificate of its CA, block the machine's address there",
     "the privileged key of [vouch], which commands every node of the region: give the other \
      gateways a certificate with a new name, and let only that name match \
      plugin.choria.security.privileged_users at all nodes",
@@ -38,12 +48,18 @@ pub struct Args {
     /// Revoke this gateway's name and host, with every certificate for them; may be repeated
     #[arg(long = "gateway", value_name = "NAME", group = "what")]
     gateways: Vec<GatewayId>,
-    /// Revoke the key of this certificate of a gateway or caller (PEM); may be repeated
+    /// Revoke the keys of the certificates of gateways or callers in this file (PEM); may be repeated
     #[arg(long, value_name = "FILE", group = "what")]
     certificate: Vec<PathBuf>,
     /// Revoke the certificates in this revocation list of the region's CA
     #[arg(long, value_name = "FILE", group = "what")]
     crl: Option<PathBuf>,
+    /// Also revoke the certificates for all other regions that trust their CA
+    #[arg(long)]
+    all_regions: bool,
+    /// The reason, which the list keeps and all regions can read
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
     /// Accept a region, a gateway or a certificate's CA that is not in the list
     #[arg(long)]
     unlisted: bool,
@@ -64,14 +80,11 @@ pub struct ReinstateArgs {
 }
 
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
-    let changed = args.change.make(&args.region, |list| {
-        let mut all = args.in_crl(list)?;
-        all.extend(Some(args.named(list)?).filter(|named| !named.is_empty()));
-        if all.is_empty() {
-            message("the list contains all certificates of this revocation list already");
-        }
-        Ok(all.into_iter().map(Change::Revoke).collect())
-    })?;
+    let mut results = Vec::new();
+    let changed = args
+        .change
+        .make_all(&args.region, Purpose::Restrict, |list| args.plan(list, &mut results))?;
+    results.iter().for_each(message);
     if !args.gateways.is_empty() {
         message(format_args!("If it was stolen, this remains to be done in {}:", args.region));
         for (number, what) in (1..).zip(REMAINING) {
@@ -87,61 +100,148 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
 }
 
 impl Args {
-    /// Returns the revocation of the gateways and certificates that the options name.
-    fn named(&self, list: &RegionList) -> Result<Revoked, Failure> {
-        if !self.unlisted {
-            let listed = described(list, &self.region).and_then(|it| self.require_listed(it));
-            listed.map_err(advise_unlisted)?;
+    /// Returns the entries for all that is not revoked yet, and adds a line for each region to `results`.
+    fn plan(
+        &self,
+        list: &RegionList,
+        results: &mut Vec<String>,
+    ) -> Result<Vec<SignedEntry>, Failure> {
+        let none = Description::default();
+        let description = match described(list, &self.region) {
+            Err(failure) if !self.unlisted => return Err(advise_unlisted(failure)),
+            found => found.unwrap_or(&none),
+        };
+        let certificates = self.certificates(description)?;
+        let mut own = self.of_gateways(description, &list.revoked(&self.region))?;
+        own.extend(unknown(certificates.iter(), list.revoked(&self.region)));
+        let mut all = vec![(&self.region, own)];
+        let mut open = Vec::new();
+        for (other, theirs) in neighbours::others(list, &self.region) {
+            let trusted = certificates.iter().filter(|it| it.is_trusted_by(theirs));
+            let new = unknown(trusted.clone(), list.revoked(other));
+            if self.all_regions && !new.is_empty() {
+                trusted.into_iter().try_for_each(|it| require_effect(it, other, theirs))?;
+                all.push((other, new));
+            } else if !new.is_empty() {
+                open.push(other);
+            }
         }
-        let description = list.description(&self.region);
-        let mut revoked = Revoked::default();
-        for gateway in &self.gateways {
-            let of_gateway = Revoked::gateway(gateway.clone(), description);
-            let has_hosts = description.is_some_and(|it| it.host_names().next().is_some());
+        let mut entries = Vec::new();
+        for (region, new) in all {
+            results.push(format!("{region}: {}", summary(&new)));
+            for revoked in new {
+                entries.push(draft(list, region, Change::Revoke(self.with_reason(revoked)))?);
+            }
+        }
+        results.extend((!open.is_empty()).then(|| {
+            format!(
+                "the same CA is listed for {}, where the certificates stay valid: add --all-regions \
+                 (warning)",
+                human::list(open)
+            )
+        }));
+        Ok(entries)
+    }
+
+    /// Returns a revocation for each gateway of the options that is not `known` to be revoked.
+    fn of_gateways(&self, of: &Description, known: &Revoked) -> Result<Vec<Revoked>, Failure> {
+        let mut all = Vec::new();
+        for gateway in self.gateways.iter().collect::<BTreeSet<_>>() {
+            if !self.unlisted {
+                require_gateway(of, &self.region, gateway).map_err(advise_unlisted)?;
+            }
+            let revoked = Revoked::gateway(gateway.clone(), Some(of));
+            let has_hosts = of.host_names().next().is_some();
             // A certificate without a URI does not fix the name of its gateway.
-            if has_hosts && of_gateway.hosts.is_empty() && self.certificate.is_empty() {
+            if has_hosts && revoked.hosts.is_empty() && self.certificate.is_empty() {
                 let reason = "the list has no host for it, so a thief could use another name";
                 return Err(Failure::usage(anyhow!("{gateway}: {reason}: add its --certificate")));
             }
-            revoked.extend(&of_gateway);
-        }
-        for file in &self.certificate {
-            let of_file = regions::revoke_certificate(&files::read(file)?);
-            revoked.extend(&of_file.map_err(|error| invalid(file, with_sources(&error)))?);
-        }
-        Ok(revoked)
-    }
-
-    /// Fails for what the region does not have, because revoking it would only seem to help.
-    fn require_listed(&self, description: &Description) -> Result<(), Failure> {
-        let region = &self.region;
-        for gateway in &self.gateways {
-            require_gateway(description, region, gateway)?;
-        }
-        for file in &self.certificate {
-            let callers_ca = description.callers_ca.as_deref().unwrap_or_default();
-            if !files::is_issued_by(file, &description.ca)?
-                && !files::is_issued_by(file, callers_ca)?
-            {
-                return Err(invalid(file, format_args!("no CA of region {region} has issued it")));
+            if !(known.gateways.contains(gateway) && revoked.hosts.is_subset(&known.hosts)) {
+                all.push(revoked);
             }
         }
-        Ok(())
+        Ok(all)
     }
 
-    fn in_crl(&self, list: &RegionList) -> Result<Vec<Revoked>, Failure> {
-        let Some(file) = &self.crl else { return Ok(Vec::new()) };
-        let (description, known) = (described(list, &self.region)?, list.revoked(&self.region));
-        regions::revoke_listed(&files::read(file)?, description, &known)
-            .map_err(|error| invalid(file, with_sources(&error)))
+    /// Reads the certificates of the options. Fails for any whose revocation would only seem to help.
+    fn certificates(&self, of: &Description) -> Result<Vec<Revocable>, Failure> {
+        let region = &self.region;
+        let mut all = Vec::new();
+        for file in &self.certificate {
+            let found = Revocable::certificates(&files::read(file)?, of);
+            for certificate in found.map_err(|error| invalid(file, with_sources(&error)))? {
+                require_effect(&certificate, region, of)?;
+                if !self.unlisted && !certificate.is_trusted_by(of) {
+                    let name = clean_line(&certificate.name);
+                    let reason = format_args!("{name}: no CA of region {region} has issued it");
+                    return Err(advise_unlisted(invalid(file, reason)));
+                }
+                all.push(certificate);
+            }
+        }
+        if let Some(file) = &self.crl {
+            let found = Revocable::listed(&files::read(file)?, of).map_err(|error| {
+                let advice = "If that CA is below the region's, name a gateway's certificate with its \
+                              chain in antiphon region update --certificate";
+                invalid(file, format_args!("{}. {advice}", clean_line(&with_sources(&error))))
+            })?;
+            found.iter().try_for_each(|listed| require_effect(listed, region, of))?;
+            all.extend(found);
+        }
+        Ok(all)
     }
+
+    fn with_reason(&self, revoked: Revoked) -> Revoked {
+        let parts = self.reason.iter().chain([&revoked.note]).filter(|part| !part.is_empty());
+        let note = parts.cloned().collect::<Vec<_>>().join(": ");
+        Revoked { note: note.chars().take(NOTE_MAX).collect(), ..revoked }
+    }
+}
+
+/// Returns the revocations for those certificates that are not `known` to be revoked, each once.
+fn unknown<'a>(
+    certificates: impl Iterator<Item = &'a Revocable>,
+    mut known: Revoked,
+) -> Vec<Revoked> {
+    let mut all = Vec::new();
+    for certificate in certificates {
+        let new = certificate.without(&known);
+        new.iter().for_each(|revoked| known.extend(revoked));
+        all.extend(new);
+    }
+    all
+}
+
+/// Fails for a CA that the entry of a region contains, because gateways trust it whatever is revoked.
+fn require_effect(revoked: &Revocable, region: &RegionId, of: &Description) -> Result<(), Failure> {
+    let Some(ca) = revoked.listed_ca(of) else { return Ok(()) };
+    Err(Failure::usage(anyhow!(
+        "revoking {} has no effect, because it is a listed CA of {region}: replace it with antiphon \
+         region update {region} --ca FILE or --callers-ca FILE",
+        clean_line(&ca)
+    )))
+}
+
+fn summary(new: &[Revoked]) -> String {
+    let count = |noun, of: fn(&Revoked) -> usize| {
+        let count: usize = new.iter().map(of).sum();
+        (count > 0).then(|| human::count(count as u64, noun))
+    };
+    let certificates =
+        |it: &Revoked| it.keys.len() + it.serials.values().map(BTreeSet::len).sum::<usize>();
+    let counts = [count("gateway", |it| it.gateways.len()), count("certificate", certificates)];
+    if new.is_empty() {
+        return "0 certificates newly revoked: the list contains all of them already".to_owned();
+    }
+    format!("{} newly revoked", human::list(counts.into_iter().flatten()))
 }
 
 pub(super) fn reinstate(args: &ReinstateArgs) -> Result<Exit, Failure> {
     let region = &args.region;
-    let changed = args.change.make(region, |list| {
+    let changed = args.change.make(region, Purpose::Build, |list| {
         let ids = args.ids.iter().map(|typed| revocation(list, region, typed));
-        Ok(vec![Change::Reinstate(ids.collect::<Result<BTreeSet<_>, _>>()?)])
+        Ok(Change::Reinstate(ids.collect::<Result<BTreeSet<_>, _>>()?))
     })?;
     Ok(changed.exit)
 }

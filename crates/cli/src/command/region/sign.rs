@@ -11,6 +11,7 @@ use antiphon_core::RegionId;
 use super::{
     files,
     keys::{self, KeyArgs},
+    known::{Known, Purpose},
 };
 use crate::{
     Exit, Failure,
@@ -35,14 +36,22 @@ pub struct Args {
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let keys = args.keys.read()?;
     let mut file = files::read_list(&args.file)?;
+    // Gateways of 0.2.0 would end the admissions that such a revocation names.
+    let has_more = |it: &&SignedEntry| it.is_revocation() && !it.entry.replaces.is_empty();
+    if let Some(SignedEntry { entry, .. }) = file.entries.iter().find(has_more) {
+        let reason = format_args!("a revocation also replaces the admission of {}", entry.region);
+        return Err(files::invalid(&args.file, reason));
+    }
+    // A saved removal or revocation is never held up.
+    let admits = file.entries.iter().any(SignedEntry::is_admission);
+    let purpose = if admits { Purpose::Sign } else { Purpose::Restrict };
+    Known::of(&file.fabric, None).verify(&file, &keys, purpose)?;
     // A list also keeps entries that have no effect, such as those of a withdrawn key. A signature
     // would put them in force, although `region list` has never shown them.
     let list = file.list();
-    let shown: BTreeSet<_> = list
-        .statuses()
-        .flat_map(|status| status.entry.into_iter().chain(status.revocations))
-        .collect();
-    let ListFile { signers, entries, .. } = &mut file;
+    let in_force = |region| list.decider(region).into_iter().chain(list.restrictions(region));
+    let shown: BTreeSet<_> = list.regions().flat_map(in_force).map(|signed| signed.id).collect();
+    let ListFile { signers, entries, base, .. } = &mut file;
     let is_wanted = |signed: &&mut SignedEntry| {
         shown.contains(&signed.id)
             && (args.region.is_empty() || args.region.contains(&signed.entry.region))
@@ -68,7 +77,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     if allowed.is_empty() {
         message("no entry waits for your signature");
     } else {
-        keys.sign(allowed)?;
+        keys.sign(allowed, base, signers)?;
     }
     save(&args.file, &file)?;
     Ok(Exit::Good)

@@ -10,10 +10,15 @@ use antiphon_core::{RegionId, Snapshot};
 use antiphon_errors::with_sources;
 use anyhow::anyhow;
 
-use super::files;
+use super::{
+    files,
+    keys::KeyArgs,
+    known::{Known, Purpose},
+};
 use crate::{
     Failure,
     command::runtime,
+    output::screen::message,
     source::{
         admin::{AdminArgs, AdminConnection},
         target::Target,
@@ -25,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The options that select a list.
 #[derive(Clone, Debug, clap::Args)]
-pub struct SourceArgs {
+pub(super) struct SourceArgs {
     /// Work on this file from `antiphon region export`, without a gateway
     #[arg(long, value_name = "FILE", conflicts_with_all = ["admin", "lab"])]
     pub(super) list: Option<PathBuf>,
@@ -33,11 +38,35 @@ pub struct SourceArgs {
     pub(super) admin: AdminArgs,
 }
 
+/// The options of commands that pass a list on, without signing.
+#[derive(Clone, Debug, clap::Args)]
+pub struct VerifiedArgs {
+    #[command(flatten)]
+    keys: KeyArgs,
+    #[command(flatten)]
+    source: SourceArgs,
+}
+
 /// A list, as a gateway or a file has it.
 pub(super) struct Loaded {
     pub(super) file: ListFile,
     /// The regions that the gateway refuses, whatever the list contains.
     pub(super) refused: BTreeSet<RegionId>,
+}
+
+impl VerifiedArgs {
+    /// Reads the list, and verifies it unless this machine has no key at all, like that of a gateway.
+    pub(super) fn load(&self) -> Result<Loaded, Failure> {
+        let keys = self.keys.read_any()?;
+        let loaded = self.source.load()?;
+        let known = Known::of(&loaded.file.fabric, self.source.admin.lab());
+        if keys.named().next().is_none() && !known.exists() {
+            message("nothing was verified, because no operator's key is known here: see --signer");
+        } else {
+            known.verify(&loaded.file, &keys, Purpose::Build)?;
+        }
+        Ok(loaded)
+    }
 }
 
 impl SourceArgs {

@@ -16,6 +16,9 @@ use crate::output::human;
 /// The digits of ids, keys and fingerprints that are shown to people.
 const DIGITS_SHOWN: usize = 32;
 
+/// A name and its value, for people.
+type Line = (&'static str, String);
+
 /// A signed statement about a region.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct Described {
@@ -37,6 +40,14 @@ pub(crate) struct Described {
     cas: Vec<Ca>,
     /// The CAs of its callers.
     callers_cas: Vec<Ca>,
+    /// The CAs through which its gateways' certificates lead to `cas`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    issuers: Vec<Ca>,
+    /// The fingerprints of the CAs that the region had earlier.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    former_cas: Vec<String>,
     /// Its gateways.
     gateways: Vec<Gateway>,
     /// Further DNS names and patterns that identify its gateways.
@@ -92,6 +103,10 @@ struct Barred {
     keys: Vec<String>,
     /// The number of certificates from revocation lists.
     certificates: usize,
+    /// The reason and the names of the certificates, for people.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    note: String,
 }
 
 impl From<&SignedEntry> for Described {
@@ -117,6 +132,8 @@ impl From<&SignedEntry> for Described {
             signed_by: sealed.signatures.keys().map(ToString::to_string).collect(),
             cas: cas(&description.ca),
             callers_cas: cas(description.callers_ca.as_deref().unwrap_or_default()),
+            issuers: cas(&description.issuers),
+            former_cas: description.former_cas.iter().map(ToString::to_string).collect(),
             gateways: gateways.collect(),
             names: description.names.clone(),
             lifts: entry.lifts.iter().map(ToString::to_string).collect(),
@@ -132,6 +149,7 @@ impl From<&Revoked> for Barred {
             hosts: revoked.hosts.clone(),
             keys: revoked.keys.iter().map(ToString::to_string).collect(),
             certificates: revoked.serials.values().map(BTreeSet::len).sum(),
+            note: revoked.note.clone(),
         }
     }
 }
@@ -155,21 +173,40 @@ impl Described {
     }
 
     /// Returns everything that changes trust, as names and values for people.
-    pub(crate) fn lines(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn lines(&self) -> Vec<Line> {
+        let mut lines = self.heading();
+        lines.extend(self.content());
+        lines.extend(self.lifts.iter().map(|id| undoes(id, &[])));
+        lines.extend(self.signatures());
+        lines
+    }
+
+    fn signatures(&self) -> impl Iterator<Item = Line> {
+        self.signed_by.iter().map(|key| ("signed by", short(key)))
+    }
+
+    fn heading(&self) -> Vec<Line> {
         let kind = match self.kind {
             Kind::Admission => "admission",
             Kind::Removal => "removal",
             Kind::Revocation => "revocation",
         };
-        let mut lines = vec![
+        vec![
             (kind, format!("region {} in fabric {}", self.region, self.fabric)),
             ("id", short(&self.id)),
             ("made", self.made.clone()),
-        ];
+        ]
+    }
+
+    /// Returns the description or the revoked certificates.
+    fn content(&self) -> Vec<Line> {
+        let mut lines = Vec::new();
         let ca =
             |ca: &Ca| format!("{} ({}), until {}", ca.name, short(&ca.fingerprint), ca.not_after);
         lines.extend(self.cas.iter().map(|it| ("CA", ca(it))));
         lines.extend(self.callers_cas.iter().map(|it| ("callers' CA", ca(it))));
+        lines.extend(self.issuers.iter().map(|it| ("issuing CA", ca(it))));
+        lines.extend(self.former_cas.iter().map(|it| ("former CA", short(it))));
         for Gateway { gateway, address, host } in &self.gateways {
             let place =
                 address.as_ref().map_or("without an address".to_owned(), |it| format!("at {it}"));
@@ -179,19 +216,55 @@ impl Described {
         }
         lines
             .extend(self.names.iter().map(|name| ("gateways", format!("certificates for {name}"))));
-        lines.extend(
-            self.lifts.iter().map(|id| ("undoes", format!("removal or revocation {}", short(id)))),
-        );
-        if let Some(Barred { gateways, hosts, keys, certificates }) = &self.revoked {
+        if let Some(Barred { gateways, hosts, keys, certificates, note }) = &self.revoked {
             lines.extend(gateways.iter().map(|gateway| ("gateway", gateway.to_string())));
             lines.extend(hosts.iter().map(|host| ("host", host.clone())));
             lines.extend(keys.iter().map(|key| ("key", short(key))));
             let listed = human::count(*certificates as u64, "certificate");
             lines.extend((*certificates > 0).then_some(("from a CRL", listed)));
+            lines.extend((!note.is_empty()).then(|| ("note", note.clone())));
         }
-        lines.extend(self.signed_by.iter().map(|key| ("signed by", short(key))));
         lines
     }
+}
+
+/// Returns the lines that show a signer what an entry adds (`+`) and what goes (`-`). `base` contains
+/// the entries that it replaces or lifts, as far as they are known.
+pub(crate) fn changes(signed: &SignedEntry, base: &[&SignedEntry]) -> Vec<String> {
+    let before = base.iter().find(|old| old.is_admission() && signed.replaced().contains(&old.id));
+    let before = before.map(|old| Described::from(*old));
+    let after = Described::from(signed);
+    let (mut old, new) =
+        (before.as_ref().map(Described::content).unwrap_or_default(), after.content());
+    // Gateways recognise a removed region by the description in its removal.
+    if let Content::Removed(Some(description)) = &signed.entry.content {
+        let mut admission = signed.clone();
+        admission.entry.content = Content::Member(description.clone());
+        old = Described::from(&admission).content();
+    }
+    let inherited = before.as_ref().map(|old| old.lifts.as_slice()).unwrap_or_default();
+    let lifted = after.lifts.iter().filter(|id| !inherited.contains(id)).map(|id| undoes(id, base));
+    let ended = inherited.iter().filter(|id| !after.lifts.contains(id)).map(|id| undoes(id, base));
+    let goes = old.iter().filter(|line| !new.contains(line)).cloned().chain(ended);
+    let comes = new.iter().filter(|line| !old.contains(line)).cloned().chain(lifted);
+    let rest = before
+        .as_ref()
+        .filter(|_| signed.is_admission())
+        .map(|old| ("the rest", format!("as in admission {} of {}", short(&old.id), old.made)));
+    let marked = |mark: char| move |(name, value): Line| format!("{mark} {name:<11} {value}");
+    let lines = after.heading().into_iter().map(marked(' '));
+    let lines = lines.chain(goes.map(marked('-'))).chain(comes.map(marked('+')));
+    lines.chain(rest.into_iter().chain(after.signatures()).map(marked(' '))).collect()
+}
+
+/// Returns the line for a lifted entry, with its content if that is among `known`.
+fn undoes(id: &str, known: &[&SignedEntry]) -> Line {
+    let Some(lifted) = known.iter().find(|signed| signed.id.to_string() == id) else {
+        return ("undoes", format!("removal or revocation {}", short(id)));
+    };
+    let content = Described::from(*lifted).content().into_iter();
+    let content: String = content.map(|(name, value)| format!(", {name} {value}")).collect();
+    ("undoes", format!("{} {}{content}", lifted.entry.content.kind(), short(id)))
 }
 
 fn short(digits: &str) -> String {

@@ -82,6 +82,10 @@ struct List<'a> {
     removed: &'a BTreeSet<RegionId>,
     /// A checksum of the entries in force. Gateways that agree have the same one.
     checksum: &'a str,
+    /// The name of the file of `[regions] list`, if it lacks a removal or revocation in force.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    outdated_file: Option<&'a str>,
 }
 
 /// The connection to the broker.
@@ -257,6 +261,7 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
         enrolment: daemon.enrolment.as_ref().map(|facts| enrolment(facts, report)),
         certificates: daemon.certificates.iter().map(|own| certificate(own, report)).collect(),
         region_list: report.daemon.regions.as_ref().filter(|list| list.has_list).map(|list| List {
+            outdated_file: list.outdated_file.as_deref(),
             members: list.members,
             removed: &list.removed,
             checksum: &list.digest,

@@ -788,6 +788,22 @@ fn runtime() -> Vec<(&'static str, Break)> {
             }
             let list = of(evidence, "eu-1").daemon.regions.get_or_insert_default();
             list.conflicts.insert("us".parse().unwrap());
+            let list = of(evidence, "us-1").daemon.regions.insert(Default::default());
+            let keys = Default::default();
+            list.signers.push(antiphon_admin::regions::Signers {
+                keys,
+                required: 2,
+                regions: None,
+            });
+            list.disputes.insert("us-2".parse().unwrap(), ["ap".parse().unwrap()].into());
+        }),
+        ("IDENT-021", |evidence| {
+            let list = first(evidence).daemon.regions.insert(Default::default());
+            list.unlisted.insert("us".parse().unwrap());
+        }),
+        ("IDENT-022", |evidence| {
+            let list = first(evidence).daemon.regions.insert(Default::default());
+            list.vouched_by_file.insert("us".parse().unwrap());
         }),
         ("RUNT-021", |evidence| {
             first(evidence).daemon.files.orders_problem = Some("disk full".to_owned());

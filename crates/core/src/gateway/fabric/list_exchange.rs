@@ -127,7 +127,7 @@ impl Gateway {
         let is_first_list = !self.rules.membership.has_list && self.is_sibling_link(link);
         let source = if is_first_list { Source::Trusted } else { Source::Untrusted };
         let peer = self.peers.at(link).map(|peer| peer.hello.gateway.clone());
-        if let Some((from, refusal)) = peer.zip(self.merge_entries(entries, source)) {
+        if let Some((from, refusal)) = peer.zip(self.merge_entries(entries, source, Some(link))) {
             self.actions.push(Action::EntryRefused { from, refusal });
         }
         if let Some(exchange) = self.fabric.lists.0.get_mut(&link) {

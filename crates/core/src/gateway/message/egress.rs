@@ -170,6 +170,9 @@ impl Gateway {
             return Err(DropReason::SubjectMismatch);
         }
         check_reply_subject(&request.reply_to)?;
+        if self.list_disputes().name(&end.creator) {
+            return Err(DropReason::ShutOut);
+        }
         self.check_halts_at_exit(end, &head)?;
         let creator = (end.creator.region.clone(), end.creator.gateway.clone());
         let flow = FlowKey { creator: Some(creator), flow: end.flow };

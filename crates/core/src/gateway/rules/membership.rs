@@ -9,8 +9,11 @@ use std::{
 };
 
 use crate::{
-    Action, Config, Endpoint, Gateway, GatewayId, Hello, RegionId,
-    gateway::fabric::{links::close, peer::Peer},
+    Action, Config, Endpoint, Gateway, GatewayId, Hello, LinkId, RegionId,
+    gateway::{
+        fabric::{links::close, peer::Peer},
+        rules::disputes::Disputes,
+    },
     regions::{EntryRefusal, Exclusion, RegionList, SignedEntry, Source, is_whole_list},
 };
 
@@ -20,8 +23,13 @@ pub(crate) struct Membership {
     pub(crate) list: RegionList,
     /// True once the list is whole: it was stored or configured, or a sibling has supplied it.
     pub(crate) has_list: bool,
+    /// True once the list has been compared with that of a peer.
+    is_compared: bool,
     /// The other regions that are removed, or that the configuration refuses.
     removed: BTreeSet<RegionId>,
+    /// The members and our own region, if the configuration refuses all others.
+    only: Option<BTreeSet<RegionId>>,
+    pub(super) disputes: Disputes,
     /// The names of revoked gateways, by region.
     revoked: BTreeMap<RegionId, BTreeSet<GatewayId>>,
     /// The listed addresses of all these gateways.
@@ -39,7 +47,10 @@ impl Membership {
         let mut membership = Self {
             list: RegionList::new(config.fabric.clone(), Vec::new()),
             has_list: false,
+            is_compared: false,
             removed: BTreeSet::new(),
+            only: None,
+            disputes: Disputes::default(),
             revoked: BTreeMap::new(),
             addresses: BTreeSet::new(),
             vouch_for: BTreeSet::new(),
@@ -60,15 +71,19 @@ impl Membership {
         }
     }
 
-    /// Returns true if the gateway is revoked, or its region is removed.
+    /// Returns true if a region is removed, or the configuration refuses it.
+    fn bars(&self, region: &RegionId) -> bool {
+        self.removed.contains(region) || self.only.as_ref().is_some_and(|all| !all.contains(region))
+    }
+
+    /// Returns true if the gateway is revoked, or its region is removed or refused.
     pub(crate) fn excludes(&self, region: &RegionId, gateway: &GatewayId) -> bool {
-        self.removed.contains(region)
-            || self.revoked.get(region).is_some_and(|names| names.contains(gateway))
+        self.bars(region) || self.revoked.get(region).is_some_and(|names| names.contains(gateway))
     }
 
     /// Returns true if no message may come from another region or go to it.
     pub(crate) fn shuts_out(&self, region: &RegionId, ours: &RegionId) -> bool {
-        region != ours && (self.exclusion.is_some() || self.removed.contains(region))
+        region != ours && (self.exclusion.is_some() || self.bars(region))
     }
 
     /// Works out what the list excludes.
@@ -79,6 +94,9 @@ impl Membership {
         self.removed = removed.chain(refused).cloned().collect();
         // The gateways of a removed region keep their links with each other.
         self.removed.remove(&config.region);
+        let is_strict = config.regions.as_ref().is_some_and(|it| !it.unlisted.is_allowed());
+        let members = list.regions().filter(|region| list.member(region).is_some());
+        self.only = is_strict.then(|| members.chain([&config.region]).cloned().collect());
         let revoked = list.regions().map(|region| (region.clone(), list.revoked(region).gateways));
         self.revoked = revoked.filter(|(_, names)| !names.is_empty()).collect();
         let mut addresses = BTreeSet::new();
@@ -92,6 +110,8 @@ impl Membership {
             Some(Exclusion::NoList)
         } else if list.is_removed(&config.region) {
             Some(Exclusion::Removed)
+        } else if list.has_lapsed(&config.region, config.region_entries.as_deref().unwrap_or(&[])) {
+            Some(Exclusion::Lapsed)
         } else {
             let is_named = self.excludes(&config.region, &config.gateway);
             (is_named || self.is_certificate_revoked).then_some(Exclusion::Revoked)
@@ -112,10 +132,34 @@ impl Gateway {
         self.rules.membership.has_list
     }
 
+    /// Returns true once a peer's list has been compared with ours.
+    #[must_use]
+    pub const fn has_compared_list(&self) -> bool {
+        self.rules.membership.is_compared
+    }
+
+    /// Returns true if the first comparison of the list with a peer has just ended.
+    pub(crate) fn has_just_compared_list(&self) -> bool {
+        self.config.regions.is_some()
+            && !self.has_compared_list()
+            && self.peers.values().any(|peer| peer.synchronised)
+    }
+
+    pub(crate) const fn note_compared_list(&mut self) {
+        self.rules.membership.is_compared = true;
+    }
+
     /// Returns the other regions that are removed, or that the configuration refuses.
     #[must_use]
     pub const fn removed_regions(&self) -> &BTreeSet<RegionId> {
         &self.rules.membership.removed
+    }
+
+    /// Returns the regions of peers that the list does not describe.
+    #[must_use]
+    pub fn unlisted_regions(&self) -> BTreeSet<RegionId> {
+        let linked = self.peers.values().map(|peer| &peer.hello.region);
+        linked.filter(|region| self.region_list().description(region).is_none()).cloned().collect()
     }
 
     /// Returns true if the list has this address for a gateway that is revoked or removed.
@@ -133,19 +177,24 @@ impl Gateway {
     /// Handles entries from the state directory, or from an operator.
     pub(crate) fn on_entries_given(&mut self, entries: Vec<Arc<SignedEntry>>, source: Source) {
         let is_whole = is_whole_list(&entries, &self.me.region);
-        let is_accepted = self.merge_entries(entries, source).is_none();
+        let is_accepted = self.merge_entries(entries, source, None).is_none();
         if source != Source::Untrusted || (is_whole && is_accepted) {
             self.complete_list();
         }
     }
 
-    /// Adds entries to the list, and applies them. Returns the reason if one was refused.
+    /// Adds entries to the list, and applies them. Returns the reason if one was refused. `from` is
+    /// the link of the peer that has sent them.
     pub(crate) fn merge_entries(
         &mut self,
         entries: Vec<Arc<SignedEntry>>,
         source: Source,
+        from: Option<LinkId>,
     ) -> Option<EntryRefusal> {
-        let mut merged = self.rules.membership.list.merge(entries, source);
+        let mut merged = self.rules.membership.list.merge(entries.iter().cloned(), source);
+        if let Some(link) = from {
+            self.note_disputes(link, &entries);
+        }
         if !merged.changed.is_empty() {
             self.rules.membership.review(&self.config);
             if self.rules.membership.has_list {
@@ -194,7 +243,7 @@ impl Gateway {
     /// Returns the reason if the list forbids a link with this peer.
     pub(crate) fn list_rejection(&self, peer: &Hello) -> Option<&'static str> {
         if self.rules.membership.excludes(&peer.region, &peer.gateway) {
-            Some("the gateway is revoked, or its region is removed")
+            Some("the gateway is revoked, or its region is removed or refused")
         } else if self.exclusion() == Some(Exclusion::NoList) && peer.region != self.me.region {
             Some("this gateway has no list of regions yet")
         } else {
@@ -223,6 +272,7 @@ impl Gateway {
             self.forget_peer(&gateway);
         }
         self.forget_excluded();
+        self.review_disputes();
         self.bar_seeds();
         self.local.joining.wake();
         self.review_avoided_links();

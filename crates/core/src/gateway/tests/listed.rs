@@ -1,5 +1,7 @@
 //! The list of regions: its exchange with peers, and what it excludes.
 
+mod disputes;
+
 use super::*;
 use crate::{
     Order, Orders, Stop,

@@ -57,6 +57,14 @@ pub struct Description {
     /// Further DNS names of its gateways' certificates. `*` matches any characters.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub names: BTreeSet<String>,
+    /// The CAs, as PEM, through which its gateways' certificates lead to `ca`. They stay valid for
+    /// this region even if the entry of another one names them.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub issuers: String,
+    /// The digests of the subject and key of CAs that `ca` contained earlier, the latest first.
+    /// They issue nothing for unlisted regions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub former_cas: Vec<Digest>,
 }
 
 /// A gateway of a listed region.
@@ -88,6 +96,9 @@ pub struct Revoked {
     /// Serial numbers in hexadecimal, by the digest of the subject and key of their CA.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub serials: BTreeMap<Digest, BTreeSet<String>>,
+    /// The names of the certificates and the reason, for people. No rule depends on it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub note: String,
 }
 
 /// An entry as it is stored and sent. Its signatures are not verified.
@@ -111,12 +122,31 @@ pub struct SignedEntry {
 }
 
 impl Content {
+    /// Returns the kind of the entry, for people.
+    #[must_use]
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Member(_) => "admission",
+            Self::Removed(_) => "removal",
+            Self::Revoked(_) => "revocation",
+        }
+    }
+
     /// Returns the description in an admission or a removal.
     #[must_use]
     pub const fn description(&self) -> Option<&Description> {
         match self {
             Self::Member(description) | Self::Removed(Some(description)) => Some(description),
             Self::Removed(None) | Self::Revoked(_) => None,
+        }
+    }
+
+    /// Returns the content of a revocation.
+    #[must_use]
+    pub const fn revoked(&self) -> Option<&Revoked> {
+        match self {
+            Self::Revoked(revoked) => Some(revoked),
+            Self::Member(_) | Self::Removed(_) => None,
         }
     }
 }
@@ -162,6 +192,13 @@ impl SignedEntry {
     #[must_use]
     pub const fn is_admission(&self) -> bool {
         matches!(self.entry.content, Content::Member(_))
+    }
+
+    /// Returns the admissions that this entry replaces. A revocation replaces none, whatever its
+    /// text contains, because its signers do not expect it to end an admission.
+    #[must_use]
+    pub fn replaced(&self) -> &[Digest] {
+        if self.is_revocation() { &[] } else { &self.entry.replaces }
     }
 
     /// Returns true for a removal.

@@ -167,25 +167,66 @@ impl RegionList {
         self.read(region).is_some_and(|reading| reading.removal().is_some())
     }
 
+    /// Returns the removals and revocations of a region that are in force.
+    pub fn restrictions<'a>(
+        &'a self,
+        region: &RegionId,
+    ) -> impl Iterator<Item = &'a SignedEntry> + use<'a> {
+        self.read(region).into_iter().flat_map(Reading::restrictions)
+    }
+
     /// Returns the revocations of a region that are in force.
     pub fn revocations<'a>(
         &'a self,
         region: &RegionId,
     ) -> impl Iterator<Item = &'a SignedEntry> + use<'a> {
-        let restrictions = self.read(region).into_iter().flat_map(Reading::restrictions);
-        restrictions.filter(|signed| signed.is_revocation())
+        self.restrictions(region).filter(|signed| signed.is_revocation())
     }
 
     /// Returns all that these revocations contain.
     #[must_use]
     pub fn revoked(&self, region: &RegionId) -> Revoked {
         let mut all = Revoked::default();
-        for signed in self.revocations(region) {
-            if let Content::Revoked(revoked) = &signed.entry.content {
-                all.extend(revoked);
-            }
-        }
+        let contents = self.revocations(region).filter_map(|signed| signed.entry.content.revoked());
+        contents.for_each(|revoked| all.extend(revoked));
         all
+    }
+
+    /// Returns the admission or removal that decides the state of a region.
+    #[must_use]
+    pub fn decider(&self, region: &RegionId) -> Option<&SignedEntry> {
+        self.read(region)?.state().1
+    }
+
+    /// Returns true if the list has an entry, or a later one that replaces or lifts it.
+    #[must_use]
+    pub fn knows(&self, SignedEntry { id, entry, .. }: &SignedEntry) -> bool {
+        self.records.get(&entry.region).is_some_and(|record| {
+            let admission = record.read(&self.signers).admission;
+            record.contains(id)
+                || (matches!(entry.content, Content::Member(_)) && record.is_replaced(id))
+                || admission.is_some_and(|admission| admission.entry.lifts.contains(id))
+        })
+    }
+
+    /// Returns a region of the list whose name differs from this one only in case.
+    #[must_use]
+    pub fn twin_of(&self, name: &RegionId) -> Option<&RegionId> {
+        let mut others = self.regions().filter(|region| *region != name);
+        others.find(|region| region.as_str().eq_ignore_ascii_case(name.as_str()))
+    }
+
+    /// Returns true if a region is not a member only because too few keys have signed its admission.
+    /// `offered` are entries that were merged, but may have been refused for this reason.
+    #[must_use]
+    pub fn has_lapsed(&self, region: &RegionId, offered: &[Arc<SignedEntry>]) -> bool {
+        let mut admissions = offered.iter().map(|signed| &**signed).chain(self.decider(region));
+        let lacks_keys = |signed: &SignedEntry| {
+            signed.entry.region == *region
+                && signed.is_admission()
+                && missing(&self.signers, signed).is_some_and(|missing| missing > 0)
+        };
+        self.member(region).is_none() && !self.is_removed(region) && admissions.any(lacks_keys)
     }
 
     /// Returns the result of a region's entries, or `None` if it has none.

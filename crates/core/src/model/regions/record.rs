@@ -70,7 +70,7 @@ impl Record {
     /// Returns true if an entry names this one as an earlier admission. That entry's keys do not
     /// matter, or the withdrawal of a key would put an older admission in force again.
     pub(super) fn is_replaced(&self, id: &Digest) -> bool {
-        self.entries().any(|other| other.entry.replaces.contains(id))
+        self.entries().any(|other| other.replaced().contains(id))
     }
 
     pub(super) fn read<'a>(&'a self, signers: &'a [Signers]) -> Reading<'a> {
@@ -195,7 +195,7 @@ pub(super) fn rank(signed: &SignedEntry) -> (u64, Digest) {
 /// Returns true if `new` keeps every entry out that the admission `old` kept out. Otherwise `old`
 /// stays, so that a signer cannot make gateways forget the history of a region.
 fn covers(new: &SignedEntry, old: &SignedEntry) -> bool {
-    let named = |id: &Digest| new.entry.replaces.contains(id);
+    let named = |id: &Digest| new.replaced().contains(id);
     old.is_admission()
         && named(&old.id)
         && new.entry.version >= old.entry.version

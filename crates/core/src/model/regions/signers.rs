@@ -15,6 +15,28 @@ pub struct ListSettings {
     pub signers: Vec<Signers>,
     /// The regions that this gateway treats as removed, whatever the list contains.
     pub refuse: BTreeSet<RegionId>,
+    /// The rule for regions that the list does not contain.
+    #[serde(skip_serializing_if = "Unlisted::is_allowed")]
+    pub unlisted: Unlisted,
+}
+
+/// The rule for regions that the list does not contain.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Unlisted {
+    /// They are trusted as configured.
+    #[default]
+    Allow,
+    /// They are not trusted.
+    Refuse,
+}
+
+impl Unlisted {
+    /// Returns true if unlisted regions are trusted as configured.
+    #[must_use]
+    pub const fn is_allowed(&self) -> bool {
+        matches!(self, Self::Allow)
+    }
 }
 
 /// A group of keys, of which a number must sign an entry.

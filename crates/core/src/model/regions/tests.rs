@@ -258,6 +258,14 @@ fn full_revocations_leave_room_for_gateways_and_for_a_new_key() {
 }
 
 #[test]
+fn revocation_cannot_end_an_admission() {
+    let (mut list, first) = with_ap();
+    let entry = draft(&list, "ap", revoke("ap-2"), ALICE).entry;
+    offer(&mut list, &signed(Entry { replaces: vec![first.id], ..entry }, &[ALICE]));
+    assert_eq!((ca(&list), status(&list).revocations.len()), (Some("first"), 1));
+}
+
+#[test]
 fn single_change_is_not_a_first_list() {
     let (mut list, first) = with_ap();
     let changes = [update("second"), revoke("ap-2")].map(|it| apply(&mut list, "ap", it, ALICE));

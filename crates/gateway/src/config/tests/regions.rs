@@ -77,3 +77,14 @@ fn names_that_are_left_out_widen_no_configuration_with_uris() {
     assert!(read(&["antiphon://acme/eu"], cas).unwrap().naming.names.is_empty());
     assert!(read(&[], "").unwrap_err().contains("no name in the certificate identifies a region"));
 }
+
+#[test]
+fn refused_region_in_another_case_is_a_warning() {
+    let warnings = |name| {
+        let more =
+            format!("list = 'good.join'\nsigners = [{{ keys = [KEY] }}]\nrefuse = ['{name}']");
+        read(&[], &format!("[regions]\n{more}")).unwrap().warnings
+    };
+    assert!(warnings("LAB")[0].to_string().contains("LAB refuses nothing: the list has lab"));
+    assert_eq!(warnings("lab"), []);
+}

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use antiphon_admin::regions::{
-    Change, ListSettings, ListedGateway, Seed, SignedEntry, Signers, Source, public_key,
-    revoke_certificate, revoke_listed, seal, sign,
+    Change, ListSettings, ListedGateway, Revocable, Seed, SignedEntry, Signers, Source, Unlisted,
+    public_key, seal, sign,
 };
 use antiphon_identity::{CommonName, CredentialFiles, Names, Purpose, UnixTime};
 use antiphon_testkit::pki::{Authority, Subject};
@@ -26,6 +26,12 @@ pub(crate) fn change(list: &mut RegionList, region: &str, change: Change) -> Sig
     sign(&mut entry, &operator());
     assert_eq!(list.merge([entry.clone()], Source::Untrusted).refused, []);
     entry
+}
+
+/// Returns the revocation of the key in a certificate.
+pub(crate) fn revocation_of(pem: &[u8]) -> Revoked {
+    let certificates = Revocable::certificates(pem, &Description::default()).unwrap();
+    certificates[0].without(&Revoked::default()).remove(0)
 }
 
 fn described(ca: String, names: &[&str]) -> Description {
@@ -152,9 +158,9 @@ fn revocations_reject_a_name_a_host_a_key_and_a_serial_of_their_region_only() {
     change(&mut judge.list, "ap", Change::Add(description.clone()));
     judge.add("us", &ca, &[]);
     let stolen = Subject::dns("key.ap.example.net");
-    let mut all =
-        revoke_listed(ca.crl(&[7], false).as_bytes(), &description, &Revoked::default()).unwrap();
-    all.push(revoke_certificate(ca.sign(&stolen).as_bytes()).unwrap());
+    let listed = Revocable::listed(ca.crl(&[7], false).as_bytes(), &description).unwrap();
+    let mut all = listed[0].without(&Revoked::default());
+    all.push(revocation_of(ca.sign(&stolen).as_bytes()));
     all.push(Revoked::gateway("ap-2".parse().unwrap(), Some(&description)));
     all.into_iter()
         .for_each(|revoked| drop(change(&mut judge.list, "ap", Change::Revoke(revoked))));
@@ -169,9 +175,9 @@ fn revocations_reject_a_name_a_host_a_key_and_a_serial_of_their_region_only() {
         assert_eq!(judge.verdict(&ca, &subject), expected);
     }
     let known = judge.list.revoked(&"ap".parse().unwrap());
-    assert_eq!(revoke_listed(ca.crl(&[7], false).as_bytes(), &description, &known), Ok(vec![]));
+    assert_eq!(listed[0].without(&known), []);
     let forged = Authority::new("shared").crl(&[8], false);
-    assert!(revoke_listed(forged.as_bytes(), &description, &known).is_err());
+    assert!(Revocable::listed(forged.as_bytes(), &description).is_err());
 }
 
 #[test]
@@ -223,4 +229,55 @@ fn host_of_a_removed_region_does_not_fall_to_the_pattern_of_a_member() {
     change(&mut judge.list, "ap", Change::Remove);
     assert_eq!(judge.verdict(&ca, &Subject::dns("gw1.ap.example.net")), "removed");
     assert_eq!(judge.verdict(&ca, &Subject::dns("gw1.us.example.net")), "us");
+}
+
+#[test]
+fn ca_of_one_region_issues_nothing_for_unlisted_regions_unless_they_are_named() {
+    let mut judge = Judge::new();
+    let root = Authority::new("root");
+    let [us, old, shared] = ["us", "old", "shared"].map(|name| root.intermediate(name));
+    std::fs::write(&judge.files.ca, judge.ours.pem() + &root.pem()).unwrap();
+    let former = old.bundle().authorities().next().unwrap().fingerprint;
+    let former_cas = vec![antiphon_admin::regions::Digest(*former.as_bytes())];
+    let description = Description { former_cas, ..described(us.pem() + &root.pem(), &[]) };
+    change(&mut judge.list, "us", Change::Add(description));
+    change(&mut judge.list, "eu", Change::Add(described(judge.ours.pem(), &[])));
+    for region in ["a", "b"] {
+        change(&mut judge.list, region, Change::Add(described(shared.pem() + &root.pem(), &[])));
+    }
+    let lab = Subject::uri("antiphon://acme/lab");
+    let verdicts =
+        |judge: &Judge| [&us, &old, &shared, &judge.ours].map(|ca| judge.verdict(ca, &lab));
+    assert_eq!(verdicts(&judge), ["foreign-ca", "foreign-ca", "lab", "lab"]);
+    judge.names = [("lab".to_owned(), vec!["gw.lab.example.net".to_owned()])].into();
+    assert_eq!(verdicts(&judge), ["lab"; 4]);
+    judge.config.regions = Some(ListSettings { unlisted: Unlisted::Refuse, ..Default::default() });
+    assert_eq!(verdicts(&judge), ["untrusted"; 4]);
+    assert_eq!(judge.verdict(&us, &Subject::uri("antiphon://acme/us")), "us");
+}
+
+#[test]
+fn entry_that_names_the_issuer_of_another_region_does_not_distrust_its_gateways() {
+    let mut judge = Judge::new();
+    let root = Authority::new("root");
+    let [of_us, of_ap] = ["us", "ap"].map(|name| root.intermediate(name));
+    let us = Description { issuers: of_us.pem(), ..described(root.pem(), &["gw.us.example.net"]) };
+    change(&mut judge.list, "us", Change::Add(us));
+    change(&mut judge.list, "ap", Change::Add(described(of_ap.pem() + &of_us.pem(), &[])));
+    let gateway = Subject::dns("gw.us.example.net");
+    assert_eq!([&of_us, &of_ap].map(|ca| judge.verdict(ca, &gateway)), ["us", "foreign-ca"]);
+}
+
+#[test]
+fn revocation_that_only_a_sibling_holds_applies_to_callers() {
+    let mut judge = Judge::new();
+    let ca = Authority::new("us");
+    judge.add("us", &ca, &[]);
+    let mut trust = ListedTrust::default();
+    trust.update(&judge.list, &judge.config);
+    let (us, revoked) =
+        ("us".parse().unwrap(), revocation_of(ca.sign(&Subject::dns("m")).as_bytes()));
+    let callers =
+        trust.callers(&judge.config.region, &[(RegionId::clone(&us), revoked.clone())].into());
+    assert_eq!(callers[&us].denied, denied(&revoked));
 }

@@ -4,17 +4,17 @@
 use std::{fs, path::PathBuf};
 
 use antiphon_admin::{
-    Address, Client, Fault, ReloadQuery,
+    Address, Client, Fault, ListFault, ReloadQuery,
     regions::{
         Change, Description, Exclusion, ListFile, ListedGateway, RegionList, RegionsQuery, Seed,
-        SignedEntry, public_key, revoke_certificate,
+        SignedEntry, public_key,
     },
 };
 
 use super::*;
 use crate::{
     config,
-    credentials::listed::tests::{change, empty, operator},
+    credentials::listed::tests::{change, empty, operator, revocation_of},
 };
 
 struct Listed {
@@ -199,7 +199,7 @@ async fn gateway_gets_its_first_list_from_a_sibling_and_leaves_when_its_key_is_r
     listed.launch(&["eu-1", "us-1"]).await;
     listed.until_linked("eu-2", &["eu-1", "us-1"]).await;
 
-    let revoked = revoke_certificate(&fs::read(listed.path("eu-2", ".pem")).unwrap()).unwrap();
+    let revoked = revocation_of(&fs::read(listed.path("eu-2", ".pem")).unwrap());
     let revocation = change(&mut listed.list, "eu", Change::Revoke(revoked));
     listed.submit("us-1", &[&revocation]).await;
     listed.until_excluded("eu-2", Exclusion::Revoked).await;
@@ -215,7 +215,10 @@ async fn withdrawn_key_ends_admissions_but_no_removal() {
     let keys = [operator(), Seed::from_bytes([2; 32])].map(|key| public_key(&key).to_string());
     listed.configure("eu-1", |text| text.replace(&keys[0], &keys[1]));
     let reloads = listed.fabric.gateways["eu-1"].reloads();
-    let outcome = reloads.reload(ReloadQuery::default()).await.unwrap();
+    let refused = reloads.reload(ReloadQuery::default()).await.unwrap();
+    assert!(!refused.accepted && refused.problems.concat().contains("--force"), "{refused:?}");
+    assert_eq!(listed.fabric.report("eu-1").await.daemon.regions.unwrap().members, 2);
+    let outcome = reloads.reload(ReloadQuery { force: true, ..Default::default() }).await.unwrap();
     assert!(
         outcome.accepted && outcome.warnings.concat().contains("eu, us no longer count"),
         "{outcome:?}"
@@ -223,7 +226,7 @@ async fn withdrawn_key_ends_admissions_but_no_removal() {
     let report = listed.fabric.report("eu-1").await;
     let facts = report.daemon.regions.as_ref().unwrap();
     assert_eq!((facts.members, facts.removed.len(), facts.unsigned.len()), (0, 1, 3));
-    assert!(report.faults().iter().any(|fault| matches!(fault, Fault::List(_))));
+    assert!(report.faults().contains(&Fault::List(ListFault::Excluded(Exclusion::Lapsed))));
     let late = change(&mut listed.list, "us", Change::Remove);
     assert!(listed.submit("eu-1", &[&late]).await[0].contains("needs 1 more"));
 }
@@ -246,4 +249,85 @@ async fn damaged_list_stops_the_start_with_a_clear_error() {
     listed.start("eu-1").await.unwrap();
     let facts = listed.fabric.report("eu-1").await.daemon.regions.unwrap();
     assert_eq!(facts.removed, ["lab".parse().unwrap()].into());
+}
+
+#[tokio::test]
+async fn trial_names_the_gateways_that_a_change_would_distrust() {
+    let mut listed = Listed::new(&["eu-1", "us-1"], &["eu", "us"]).await;
+    listed.launch(&["eu-1", "us-1"]).await;
+    listed.until_linked("eu-1", &["us-1"]).await;
+    listed
+        .until("eu-1", "has a route", |report| {
+            report.core.regions.iter().any(|it| !it.ours && it.route.is_some())
+        })
+        .await;
+    let of = |region: &str| listed.list.member(&region.parse().unwrap()).unwrap().clone();
+    let new = Authority::named("new").pem();
+    for (region, update, expected) in [
+        ("us", Change::Update(Description { ca: new.clone(), ..of("us") }), &["us-1"][..]),
+        ("eu", Change::Update(Description { ca: new.clone(), ..of("eu") }), &["eu-1"]),
+        ("us", Change::Update(Description { ca: of("us").ca + &new, ..of("us") }), &[]),
+        ("us", Change::Update(Description { gateways: BTreeMap::new(), ..of("us") }), &[]),
+        ("us", Change::Remove, &[]),
+    ] {
+        let entries = vec![change(&mut listed.list.clone(), region, update)];
+        let file = ListFile { entries, ..ListFile::of(&listed.list) };
+        let mut client = listed.client("eu-1").await;
+        let tried = client.submit_regions(&file, Purpose::Try, String::new()).await.unwrap();
+        assert_eq!(tried.distrusted.keys().map(|it| it.as_str()).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[tokio::test]
+async fn change_is_audited_at_each_gateway_and_outdates_the_configured_file() {
+    let mut listed = Listed::new(&["eu-1", "us-1"], &["eu", "us"]).await;
+    listed.configure("us-1", |text| text + "audit.file = 'us-1.audit'\n");
+    listed.start("us-1").await.unwrap();
+    listed.launch(&["eu-1"]).await;
+    listed.until_linked("us-1", &["eu-1"]).await;
+    let outdated = |report: &Report| report.daemon.regions.clone().unwrap().outdated_file;
+    assert_eq!(outdated(&*listed.fabric.report("us-1").await), None);
+
+    let ca = Authority::named("CA of lab").pem();
+    let admission =
+        change(&mut listed.list, "lab", Change::Add(Description { ca, ..Default::default() }));
+    listed.submit("eu-1", &[&admission]).await;
+    let lines = || fs::read_to_string(listed.path("us-1", ".audit")).unwrap_or_default();
+    listed.until("us-1", "logs the entry", |_| lines().contains("region entry")).await;
+    let expected = [
+        format!("admission of region lab, id {}", admission.id),
+        public_key(&operator()).to_string(),
+        "CN=CA of lab".to_owned(),
+    ];
+    assert!(expected.iter().all(|part| lines().contains(part)), "{}", lines());
+    assert_eq!(lines().matches("region entry").count(), 1);
+
+    let removal = change(&mut listed.list, "lab", Change::Remove);
+    listed.submit("eu-1", &[&removal]).await;
+    listed.until("us-1", "notes its file", |it| outdated(it).as_deref() == Some("us-1.join")).await;
+}
+
+#[tokio::test]
+async fn admin_socket_beside_a_port_answers() {
+    let mut listed = Listed::new(&["eu-1"], &["eu"]).await;
+    let both = "['unix:eu-1.sock', '127.0.0.1:0']\nadmin.allow = ['ops']\n\
+                admin.tls = { certificate = 'eu-1.pem', key = 'eu-1-key.pem', ca = 'ca.pem' }";
+    listed.configure("eu-1", |text| text.replace("'unix:eu-1.sock'", both));
+    listed.start("eu-1").await.unwrap();
+    assert!(listed.client("eu-1").await.snapshot().await.is_ok());
+}
+
+#[tokio::test]
+async fn gateway_without_a_stored_list_warns_until_it_has_met_a_peer() {
+    let mut listed = Listed::new(&["eu-1", "us-1"], &["eu", "us"]).await;
+    let warns = |report: &Report| report.faults().contains(&Fault::List(ListFault::Uncompared));
+    listed.launch(&["eu-1"]).await;
+    assert!(warns(&*listed.fabric.report("eu-1").await));
+    listed.launch(&["us-1"]).await;
+    listed.until("eu-1", "has compared its list", |report| !warns(report)).await;
+    for gateway in ["us-1", "eu-1"] {
+        listed.stop(gateway).await;
+    }
+    listed.start("eu-1").await.unwrap();
+    assert!(!warns(&*listed.fabric.report("eu-1").await));
 }

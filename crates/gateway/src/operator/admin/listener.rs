@@ -31,14 +31,16 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// A listener for operators' connections. Removes the file of its Unix socket when it is dropped.
 #[derive(Debug)]
 pub struct AdminListener {
-    kind: Kind,
+    socket: Option<(UnixListener, PathBuf)>,
+    port: Option<Port>,
     pub(crate) operators: Operators,
 }
 
 #[derive(Debug)]
-enum Kind {
-    Unix { listener: UnixListener, path: PathBuf },
-    Tcp { listener: TcpListener, tls: Arc<ServerConfig>, files: Box<Files> },
+struct Port {
+    listener: TcpListener,
+    tls: Arc<ServerConfig>,
+    files: Box<Files>,
 }
 
 /// The reason why the gateway cannot listen for operators.
@@ -82,11 +84,8 @@ impl AdminListener {
         admin: &config::Admin,
         certificates: &OwnCertificates,
     ) -> Result<Self, AdminListenError> {
-        let kind = match admin {
-            config::Admin::Unix { path, users } => {
-                let listener = socket::listen_at(path, Access::of(users))?;
-                Kind::Unix { listener, path: path.clone() }
-            }
+        let (port, access) = match admin {
+            config::Admin::Unix { users, .. } => (None, Access::of(users)),
             config::Admin::Tcp { listen, tls, .. } => {
                 let loaded = tls.credentials()?;
                 let listener = TcpListener::bind(listen)
@@ -95,37 +94,30 @@ impl AdminListener {
                 let tls_config = tls::admin_server_config(&loaded.credentials);
                 let files = (Use::Admin, tls.files.clone());
                 let files = Files::new(files, &loaded, certificates.clone(), Box::new(|_| Ok(())));
-                Kind::Tcp { listener, tls: tls_config, files: Box::new(files) }
+                // The rights are those of certificates, whose names must not pass for those of users.
+                (Some(Port { listener, tls: tls_config, files: Box::new(files) }), Access::Owner)
             }
         };
-        Ok(Self { kind, operators: Operators::new(admin) })
+        let socket = match admin.socket() {
+            Some(path) => Some((socket::listen_at(path, access)?, path.clone())),
+            None => None,
+        };
+        Ok(Self { socket, port, operators: Operators::new(admin) })
     }
 
-    /// Returns the address if it is on TCP. The system may have chosen the port.
+    /// Returns the address on TCP, if there is one. The system may have chosen the port.
     #[must_use]
     pub fn address(&self) -> Option<SocketAddr> {
-        match &self.kind {
-            Kind::Unix { .. } => None,
-            Kind::Tcp { listener, .. } => listener.local_addr().ok(),
-        }
+        self.port.as_ref()?.listener.local_addr().ok()
     }
 
     pub(super) async fn accept(&mut self) -> Incoming {
         loop {
-            let incoming = match &mut self.kind {
-                Kind::Unix { listener, .. } => {
-                    let accepted = listener.accept().await;
-                    accepted.map(|(stream, _)| Incoming::Unix(stream))
-                }
-                Kind::Tcp { listener, tls, files } => tokio::select! {
-                    accepted = listener.accept() => {
-                        accepted.map(|(stream, _)| Incoming::Tcp(stream, Arc::clone(tls)))
-                    }
-                    own = files.renewed() => {
-                        *tls = tls::admin_server_config(&own);
-                        continue;
-                    }
-                },
+            let on_socket = async { Some(self.socket.as_ref()?.0.accept().await) };
+            let on_port = async { Some(self.port.as_mut()?.accept().await) };
+            let incoming = tokio::select! {
+                Some(accepted) = on_socket => accepted.map(|(stream, _)| Incoming::Unix(stream)),
+                Some(accepted) = on_port => accepted,
             };
             match incoming {
                 Ok(incoming) => return incoming,
@@ -138,9 +130,23 @@ impl AdminListener {
     }
 }
 
+impl Port {
+    /// Accepts a connection, and meanwhile takes renewed certificates into use.
+    async fn accept(&mut self) -> std::io::Result<Incoming> {
+        loop {
+            tokio::select! {
+                accepted = self.listener.accept() => {
+                    return Ok(Incoming::Tcp(accepted?.0, Arc::clone(&self.tls)));
+                }
+                own = self.files.renewed() => self.tls = tls::admin_server_config(&own),
+            }
+        }
+    }
+}
+
 impl Drop for AdminListener {
     fn drop(&mut self) {
-        if let Kind::Unix { path, .. } = &self.kind
+        if let Some((_, path)) = &self.socket
             && let Err(error) = std::fs::remove_file(path)
         {
             tracing::debug!(%error, path = %path.display(), "cannot remove the admin socket");

@@ -138,7 +138,7 @@ async fn over_tcp(authority: &Authority) -> (Address, Served) {
         ("deployer.example.net".to_owned(), Rights::from_iter([Right::Change])),
     ];
     let listener = AdminListener::open(
-        &config::Admin::Tcp { listen, tls, operators: operators.into() },
+        &config::Admin::Tcp { socket: None, listen, tls, operators: operators.into() },
         &OwnCertificates::default(),
     )
     .await

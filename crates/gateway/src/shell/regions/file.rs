@@ -59,9 +59,16 @@ impl Regions {
         let mut trust = ListedTrust::default();
         trust.update(&config.region_list(restored.iter().flatten().cloned()), config);
         let (stored, writing) = Stored::new(file, sealed);
-        Ok((
-            Self { restored, stored, trust, applied: None, is_stale: false, refused: None },
-            writing,
-        ))
+        let regions = Self {
+            is_unconfirmed: restored.is_none() && config.regions.is_some(),
+            audited: restored.as_ref().map(|all| all.iter().map(|signed| signed.id).collect()),
+            restored,
+            stored,
+            trust,
+            applied: None,
+            is_stale: false,
+            refused: None,
+        };
+        Ok((regions, writing))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, path::Path};
 
-use antiphon_admin::regions::Signers;
+use antiphon_admin::regions::{Signers, Unlisted};
 use toml::Value;
 
 use super::answers::Answers;
@@ -102,7 +102,7 @@ impl Answers {
 
     fn regions_text(&self) -> Option<String> {
         let join = self.join.as_ref()?;
-        Some(format!("\n{}", regions_section(&join.file, join.list.signers())))
+        Some(format!("\n{}", regions_section(&join.file, join.list.signers(), Unlisted::Refuse)))
     }
 
     fn vouch_text(&self) -> Option<String> {
@@ -126,17 +126,25 @@ impl Answers {
 }
 
 /// Returns the section `[regions]` for the list in `file`.
-pub(in crate::command) fn regions_section(file: &Path, signers: &[Signers]) -> String {
+pub(in crate::command) fn regions_section(
+    file: &Path,
+    signers: &[Signers],
+    unlisted: Unlisted,
+) -> String {
     let group = |group: &Signers| {
         let regions = group.regions.as_ref().map(|all| format!("regions = {}\n", list(all)));
         let (keys, required, regions) =
             (list(&group.keys), group.required, regions.unwrap_or_default());
         format!("\n[[regions.signers]]\nkeys = {keys}\nrequired = {required}\n{regions}")
     };
+    let unlisted = match unlisted {
+        Unlisted::Allow => "",
+        Unlisted::Refuse => "# Trust no region that is not in the list.\nunlisted = \"refuse\"\n",
+    };
     format!(
         "[regions]\n\
          # The list to start with. Later changes arrive over the links: antiphon region list shows them.\n\
-         list = {}\n{}",
+         list = {}\n{unlisted}{}",
         quoted(file.display()),
         signers.iter().map(group).collect::<String>()
     )

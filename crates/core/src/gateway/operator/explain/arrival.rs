@@ -32,6 +32,10 @@ impl Gateway {
         if self.intent_in(asking).policy.shuts_out(from, self.region()) {
             return refuse(DropReason::ShutOut, format!("its policy shuts out {from}"));
         }
+        if self.list_disputes().remove(from) {
+            let detail = format!("a sibling holds a removal of {from} that it cannot verify");
+            return refuse(DropReason::ShutOut, detail);
+        }
         let orders = self.intent_in(asking).orders;
         let halted =
             check_halts(orders, head).and_then(|()| check_halted_pair(orders, from, self.region()));

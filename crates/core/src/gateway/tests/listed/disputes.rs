@@ -1,0 +1,97 @@
+//! Entries that a gateway cannot verify, and settings that narrow the list.
+
+use super::*;
+use crate::regions::Unlisted;
+
+const SIBLING: LinkId = LinkId(2);
+
+fn with_sibling() -> Bench {
+    let mut bench = listed();
+    bench.greet_over(SIBLING, hello("eu", "eu-2", 5), vec![topology_of("eu-2", "eu", "eu-1")]);
+    bench
+}
+
+/// Lets the sibling send all entries of a region.
+fn sibling_sends(bench: &mut Bench, entries: &[&SignedEntry]) -> Vec<Action> {
+    let region = entries[0].entry.region.clone();
+    let entries = entries.iter().map(|signed| (*signed).clone().into()).collect();
+    let message = Control::List(ListMessage::Entries { region, entries });
+    bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message }))
+}
+
+/// Returns the drops of a request from `us-1`.
+fn request(bench: &mut Bench, number: u64) -> Vec<DropReason> {
+    let actions = bench.frame(number, request_frame(number + 1, broadcast(), None));
+    dropped(&actions)
+}
+
+fn restrictions() -> [SignedEntry; 2] {
+    let revoked = Revoked::gateway("us-1".parse().unwrap(), None);
+    [Change::Remove, Change::Revoke(revoked)].map(|change| draft(&empty(), "us", change, STRANGER))
+}
+
+#[test]
+fn unverifiable_restriction_of_a_sibling_stops_requests_until_the_sibling_is_gone() {
+    for entry in restrictions() {
+        let mut bench = with_sibling();
+        let actions = sibling_sends(&mut bench, &[&entry]);
+        assert!(!closes(&actions) && sent(&actions).is_empty(), "{actions:?}");
+        assert_eq!(bench.gateway.region_list().entries().count(), 0);
+        assert_eq!(request(&mut bench, 0), [DropReason::ShutOut]);
+        assert_eq!(bench.gateway.list_disputes().regions().count(), 1);
+
+        bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message: Control::Goodbye }));
+        assert_eq!(request(&mut bench, 1), []);
+    }
+}
+
+#[test]
+fn restriction_with_an_invented_key_from_another_region_stops_nothing() {
+    for entry in restrictions() {
+        let mut bench = with_sibling();
+        assert!(!closes(&receive(&mut bench, entries(entry))));
+        assert_eq!(request(&mut bench, 0), []);
+        assert_eq!(bench.gateway.list_disputes().regions().count(), 0);
+    }
+}
+
+#[test]
+fn restriction_that_a_sibling_has_lifted_stops_nothing() {
+    let (mut bench, mut theirs) = (with_sibling(), empty());
+    theirs.set_signers(signers(&[STRANGER], 1));
+    let removal = apply(&mut theirs, "us", Change::Remove, STRANGER);
+    sibling_sends(&mut bench, &[&removal]);
+    let admission = apply(&mut theirs, "us", Change::Add(described("ca")), STRANGER);
+    sibling_sends(&mut bench, &[&removal, &admission]);
+    assert_eq!(request(&mut bench, 0), []);
+    assert_eq!(bench.gateway.list_disputes().regions().count(), 1, "the signers still differ");
+}
+
+#[test]
+fn unlisted_region_is_refused_only_if_configured_and_until_it_is_admitted() {
+    let mut bench = listed();
+    let mut strict = using_list();
+    strict.regions.as_mut().unwrap().unlisted = Unlisted::Refuse;
+    assert_eq!(bench.gateway.unlisted_regions(), [region("us")].into());
+    assert!(closes(&bench.handle(Event::Reconfigured { config: Box::new(strict) })));
+    assert!(closes(&link_up(&mut bench, "us", "us-1")));
+    submit(&mut bench, "us", Change::Add(described("ca")));
+    assert!(!closes(&link_up(&mut bench, "us", "us-1")));
+}
+
+#[test]
+fn gateway_leaves_its_queue_groups_while_its_region_has_lapsed() {
+    let mut bench = listed();
+    submit(&mut bench, "eu", Change::Add(described("ca")));
+    let mut two = using_list();
+    two.regions.as_mut().unwrap().signers = signers(&[ALICE, STRANGER], 2);
+    assert!(leaves(&bench.handle(Event::Reconfigured { config: Box::new(two.clone()) })));
+    assert_eq!(bench.gateway.exclusion(), Some(Exclusion::Lapsed));
+    bench.handle(Event::Reconfigured { config: Box::new(using_list()) });
+    assert_eq!(bench.gateway.exclusion(), None);
+
+    // A list from the configuration does not even keep such an admission.
+    let entries = bench.gateway.region_list().shared(&region("eu"));
+    let started = Bench::unlinked(Config { region_entries: Some(entries), ..two });
+    assert_eq!(started.gateway.exclusion(), Some(Exclusion::Lapsed));
+}
