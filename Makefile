@@ -45,12 +45,13 @@ VERSION = $(shell deploy/package/version package)
 # The commit that `antiphon version` shows, with "-dirty" if tracked files have changed.
 export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
 # Runs tests of the workspace, each program within TEST_LIMIT.
-TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --workspace --locked \
+CARGO_TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked \
   --config "target.'cfg(unix)'.runner = 'timeout --foreground --verbose $(TEST_LIMIT)'"
+TEST = $(CARGO_TEST) --workspace
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
-.PHONY: help build demo test test-quick check sim sim-spokes sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
+.PHONY: help build demo test test-real test-all test-quick check sim sim-spokes sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
 
 # Lists the targets whose line ends with "## GROUP: description".
 list = printf '$(2)\n'; sed -n 's/^\([a-z-]*\):.*\#\# $(1): /  \1\t/p' Makefile | expand -t 22
@@ -71,16 +72,30 @@ demo: ## start: Demonstrate a fabric of three regions, with failures
 	  || echo "Building Antiphon. The first time, this takes some 8 minutes of processor time."
 	$(WITH_NATS) && $(CARGO) build $(FIRST_COMMAND) && target/debug/antiphon lab demo
 
-test: ## start: Run all tests, including those with real brokers
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) && $(TEST) $(TEST_FLAGS)
+# The tests with real brokers that `make test` runs: one for each of the main promises.
+DOZEN = a_ping_from_any_region audit::every_request buckets::operators_see_copies events::an_event_arrives \
+  federated::a_federated_client guide:: lasting_halts::gateways_with_old_files outage::a_killed_gateway \
+  own_cas::nodes_of_every_region policy::a_region_refuses protocol2:: services::a_service_request_runs
+test: ## start: Run all tests without brokers, and a dozen with real ones
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) || exit; failed=0; \
+	$(CARGO_TEST) --profile dev -p antiphon-core -p antiphon-sim --lib $(TEST_FLAGS) || failed=1; \
+	$(TEST) $(TEST_FLAGS) -- --skip real:: || failed=1; \
+	$(TEST) --test workspace $(TEST_FLAGS) -- $(addprefix real::,$(DOZEN)) || failed=1; exit $$failed
+
+test-real: ## test: Run the other tests with real brokers
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
+	  && $(TEST) --tests $(TEST_FLAGS) -- real:: $(addprefix --skip real::,$(DOZEN))
+
+test-all: test test-real ## start: Run all tests, including all those with real brokers
 
 # Tests that start a broker, and those that simulate or try random cases for several seconds each.
 NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
   explain_reports_what_handle_does false_positives daemon::tests::renewed::
+# Without optimisation, because that takes most of the time after a change in the core.
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
-	$(TEST) --lib --test cli --test client --test proto --test wire \
+	$(TEST) --profile dev --lib --test cli --test client --test proto --test wire \
 	  $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
-	$(TEST) --test workspace $(TEST_FLAGS) -- architecture:: traces::
+	$(TEST) --profile dev --test workspace $(TEST_FLAGS) -- architecture:: traces::
 
 .PHONY: image-root test-image deb test-package
 # Builds the program of packages and images without any path of this machine. PROFILE=dev keeps them,

@@ -187,7 +187,7 @@ async fn what_proves_nobody_is_refused_with_its_reason_and_reaches_no_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "a minute of load: make test TEST_FLAGS='--test workspace -- --ignored a_minute'"]
+#[ignore = "a minute of load: cargo test --workspace --test workspace -- --ignored a_minute"]
 async fn a_minute_of_vouched_requests_loses_and_doubles_nothing() {
     let fabric = Fabric::up(|options| {
         options.regions = 2;
