@@ -1,19 +1,41 @@
-//! Test that kills all gateways while a caller is halted.
+//! Tests that kill gateways, and replace their files, while a caller is halted.
 
 use std::{fs, time::Duration};
 
+use antiphon_lab::wait;
 use antiphon_tests::{Fabric, run};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const GATEWAYS: [&str; 2] = ["eu-1", "us-1"];
 
-/// Runs a command at `eu-1`, and returns its messages.
-async fn order(fabric: &Fabric, command: &[&str]) -> String {
-    let admin = fabric.lab.gateway("eu-1").unwrap().admin();
-    let output = run(&[command, &["--caller", "choria=*", "--admin", &admin]].concat()).await;
-    let messages = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.success(), "{messages}");
-    messages
+/// Runs a command at a gateway, and returns all that it prints.
+pub(super) async fn at(fabric: &Fabric, gateway: &str, command: &str) -> String {
+    let admin = fabric.lab.gateway(gateway).unwrap().admin();
+    let words: Vec<_> = command.split(' ').chain(["--admin", &admin]).collect();
+    let output = run(&words).await;
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(output.status.success(), "{text}");
+    text
+}
+
+/// Waits until exactly these callers are halted at each of these gateways.
+pub(super) async fn until_halted(fabric: &Fabric, gateways: &[&str], callers: &[&str]) {
+    let expected: Vec<_> = callers.iter().map(|caller| format!("choria={caller}")).collect();
+    for gateway in gateways {
+        let halted = async || {
+            let text = at(fabric, gateway, "halt list -o json").await;
+            let list: serde_json::Value = serde_json::from_str(&text).unwrap();
+            let halts = list["halts"].as_array().unwrap().iter();
+            let in_force = halts.filter(|halt| halt["state"] == "in force");
+            in_force.map(|halt| halt["caller"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+        };
+        let found = wait::until(PATIENCE, async || (halted().await == expected).then_some(()));
+        assert!(found.await.is_some(), "{gateway} halts {:?}, not {callers:?}", halted().await);
+    }
+}
+
+async fn order(fabric: &Fabric, command: &str) -> String {
+    at(fabric, "eu-1", &format!("{command} --caller choria=*")).await
 }
 
 fn kill(fabric: &mut Fabric, name: &str) {
@@ -32,7 +54,7 @@ async fn kill_and_start_all(fabric: &mut Fabric) {
 async fn a_halt_and_its_lift_survive_the_death_of_all_gateways() {
     let mut fabric =
         Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (2, 1, 1)).await;
-    assert!(order(&fabric, &["halt", "--forever"]).await.contains("halted until it is lifted"));
+    assert!(order(&fabric, "halt --forever").await.contains("halted until it is lifted"));
     kill_and_start_all(&mut fabric).await;
     let answers = fabric.answers(&["ping", "--region", "us", "--timeout", "2"]).await;
     assert!(answers.keys().all(|node| fabric.nodes_of("us").contains(node)), "{answers:?}");
@@ -41,7 +63,7 @@ async fn a_halt_and_its_lift_survive_the_death_of_all_gateways() {
 
     // `us-1` has stored the halt, and misses its lift.
     kill(&mut fabric, "us-1");
-    order(&fabric, &["resume"]).await;
+    order(&fabric, "resume").await;
     kill_and_start_all(&mut fabric).await;
     assert_eq!(fabric.ping("us").await.len(), 2);
 
@@ -55,4 +77,39 @@ async fn a_halt_and_its_lift_survive_the_death_of_all_gateways() {
     assert_eq!(status.and_then(|status| status.code()), Some(64));
     let log = fs::read_to_string(gateway.process().log()).unwrap();
     assert!(log.contains("eu-1.orders: cannot read the stored halts"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateways_with_old_files_or_none_learn_the_halts_of_a_lost_region() {
+    let mut fabric =
+        Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (3, 1, 1)).await;
+    let file = |fabric: &Fabric, name: &str| {
+        fabric.lab.gateway(name).unwrap().config().with_file_name(format!("{name}.orders"))
+    };
+    let given = at(&fabric, "us-1", "halt --caller choria=old --forever --wait 30s").await;
+    assert!(given.contains("confirmed by 3 of 3 gateways"), "{given}");
+    let last_week = fs::read(file(&fabric, "us-1")).unwrap();
+    at(&fabric, "us-1", "resume --caller choria=old --wait 30s").await;
+    at(&fabric, "ap-1", "halt --caller choria=lost --forever --wait 30s").await;
+    kill(&mut fabric, "ap-1");
+    let given = at(&fabric, "us-1", "halt --caller choria=new --forever").await;
+    assert!(given.contains("not confirmed by ap-1"), "{given}");
+    until_halted(&fabric, &["eu-1"], &["lost", "new"]).await;
+
+    for (name, content) in [("us-1", Some(last_week)), ("eu-1", None)] {
+        kill(&mut fabric, name);
+        let file = file(&fabric, name);
+        content.map_or_else(|| fs::remove_file(&file), |old| fs::write(&file, old)).unwrap();
+        fabric.lab.gateway_mut(name).unwrap().process_mut().start().unwrap();
+        let has_signed_halts = async || {
+            let stored = fs::read_to_string(&file).ok()?;
+            ["ap-1", "us-1"]
+                .map(|signer| format!("\"signer\":\"{signer}\""))
+                .iter()
+                .all(|it| stored.contains(it))
+                .then_some(())
+        };
+        assert!(wait::until(PATIENCE, has_signed_halts).await.is_some(), "{name}");
+        until_halted(&fabric, &GATEWAYS, &["lost", "new"]).await;
+    }
 }

@@ -5,7 +5,10 @@ use std::{env, fs, path::PathBuf, time::Duration};
 use antiphon_lab::wait;
 use antiphon_tests::{Fabric, Load, program, run};
 
-use crate::real::rolling::RATE;
+use crate::real::{
+    lasting_halts::{at, until_halted},
+    rolling::RATE,
+};
 
 /// The environment variable with the path of the previous release's `antiphon` binary.
 const PREVIOUS: &str = "PREVIOUS";
@@ -24,12 +27,30 @@ fn program_in(variable: &str) -> PathBuf {
 async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
     let previous = program_in(PREVIOUS);
     let mut fabric = Fabric::up(|options| options.regions = 2).await;
+    at(&fabric, "eu-1", "halt --caller choria=always --forever").await;
     for (what, to) in [("back", &previous), ("forth", &program())] {
+        let order = async |fabric: &Fabric, gateway, verb: &str, when: &str| {
+            at(fabric, gateway, &format!("{verb} --caller choria={what}-{when}")).await
+        };
+        let (before, during) = (format!("{what}-before"), format!("{what}-during"));
+        order(&fabric, "us-2", "halt --forever", "before").await;
         let load = Load::begin(&fabric, "eu", RATE).await;
         for gateway in GATEWAYS {
             fabric.restart_as(gateway, to).await;
+            if gateway == "eu-1" {
+                // Each release lifts a halt of the other one.
+                order(&fabric, "eu-1", "halt --forever", "during").await;
+                until_halted(&fabric, &GATEWAYS, &["always", &before, &during]).await;
+                order(&fabric, "eu-1", "resume", "before").await;
+                order(&fabric, "us-2", "resume", "during").await;
+                until_halted(&fabric, &GATEWAYS, &["always"]).await;
+            }
         }
         fabric.whole().await;
+        order(&fabric, "us-1", "halt", "after").await;
+        until_halted(&fabric, &GATEWAYS, &["always", &format!("{what}-after")]).await;
+        order(&fabric, "eu-2", "resume", "after").await;
+        until_halted(&fabric, &GATEWAYS, &["always"]).await;
         let answered = load.end().await;
         println!("{what}, to {}: {answered}", to.display());
         answered.is_whole(&fabric).await;

@@ -59,6 +59,12 @@ pub enum Fault<'a> {
     PolicyNotApplied(&'a str),
     /// Halts and other orders cannot be stored for the next start, for this reason.
     OrdersNotStored(&'a str),
+    /// A peer has orders or entries of the list that the gateway has lacked for a minute.
+    Disagreement(&'a antiphon_core::Disagreement),
+    /// The gateway has not compared its orders and its list with any peer since it started.
+    NotCompared,
+    /// Only this gateway applies this halt, because it may have missed its lift.
+    OutdatedHalt(&'a antiphon_core::OrderView),
     /// The list of regions needs attention.
     List(ListFault<'a>),
     /// The audit log cannot be written. Its lines wait in memory for a while.
@@ -113,6 +119,7 @@ impl Fault<'_> {
         "audit-log-full",
         "region-list",
         "monitor-slow",
+        "disagreement",
     ];
 
     /// Returns its label in the metric `antiphon_alarms`, or `None` if it has a metric of its own.
@@ -125,6 +132,7 @@ impl Fault<'_> {
             Self::AuditDisplaced(_) => Some("audit-log-full"),
             Self::List(_) => Some("region-list"),
             Self::MonitorSlow(_) => Some("monitor-slow"),
+            Self::Disagreement(_) | Self::OutdatedHalt(_) => Some("disagreement"),
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NotActive(_)
@@ -142,6 +150,7 @@ impl Fault<'_> {
             | Self::ConfigNotApplied { .. }
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
+            | Self::NotCompared
             | Self::DuplicateNodes(_)
             | Self::BucketStalled(..)
             | Self::BucketDiffers(..)
@@ -165,6 +174,7 @@ impl Fault<'_> {
             | Self::Outdated(_)
             | Self::NoRoute(_)
             | Self::MonitorSlow(_)
+            | Self::Disagreement(_)
             | Self::List(
                 ListFault::Excluded(_)
                 | ListFault::OwnRejection(_)
@@ -194,6 +204,8 @@ impl Fault<'_> {
             | Self::ConfigNotApplied { .. }
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
+            | Self::NotCompared
+            | Self::OutdatedHalt(_)
             | Self::List(_)
             | Self::NotAudited { .. }
             | Self::DuplicateNodes(_)

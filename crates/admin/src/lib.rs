@@ -14,6 +14,7 @@ mod client;
 pub mod earlier;
 mod fault;
 pub mod nodes;
+pub mod orders;
 pub mod regions;
 mod reload;
 mod report;

@@ -18,6 +18,7 @@ use crate::{
     Answer, ReloadOutcome, ReloadQuery, Reply, Report, Right,
     audit::{AuditPage, AuditQuery},
     nodes::{NodesQuery, NodesView},
+    orders::{EffectsQuery, EffectsView},
     regions::{RegionsQuery, RegionsView},
     servers::{ServerFacts, ServersQuery},
 };
@@ -56,6 +57,10 @@ table::topics! {
     /// The signed list of regions.
     Regions(RegionsQuery) -> Answer<RegionsView> {
         name: "regions", right: Read, audience: Fabric, paged: false
+    }
+    /// The effects of orders. The operator who gave them may lack the right to read.
+    Effects(EffectsQuery) -> Answer<EffectsView> {
+        name: "order-effects", right: Change, audience: Fabric, paged: false
     }
     /// A reload of the gateway's own files.
     Reload(ReloadQuery) -> ReloadOutcome {

@@ -1,5 +1,6 @@
 //! Knowledge about other gateways and their regions, and the routes computed from it.
 
+pub(crate) mod comparison;
 pub(crate) mod damping;
 pub(crate) mod database;
 pub(crate) mod dialer;

@@ -85,7 +85,7 @@ impl Gateway {
             gossip: Gossip::new(now.mono),
             members: Members::new(&config),
             peers: Peers::new(&config, &mut rng),
-            fabric: Fabric::new(&config),
+            fabric: Fabric::new(&config, now.mono),
             hints: Hinting::new(&config, now.mono),
             traffic: Traffic::new(&config),
             rules: Rules::new(&config, now),
@@ -174,6 +174,7 @@ impl Gateway {
                 self.on_verified(ticket, VerifiedCaller { proof, signed });
             }
             Event::Ordered { order } => self.on_ordered(*order),
+            Event::OrderSigned { entry } => self.on_order_signed(*entry),
             Event::OrdersRestored { orders } => self.on_orders_restored(orders),
             Event::RegionsRestored { regions } => self.on_regions_restored(regions),
             Event::PolicyApplied { policy } => self.on_policy(*policy),
@@ -182,6 +183,7 @@ impl Gateway {
             Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
             Event::CredentialsChanged { is_renewed } => {
                 self.review_refusals();
+                self.compare_orders_again();
                 if is_renewed {
                     self.advertise_again();
                 }

@@ -37,6 +37,7 @@ pub use model::audit::{
     AUDITED_NODES_MAX, AuditSettings, AuditedContent, AuditedRequest, AuditedTarget, BodyFault,
 };
 pub use model::bucket::{BUCKETS_AGENT, BUCKETS_MAX, BucketMessage, BucketSource, CopiedBuckets};
+pub use model::comparison::{ComparisonMessage, Disagreement, OFFERED_MAX, WANTED_MAX};
 pub use model::config::{
     Config, Contact, HintsConfig, Limits, Periods, REPLY_TEMPLATE_DEFAULT, Reach, ServicePolicy,
     VOUCH_RATE_DEFAULT,
@@ -74,8 +75,9 @@ pub use model::node_event::{
 pub use model::node_query::{NODE_NAME_BYTES_MAX, NodeQuery, QUERIED_NODES_MAX, QueriedNode};
 pub use model::now::Now;
 pub use model::order::{
-    FOREVER, ORDER_LASTS_MAX, ORDER_TEXT_MAX, ORDERS_FIRST_MAX, ORDERS_MAX, Order, OrderError,
-    OrderGiven, OrderView, Orders, Stop, StoredOrder,
+    EndedOrders, FOREVER, LIFT_KEPT, ORDER_ENTRIES_MAX, ORDER_LASTS_MAX, ORDER_TEXT_MAX,
+    ORDERS_MAX, ORDERS_NAMED_MAX, Order, OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId,
+    OrderKey, OrderView, Orders, OrdersMessage, SUPPLIERS_MAX, Stop,
 };
 pub use model::policy;
 pub use model::priority::Priority;

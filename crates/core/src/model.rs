@@ -6,6 +6,7 @@ pub(crate) mod advert;
 pub(crate) mod audit;
 pub(crate) mod audit_names;
 pub(crate) mod bucket;
+pub(crate) mod comparison;
 pub(crate) mod config;
 pub(crate) mod control;
 pub(crate) mod decision;

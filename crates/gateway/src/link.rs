@@ -23,6 +23,7 @@ mod config;
 mod context;
 mod dial;
 mod dial_limit;
+mod entry_budget;
 mod established;
 mod events;
 mod expand;

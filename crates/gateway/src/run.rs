@@ -120,14 +120,14 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     let mut wait = pin!(daemon.wait());
     loop {
         tokio::select! {
-                   ended = &mut wait => return Ok(ended?),
-                   () = signals.next() => break,
-                   _ = hangup.recv() => {
-                       // An error means that the shell has ended, which `wait` reports.
-                       let query = ReloadQuery { by: "SIGHUP".to_owned(), ..ReloadQuery::default() };
-        drop(reloads.reload(query).await);
-                   }
-               }
+            ended = &mut wait => return Ok(ended?),
+            () = signals.next() => break,
+            _ = hangup.recv() => {
+                // An error means that the shell has ended, which `wait` reports.
+                let query = ReloadQuery { by: "SIGHUP".to_owned(), ..ReloadQuery::default() };
+                drop(reloads.reload(query).await);
+            }
+        }
     }
     notify(NotifyState::Stopping);
     let drained = async {

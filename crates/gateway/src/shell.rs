@@ -327,6 +327,7 @@ impl Shell {
             }
             Action::PublishBeacon { subject, beacon } => self.publish_beacon(subject, beacon),
             Action::Originate { draft } => return self.originate(draft),
+            Action::SignOrder { entry } => return Some(self.sign_order(entry)),
             Action::Verify { ticket, payload, vouch_for } => {
                 let now = self.clock.now().unix;
                 return self.verifiers.verify(Job { ticket, payload, vouch_for, now });

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antiphon_core::{
     ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, ArrivedRequest, Control, Epoch, Incarnation,
-    Open, Pace, RECEIPTS_MAX, RegionId, Stamp, regions::SealedEntry,
+    Open, OrderEntry, OrderKey, Pace, RECEIPTS_MAX, RegionId, Stamp, regions::SealedEntry,
 };
 use antiphon_wire::Fingerprint;
 use bytes::Bytes;
@@ -39,6 +39,13 @@ pub enum ControlIn {
         region: RegionId,
         /// The entries.
         sealed: Vec<SealedEntry>,
+    },
+    /// The orders with one key. Their signatures are not verified yet.
+    Orders {
+        /// The key.
+        key: OrderKey,
+        /// The orders, without signers.
+        entries: Vec<OrderEntry>,
     },
     /// A hello after the handshake, which violates the protocol.
     Greeting,
@@ -85,6 +92,7 @@ pub fn encode_control(message: &Control) -> v1::ControlMessage {
         }),
         Control::ArrivedAck => Body::ArrivedAck(v1::ArrivedAck {}),
         Control::List(message) => Body::RegionList(message.into()),
+        Control::Orders(message) => Body::Orders(message.into()),
         Control::Probe(probe) => Body::Probe((&**probe).into()),
         Control::Question(question) => Body::Question(question.into()),
         Control::Answer(answer) => Body::Answer(answer.into()),
@@ -148,6 +156,9 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
             Body::ArrivedAck(v1::ArrivedAck {}) => Self::Message(Control::ArrivedAck),
             Body::RegionList(message) => {
                 message.try_into().map_err(|error: FieldError| error.within("region_list"))?
+            }
+            Body::Orders(message) => {
+                message.try_into().map_err(|error: FieldError| error.within("orders"))?
             }
             Body::Probe(probe) => Self::Message(Control::Probe(Box::new(
                 probe.try_into().map_err(|error: FieldError| error.within("probe"))?,

@@ -26,6 +26,7 @@ mod hello;
 mod hints;
 mod node_events;
 mod node_query;
+mod order_exchange;
 mod orders;
 mod origin;
 mod outgoing;

@@ -2,7 +2,10 @@
 
 use std::{fmt::Display, time::Duration};
 
-use antiphon_core::{ORDER_TEXT_MAX, ORDERS_FIRST_MAX, ORDERS_MAX, Order, Orders, RegionId, Stop};
+use antiphon_core::{
+    EndedOrders, ORDER_TEXT_MAX, ORDERS_MAX, ORDERS_NAMED_MAX, Order, OrderId, Orders, RegionId,
+    Stop,
+};
 
 use crate::{
     FieldError,
@@ -10,9 +13,11 @@ use crate::{
     v1::{self, order},
 };
 
+/// Limit on the first of the two lists of orders in an advert.
+const ORDERS_FIRST_MAX: usize = 32;
+
 impl From<&Orders> for v1::Orders {
     fn from(orders: &Orders) -> Self {
-        // 0.1.0 rejects an advert with more orders in the first list.
         let mut all = orders.orders.iter().map(v1::Order::from);
         Self { orders: all.by_ref().take(ORDERS_FIRST_MAX).collect(), more: all.collect() }
     }
@@ -30,25 +35,35 @@ impl TryFrom<v1::Orders> for Orders {
     }
 }
 
+impl From<&Stop> for order::Stop {
+    fn from(stop: &Stop) -> Self {
+        match stop {
+            Stop::Collective { collective } => Self::Collective(collective.to_string()),
+            Stop::Caller { caller } => Self::Caller(caller.to_string()),
+            Stop::Pair { one, other } => {
+                Self::Pair(v1::RegionPair { one: one.to_string(), other: other.to_string() })
+            }
+            Stop::Link { with } => Self::Link(with.to_string()),
+            Stop::Forwarding { collective } => Self::Forwarding(collective.to_string()),
+        }
+    }
+}
+
 impl From<&Order> for v1::Order {
     fn from(order: &Order) -> Self {
-        let stop = match &order.stop {
-            Stop::Collective { collective } => order::Stop::Collective(collective.to_string()),
-            Stop::Caller { caller } => order::Stop::Caller(caller.to_string()),
-            Stop::Pair { one, other } => {
-                let (one, other) = (one.to_string(), other.to_string());
-                order::Stop::Pair(v1::RegionPair { one, other })
-            }
-            Stop::Link { with } => order::Stop::Link(with.to_string()),
-            Stop::Forwarding { collective } => order::Stop::Forwarding(collective.to_string()),
-        };
+        let id =
+            |id: &OrderId| v1::OrderId { region: id.region.to_string(), made_us: micros(id.made) };
         Self {
-            stop: Some(stop),
+            stop: Some((&order.stop).into()),
             stands: order.is_stop,
             by: order.by.clone(),
             reason: order.reason.clone(),
             made_us: micros(order.made),
             until_us: micros(order.until),
+            ends: order.ends.as_ref().map(|ends| v1::EndedOrders {
+                orders: ends.orders.iter().map(id).collect(),
+                kept_us: micros(ends.kept),
+            }),
         }
     }
 }
@@ -64,11 +79,22 @@ impl TryFrom<v1::Order> for Order {
             reason: plain("reason", order.reason)?,
             made: Duration::from_micros(order.made_us),
             until: Duration::from_micros(order.until_us),
+            ends: order.ends.map(ended).transpose()?,
         })
     }
 }
 
-fn stop(stop: order::Stop) -> Result<Stop, FieldError> {
+fn ended(ends: v1::EndedOrders) -> Result<EndedOrders, FieldError> {
+    let id = |id: v1::OrderId| {
+        let made = Duration::from_micros(id.made_us);
+        Ok(OrderId { region: name("ends.orders.region", &id.region)?, made })
+    };
+    let orders = list("ends.orders", ends.orders, ORDERS_NAMED_MAX)?.into_iter().map(id);
+    let kept = Duration::from_micros(ends.kept_us);
+    Ok(EndedOrders { orders: orders.collect::<Result<_, FieldError>>()?, kept })
+}
+
+pub(crate) fn stop(stop: order::Stop) -> Result<Stop, FieldError> {
     Ok(match stop {
         order::Stop::Collective(collective) => {
             Stop::Collective { collective: name("collective", &collective)? }
@@ -112,6 +138,7 @@ mod tests {
             reason: String::new(),
             made: Duration::from_secs(1),
             until: FOREVER,
+            ends: None,
         };
         let orders = Orders { orders: (0..ORDERS_MAX).map(halt).collect() };
         let sent = v1::Orders::from(&orders);

@@ -1,10 +1,10 @@
 //! The messages by which gateways exchange the list of regions.
 
 use antiphon_core::{
-    Control,
+    Control, OFFERED_MAX, WANTED_MAX,
     regions::{
-        ENTRIES_MAX, ENTRY_BYTES_MAX, ListMessage, OFFERED_MAX, OperatorKey, SIGNATURES_MAX,
-        SealedEntry, Signature, WANTED_MAX,
+        ENTRIES_MAX, ENTRY_BYTES_MAX, ListMessage, OperatorKey, SIGNATURES_MAX, SealedEntry,
+        Signature,
     },
 };
 use bytes::Bytes;
@@ -21,8 +21,8 @@ impl From<&ListMessage> for v1::RegionList {
             ListMessage::Summary(checksum) => {
                 Body::Summary(v1::ListSummary { checksum: *checksum })
             }
-            ListMessage::Offer { regions, is_whole } => Body::Offer(v1::ListOffer {
-                regions: regions
+            ListMessage::Offer { keys, is_whole } => Body::Offer(v1::ListOffer {
+                regions: keys
                     .iter()
                     .map(|(region, checksum)| v1::OfferedRegion {
                         region: region.to_string(),
@@ -34,7 +34,7 @@ impl From<&ListMessage> for v1::RegionList {
             ListMessage::Want(regions) => Body::Want(v1::ListWant {
                 regions: regions.iter().map(ToString::to_string).collect(),
             }),
-            ListMessage::Entries { region, entries } => Body::Entries(v1::ListEntries {
+            ListMessage::Entries { key: region, entries } => Body::Entries(v1::ListEntries {
                 region: region.to_string(),
                 entries: entries.iter().map(|signed| (&signed.sealed).into()).collect(),
             }),
@@ -56,7 +56,7 @@ impl TryFrom<v1::RegionList> for ControlIn {
                 };
                 let regions = list("offer.regions", offer.regions, OFFERED_MAX)?.into_iter();
                 let regions = regions.map(read).collect::<Result<_, FieldError>>()?;
-                ListMessage::Offer { regions, is_whole: offer.whole }
+                ListMessage::Offer { keys: regions, is_whole: offer.whole }
             }
             Some(Body::Want(want)) => {
                 let regions = list("want.regions", want.regions, WANTED_MAX)?;

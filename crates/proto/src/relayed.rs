@@ -79,6 +79,7 @@ fn carried(message: Bytes) -> Result<Option<Control>, FieldError> {
         | ControlIn::Gossip(_)
         | ControlIn::Adverts { .. }
         | ControlIn::Entries { .. }
+        | ControlIn::Orders { .. }
         | ControlIn::Greeting
         | ControlIn::Unknown => Ok(None),
     }

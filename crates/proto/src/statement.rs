@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use antiphon_core::{AdvertDraft, Beacon, Incarnation, Member, Reach, RegionId};
+use antiphon_core::{AdvertDraft, Beacon, GatewayId, Incarnation, Member, Order, Reach, RegionId};
 use bytes::Bytes;
 use prost::Message;
 
 use crate::{
     FieldError, PROTOCOL, Problem,
-    field::{list, micros, name, state},
+    field::{list, micros, name, required, state},
     hello::{endpoint, version},
     v1,
 };
@@ -34,6 +34,15 @@ pub enum StatementBody {
     Endpoint(Member),
     /// A beacon, published on the gateway's own broker.
     Beacon(Beacon),
+    /// An order that an operator has given at a gateway.
+    Order {
+        /// The gateway.
+        gateway: GatewayId,
+        /// Its region.
+        region: RegionId,
+        /// The order.
+        order: Order,
+    },
 }
 
 impl Statement {
@@ -44,6 +53,14 @@ impl Statement {
             StatementBody::Advert(draft) => v1::statement::Body::Advert(draft.into()),
             StatementBody::Endpoint(member) => v1::statement::Body::Endpoint(member.into()),
             StatementBody::Beacon(beacon) => v1::statement::Body::Beacon(beacon.into()),
+            StatementBody::Order { gateway, region, order } => {
+                let (gateway, region) = (gateway.to_string(), region.to_string());
+                v1::statement::Body::Order(v1::OrderStatement {
+                    gateway,
+                    region,
+                    order: Some(order.into()),
+                })
+            }
         };
         v1::Statement { fabric: self.fabric.to_string(), body: Some(body) }.encode_to_vec().into()
     }
@@ -67,6 +84,11 @@ impl Statement {
             v1::statement::Body::Beacon(beacon) => StatementBody::Beacon(
                 beacon.try_into().map_err(|error: FieldError| error.within("statement.beacon"))?,
             ),
+            v1::statement::Body::Order(given) => StatementBody::Order {
+                gateway: name("statement.order.gateway", &given.gateway)?,
+                region: name("statement.order.region", &given.region)?,
+                order: required("statement.order.order", given.order)?.try_into()?,
+            },
         };
         Ok(Self { fabric: name("statement.fabric", &statement.fabric)?, body })
     }

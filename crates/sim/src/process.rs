@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use antiphon_core::{Config, Event, Now, StoredOrder, policy::Policy, regions::SignedEntry};
+use antiphon_core::{Config, Event, Now, OrderEntry, policy::Policy, regions::SignedEntry};
 
 use crate::{broker::ConnectionId, machine::Machine, world::FoldedPing};
 
@@ -32,7 +32,9 @@ pub(crate) struct Process {
     /// The content of the policy file, if there is one.
     pub(crate) policy: Option<Policy>,
     /// The orders in the state directory.
-    pub(crate) orders: Vec<StoredOrder>,
+    pub(crate) orders: Vec<OrderEntry>,
+    /// The last copy of these orders.
+    pub(crate) backup: Vec<OrderEntry>,
     /// The list of regions in the state directory.
     pub(crate) entries: Vec<Arc<SignedEntry>>,
     pub(crate) gossip: crate::world::Gossip,
@@ -90,6 +92,7 @@ impl Process {
             config,
             policy: None,
             orders: Vec::new(),
+            backup: Vec::new(),
             entries: Vec::new(),
             gossip: crate::world::Gossip::default(),
             machine: None,

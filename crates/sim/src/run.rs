@@ -223,6 +223,8 @@ fn perform(world: &mut World, act: &Act) {
         Act::Shape(pairs, spec) => shape(world, pairs, spec),
         Act::End(slots, ending) => slots.iter().for_each(|slot| world.kill(*slot, *ending)),
         Act::Start(slots) => slots.iter().for_each(|slot| world.start(*slot)),
+        Act::BackUp(slots) => slots.iter().for_each(|slot| world.back_up(*slot)),
+        Act::Restore(slots) => slots.iter().for_each(|slot| world.restore(*slot)),
         Act::Pause(slots, true) => slots.iter().for_each(|slot| world.pause(*slot)),
         Act::Pause(slots, false) => slots.iter().for_each(|slot| world.resume(*slot)),
         Act::Busy(slots, longest) => slots.iter().for_each(|slot| world.set_busy(*slot, *longest)),

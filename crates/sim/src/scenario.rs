@@ -398,6 +398,13 @@ pub struct StepSpec {
     /// Requests that an operator no longer halts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resume: Option<OrderSpec>,
+    /// Regions or gateways whose stored halts are copied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub back_up: Option<Vec<String>>,
+    /// Regions or gateways that are killed, and get the last copy of their stored halts, or none.
+    /// With `for`, they are started again after that time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Vec<String>>,
     /// Links with a region that an operator takes out of use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link_down: Option<OrderSpec>,

@@ -16,12 +16,14 @@ use crate::{
     scenario::{Plan, Scenario},
 };
 
-use self::draw::List;
+use self::draw::Changes;
 pub use self::minimise::minimise;
 
 /// The number of successive seeds of which one has a signed list of regions.
 const LISTED_EVERY: u64 = 7;
-/// The seed after which that begins. The first seeds are those that reveal planted defects.
+/// The number of successive seeds of which one has halts.
+const HALTS_EVERY: u64 = 3;
+/// The seed after which both begin. The first seeds are those that reveal planted defects.
 const LISTED_FROM: u64 = 200;
 
 /// The properties of random scenarios.
@@ -40,14 +42,25 @@ impl Default for Shape {
 /// Returns the scenario for a seed.
 #[must_use]
 pub fn scenario(seed: u64, shape: &Shape) -> Scenario {
-    let is_listed = seed > LISTED_FROM && seed % LISTED_EVERY == 1;
-    draw::scenario(seed, shape, if is_listed { List::Changing } else { List::Absent })
+    let changes = match seed {
+        ..=LISTED_FROM => Changes::Nothing,
+        _ if seed % LISTED_EVERY == 1 => Changes::List,
+        _ if seed.is_multiple_of(HALTS_EVERY) => Changes::Halts,
+        _ => Changes::Nothing,
+    };
+    draw::scenario(seed, shape, changes)
+}
+
+/// Returns the scenario for a seed with halts, lifts, and gateways that start with old files.
+#[must_use]
+pub fn scenario_with_halts(seed: u64, shape: &Shape) -> Scenario {
+    draw::scenario(seed, shape, Changes::Halts)
 }
 
 /// Returns the scenario for a seed with a signed list of regions, which changes during the faults.
 #[must_use]
 pub fn scenario_with_list(seed: u64, shape: &Shape) -> Scenario {
-    draw::scenario(seed, shape, List::Changing)
+    draw::scenario(seed, shape, Changes::List)
 }
 
 /// Runs the scenario for a seed.

@@ -80,6 +80,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Verified { ticket, .. } => (21, ticket.0),
         Event::PolicyApplied { .. } => (22, 0),
         Event::Ordered { order } => (29, u64::from(order.is_stop)),
+        Event::OrderSigned { entry } => (90, u64::from(entry.order.is_stop)),
         Event::OrdersRestored { orders } => (70, orders.len() as u64),
         Event::RegionsRestored { regions } => (151, regions.len() as u64),
         Event::Reconfigured { .. } => (71, 0),
@@ -122,6 +123,7 @@ fn action_words(action: &Action) -> (u64, u64) {
             (43, text(dropped.reason.label()))
         }
         Action::Audit(entry) => (54, text(&entry.request)),
+        Action::SignOrder { entry } => (91, u64::from(entry.order.is_stop)),
         Action::AuditOrder(view) => (54, text(view.region.as_str())),
         Action::ListChanged { regions } => (75, regions.len() as u64),
         Action::EntryRefused { .. } => (76, 0),

@@ -3,6 +3,7 @@
 
 mod deliveries;
 mod frames;
+mod halts;
 mod locations;
 mod membership;
 mod node_events;
@@ -22,8 +23,8 @@ use antiphon_core::{
 use antiphon_wire::Identity;
 
 use self::{
-    deliveries::Deliveries, locations::Locations, membership::Membership, policies::Policies,
-    routes::Routes,
+    deliveries::Deliveries, halts::Halts, locations::Locations, membership::Membership,
+    policies::Policies, routes::Routes,
 };
 pub use self::{
     node_events::SentEvent,
@@ -66,6 +67,9 @@ pub enum Invariant {
     /// No gateway serves a region that it knows as removed, accepts a forged entry of the list of
     /// regions, or undoes one. After the last fault, all members have the same list.
     Membership,
+    /// A halt is in force where it is given, and stays so until it is lifted or expires. No lift is
+    /// undone. After the last fault, linked gateways halt the same.
+    Halts,
     /// A drained gateway loses no messages. Scenarios may name this rule, but only their entries
     /// `complete` and `in_doubt` check it.
     Drain,
@@ -85,7 +89,7 @@ pub enum Invariant {
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::NoLoop,
         Self::AtMostOnce,
         Self::Truthful,
@@ -97,6 +101,7 @@ impl Invariant {
         Self::Agreement,
         Self::Policy,
         Self::Membership,
+        Self::Halts,
         Self::Drain,
         Self::Bounds,
         Self::Liveness,
@@ -121,6 +126,7 @@ impl Invariant {
             Self::Agreement => "agreement",
             Self::Policy => "policy",
             Self::Membership => "membership",
+            Self::Halts => "halts",
             Self::Drain => "drain",
             Self::Bounds => "bounds",
             Self::Liveness => "liveness",
@@ -167,6 +173,7 @@ pub struct Watch {
     deliveries: Deliveries,
     policies: Policies,
     pub(crate) membership: Membership,
+    pub(crate) halts: Halts,
     pub(crate) routes: Routes,
     /// The regions that must not reach each other.
     pub(crate) spokes: antiphon_core::Spokes,

@@ -18,8 +18,8 @@ mod small_filters;
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{
-    Action, Config, Connection, Event, Gateway, LinkFact, LinkId, LinkOrder, Now, RegionId,
-    Sequenced, Snapshot,
+    Action, Config, Connection, Control, Event, Gateway, LinkFact, LinkId, LinkOrder, Now,
+    RegionId, Sequenced, Snapshot,
 };
 
 use crate::{
@@ -352,6 +352,9 @@ impl World {
             self.watch.policy_applied(now, slot, (**policy).clone());
             self.watch.routes.change(now);
         }
+        if let Event::Ordered { order } = &event {
+            self.expect_halt(slot, order);
+        }
         let process = self.process_mut(slot);
         let clocks = process.clocks(now);
         let generation = process.generation;
@@ -363,6 +366,7 @@ impl World {
                 return;
             }
             self.inspect_action(slot, &action);
+            self.inspect_halts_in(slot, &action);
             self.perform(slot, action);
         }
         self.reschedule(slot);
@@ -420,6 +424,8 @@ impl World {
             Action::Link(LinkOrder::Pong { link, connection, nonce }) => {
                 self.put(slot, link, connection, LinkMessage::Pong(connection, nonce));
             }
+            Action::Link(LinkOrder::Control { link, message: Control::Orders(_) })
+                if self.has_end_of_0_2(link) => {}
             Action::Link(LinkOrder::Control { link, message }) => {
                 let event = Box::new(Event::Link(LinkFact::FromPeer { link, message }));
                 self.put(slot, link, Connection::Control, LinkMessage::Event(event));
@@ -432,6 +438,7 @@ impl World {
             }
             Action::GossipWith { partners } => self.set_partners(slot, partners),
             Action::Originate { draft } => self.sign(slot, draft),
+            Action::SignOrder { entry } => self.sign_order(slot, entry),
             Action::Verify { ticket, payload, vouch_for } => {
                 self.verify(slot, ticket, &payload, vouch_for.as_ref());
             }

@@ -37,6 +37,9 @@ impl Report {
         faults.extend((losses > 0).then_some(Fault::RecentLosses(losses)));
         faults.extend(daemon.policy.refused.iter().map(|new| Fault::PolicyRefused(&new.source)));
         faults.extend(self.file_faults());
+        faults.extend(core.disagreements.iter().map(Fault::Disagreement));
+        faults.extend(core.is_uncompared.then_some(Fault::NotCompared));
+        faults.extend(core.orders.iter().filter(|view| view.is_outdated).map(Fault::OutdatedHalt));
         if let Some(trouble) = daemon.enrolment.as_ref().and_then(|vault| vault.trouble.as_ref()) {
             let lasted = at.saturating_sub(trouble.since);
             let left = daemon.certificate.lifetime().left(*at);

@@ -23,7 +23,7 @@ pub enum Audience {
     Audit,
     /// No key: only the gateways of the same region may ask.
     Siblings,
-    /// No key: the answer shows only adverts, links or the list of regions, which all gateways know.
+    /// No key: the answer shows only adverts, links, orders or the list of regions, which all gateways know.
     Fabric,
 }
 

@@ -24,7 +24,23 @@ pub(super) const CHECKS: &[Check] = &[
         ),
         test: Test::Running(stored),
     },
+    Check {
+        code: "RUNT-030",
+        title: "Gateways agree on halts and the list of regions",
+        meaning: "A gateway has lacked a halt, a lift or an entry of the list for a minute, although \
+                  a linked gateway has it, or it could not compare them with any other gateway. \
+                  Requests that are stopped elsewhere may pass there, or the other way round.",
+        next: Advice::run_and("antiphon halt list", " ", "at both gateways, and remove the cause"),
+        test: Test::Running(agreed),
+    },
 ];
+
+fn agreed(evidence: &Evidence) -> Outcome {
+    let findings = evidence.findings(|fault| {
+        matches!(fault, Fault::Disagreement(_) | Fault::NotCompared | Fault::OutdatedHalt(_))
+    });
+    Outcome::of(findings, evidence.gateways_asked())
+}
 
 fn applied(evidence: &Evidence) -> Outcome {
     let reloadable = evidence.findings(|fault| {

@@ -1,5 +1,6 @@
 //! The commands with which operators change a gateway.
 
+mod confirmations;
 pub mod drain;
 mod effect;
 pub mod halt;

@@ -142,6 +142,22 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::OrdersNotStored(reason) => {
             format!("halts are not stored, so a restart of all gateways undoes them: {reason}")
         }
+        Fault::Disagreement(antiphon_core::Disagreement { gateway, about, reason, more }) => {
+            let more = if *more > 0 { format!(" (and {more} more)") } else { String::new() };
+            format!("{gateway} has {about}{more}, and this gateway does not: {reason}")
+        }
+        Fault::NotCompared => {
+            "has reached no other gateway since its start: its halts and its list \
+                               of regions may be out of date"
+                .to_owned()
+        }
+        Fault::OutdatedHalt(view) => format!(
+            "{}: only this gateway applies the halt, because it was away for over {} days and may \
+             have missed a lift: give the halt again, or run {}",
+            super::halts::what(view),
+            antiphon_core::LIFT_KEPT.as_secs() / 86_400,
+            super::halts::lift(view),
+        ),
         Fault::List(fault) => describe_list(fault),
         Fault::NotAudited { lasted, reason } => {
             format!("cannot write the audit log: {reason} (first failure {} ago)", span(lasted))

@@ -266,9 +266,9 @@ impl AdminConnection {
     ///
     /// # Errors
     /// Fails if the order is invalid or rejected, or if the gateway does not answer.
-    pub async fn order(&mut self, order: OrderGiven) -> Result<Vec<OrderView>, Failure> {
+    pub async fn order(&mut self, order: OrderGiven) -> Result<Answer<Vec<OrderView>>, Failure> {
         let order = OrderGiven { by: who(), ..order };
-        Ok(in_time(&self.address, self.client.order(&order)).await?.content)
+        in_time(&self.address, self.client.order(&order)).await
     }
 
     /// Cancels the drain of the gateway.

@@ -117,6 +117,18 @@ impl Dialer {
         self.seeds.values().any(|seed| seed.answered.is_none() && !seed.is_ours && !seed.is_barred)
     }
 
+    /// Returns true if the first attempt for a seed has had no result yet.
+    pub(crate) fn has_untried_seed(&self) -> bool {
+        let is_open = |seed: &&Seed| seed.answered.is_none() && !seed.closed && !seed.is_barred;
+        self.seeds.values().filter(is_open).any(|seed| seed.attempts.backoff.is_zero())
+    }
+
+    /// Returns the members that are to be dialled, and for which no attempt has failed.
+    pub(crate) fn untried_members(&self) -> impl Iterator<Item = &GatewayId> {
+        let untried = self.members.iter().filter(|(_, attempts)| attempts.backoff.is_zero());
+        untried.map(|(gateway, _)| gateway)
+    }
+
     /// Sets which seeds are not dialled, because their gateways accept no dials from here.
     pub(crate) fn close_seeds(&mut self, is_closed: impl Fn(&Endpoint) -> bool) {
         for (endpoint, seed) in &mut self.seeds {

@@ -1,6 +1,7 @@
 //! The other gateways: links and sessions with them, adverts, routes, and how this gateway leaves.
 
 pub(crate) mod adverts;
+pub(crate) mod comparisons;
 pub(crate) mod drain;
 pub(crate) mod duplicates;
 pub(crate) mod exchange;
@@ -10,7 +11,6 @@ pub(crate) mod health;
 pub(crate) mod hints;
 pub(crate) mod line;
 pub(crate) mod links;
-pub(crate) mod list_exchange;
 pub(crate) mod members;
 pub(crate) mod names;
 pub(crate) mod peer;
@@ -20,11 +20,14 @@ pub(crate) mod relay;
 pub(crate) mod spoke_links;
 pub(crate) mod spokes;
 pub(crate) mod stamps;
+pub(crate) mod start;
 pub(crate) mod topology;
 
+use std::time::Duration;
+
 use self::{
-    adverts::Adverts, exchange::Renewals, list_exchange::ListExchanges, names::ReservedNames,
-    presence::Presences, stamps::Stamps, topology::StaleTopology,
+    adverts::Adverts, comparisons::Comparisons, exchange::Renewals, names::ReservedNames,
+    presence::Presences, stamps::Stamps, start::Start, topology::StaleTopology,
 };
 use crate::{
     Config,
@@ -42,7 +45,8 @@ pub(crate) struct Fabric {
     /// The gateways that links lead to.
     pub(crate) presences: Presences,
     pub(crate) renewals: Renewals,
-    pub(crate) lists: ListExchanges,
+    pub(crate) comparisons: Comparisons,
+    pub(crate) start: Start,
     pub(crate) reserved_names: ReservedNames,
     pub(crate) role: spokes::Role,
     pub(crate) routes: Routes,
@@ -52,7 +56,7 @@ pub(crate) struct Fabric {
 }
 
 impl Fabric {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(config: &Config, now: Duration) -> Self {
         let (limits, periods) = (&config.limits, &config.periods);
         Self {
             database: Database::new(config.region.clone(), limits.gateways_max, periods),
@@ -60,7 +64,8 @@ impl Fabric {
             stamps: Stamps::new(config.incarnation),
             presences: Presences::default(),
             renewals: Renewals::default(),
-            lists: ListExchanges::default(),
+            comparisons: Comparisons::default(),
+            start: Start::new(now),
             reserved_names: ReservedNames::default(),
             role: spokes::Role::new(),
             routes: Routes::default(),

@@ -31,7 +31,7 @@ impl Rules {
     pub(crate) fn new(config: &Config, now: Now) -> Self {
         Self {
             policing: Policing::default(),
-            orders: OrderState::new(config.region.clone(), now.unix),
+            orders: OrderState::new(config.region.clone(), now),
             verification: Verification::default(),
             membership: Membership::new(config),
             inflow: Inflow::default(),

@@ -53,6 +53,8 @@ const STEPS: &[Step] = &[
     step(Gateway::update_role, When::Task(|gateway| &gateway.fabric.role.task)),
     step(Gateway::update_partners, When::Task(|gateway| &gateway.gossip.task)),
     step(Gateway::update_orders, Due(|gateway| gateway.rules.orders.next_deadline())),
+    step(Gateway::continue_comparisons, Due(|gateway| gateway.fabric.comparisons.next_deadline())),
+    step(Gateway::update_start, Due(|gateway| gateway.fabric.start.next_deadline())),
     step(
         Gateway::send_due_request_batches,
         Due(|gateway| gateway.traffic.request_batches.next_deadline()),
@@ -83,7 +85,6 @@ const STEPS: &[Step] = &[
     // If a link has just been lost or measured, update routes and adverts at once.
     step(Gateway::follow_links, Event),
     step(Gateway::review_disputes, Changed(Gateway::has_stale_disputes)),
-    step(Gateway::note_compared_list, Changed(Gateway::has_just_compared_list)),
     step(Gateway::note_ended_events, Changed(|gateway| gateway.traffic.account.has_ended_events())),
     step(Gateway::send_receipts, Due(|gateway| gateway.traffic.receipts.next_deadline())),
     step(Gateway::dial, When::Task(|gateway| &gateway.members.dialing)),

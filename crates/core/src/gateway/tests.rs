@@ -15,6 +15,7 @@ use crate::{
     testing::{self, at, config, hello, reply_frame},
 };
 
+mod agreement;
 mod audit;
 mod backlog;
 mod buckets;
@@ -158,7 +159,9 @@ impl Bench {
     fn handle(&mut self, event: Event) -> Vec<Action> {
         let mut actions = self.gateway.handle(event, self.now());
         for draft in actions.clone() {
-            if let Action::Originate { draft } = draft {
+            if let Action::SignOrder { entry } = draft {
+                actions.extend(self.gateway.handle(Event::OrderSigned { entry }, at(self.seconds)));
+            } else if let Action::Originate { draft } = draft {
                 let advert = Advert { draft, sealed: Bytes::new() };
                 actions.extend(self.gateway.handle(Event::Originated { advert }, self.now()));
             }

@@ -17,7 +17,7 @@ use crate::{
         hints::IdentityHash,
         id::{BarrierId, Endpoint, GatewayId, QuestionId, RegionId, SubscriptionId, TicketId},
         link::LinkOrder,
-        order::OrderView,
+        order::{OrderEntry, OrderView},
         probe::Trace,
         question::{AskFailure, QuestionKey},
         regions::EntryRefusal,
@@ -107,6 +107,11 @@ pub enum Action {
     Originate {
         /// The advert to sign.
         draft: AdvertDraft,
+    },
+    /// Sign an order that an operator has given here, then report [`crate::Event::OrderSigned`].
+    SignOrder {
+        /// The order.
+        entry: Box<OrderEntry>,
     },
 
     /// Verify that the signature of a request proves the caller that the request names, then report

@@ -14,6 +14,7 @@ use crate::{
         id::{Epoch, GatewayId, Incarnation, RegionId, UnitId},
         node_event::Registered,
         node_query::NodeQuery,
+        order::OrdersMessage,
         probe::Probe,
         question::{Answer, Question},
         regions::ListMessage,
@@ -87,6 +88,8 @@ pub enum Control {
     ArrivedAck,
     /// A part of the exchange of the list of regions.
     List(ListMessage),
+    /// A part of the exchange of orders.
+    Orders(OrdersMessage),
     /// Receipts, a question, a roll call or one of their answers, signed because a third region
     /// carries it.
     Relayed(Relayed),

@@ -19,7 +19,7 @@ use crate::{
             BarrierId, Endpoint, GatewayId, Incarnation, LinkId, RegionId, SubscriptionId, TicketId,
         },
         link::LinkFact,
-        order::{OrderGiven, StoredOrder},
+        order::{OrderEntry, OrderGiven},
         policy::{CallerProof, Policy},
         question::QuestionKey,
         regions::{SignedEntry, Source},
@@ -142,10 +142,15 @@ pub enum Event {
         /// The order.
         order: Box<OrderGiven>,
     },
+    /// [`crate::Action::SignOrder`] has finished.
+    OrderSigned {
+        /// The order, without signer and signature if the driver could not sign.
+        entry: Box<OrderEntry>,
+    },
     /// The orders that the driver stored before the start; see [`crate::Gateway::stored_orders`].
     OrdersRestored {
         /// The orders.
-        orders: Vec<StoredOrder>,
+        orders: Vec<OrderEntry>,
     },
     /// The regions that the driver stored before the start; see [`crate::Gateway::expected_regions`].
     RegionsRestored {

@@ -1,33 +1,40 @@
 //! Orders that operators give while the fabric runs: halts, and links that are taken out of use.
 //!
-//! An operator gives an order in one region. The adverts of that region's gateways carry it to all
-//! other gateways, which keep it until it expires. A halt is in force in the region that gave it,
-//! and where the policy follows that region. If several regions have given orders about the same
-//! matter, the newest halt or resumption counts, unless the policy keeps halts separate.
-//! A link that is taken out of use is not used by
-//! either of its two regions until the region that gave the order lifts it. Whether gateways
-//! forward the requests of a collective, or only observe them, is decided by each region for itself.
+//! An operator gives an order in one region. The gateway signs it, and any gateway can pass it on. A
+//! halt is in force in the region that gave it, and where the policy follows that region. An order
+//! names the orders that it ends, so that no date decides between them. A link that is taken out of
+//! use is not used by either of its two regions until the region that gave the order lifts it.
+//! Whether gateways forward the requests of a collective, or only observe them, is decided by each
+//! region for itself.
 //!
-//! Every gateway advertises all orders of its region, so a restarted gateway learns them again. For
-//! a restart of all gateways, the driver stores them: see [`StoredOrder`].
 //! Cost: a region that other regions follow can halt anything there, and each gateway uses its own
 //! clock to decide when an order expires.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use antiphon_wire::Collective;
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{id::RegionId, policy::Pattern};
+use crate::model::{
+    comparison::ComparisonMessage,
+    id::{GatewayId, RegionId},
+    policy::Pattern,
+};
 
-/// Limit on the orders kept for one region, and so on the orders in one advert.
+/// Limit on the orders of one region that are in force, and on the orders in one advert.
 pub const ORDERS_MAX: usize = 256;
-/// The number of orders at the start of an advert that gateways of 0.1.0 read.
-pub const ORDERS_FIRST_MAX: usize = 32;
+/// Limit on the orders that one order names.
+pub const ORDERS_NAMED_MAX: usize = 512;
+/// Limit on the regions through which an order passes without a valid signature.
+pub const SUPPLIERS_MAX: usize = 4;
+/// Limit on the entries with one [`OrderKey`] that peers get.
+pub const ORDER_ENTRIES_MAX: usize = 32;
 /// Longest duration of an order that expires, and the default.
 pub const ORDER_LASTS_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
-/// The end of an order that does not expire: the last second of the year 9999. Gateways of 0.1.0
-/// shorten it to [`ORDER_LASTS_MAX`], so the order is renewed for them.
+/// Time for which gateways remember that a region has lifted its own halt without an end.
+pub const LIFT_KEPT: Duration = Duration::from_secs(400 * 24 * 3600);
+/// The end of an order that does not expire: the last second of the year 9999.
 pub const FOREVER: Duration = Duration::from_secs(253_402_300_799);
 /// Longest reason of an order, and longest name of its operator, in bytes.
 pub const ORDER_TEXT_MAX: usize = 256;
@@ -69,7 +76,7 @@ pub enum Stop {
 }
 
 /// One order.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Order {
     /// The matter of the order.
     #[serde(flatten)]
@@ -81,13 +88,47 @@ pub struct Order {
     pub by: String,
     /// The reason; at most [`ORDER_TEXT_MAX`] bytes.
     pub reason: String,
-    /// The time when the order was given, since 1970-01-01 UTC. The newest order about a matter
-    /// counts.
+    /// The time when the order was given, since 1970-01-01 UTC.
     pub made: Duration,
-    /// The time when the order expires, since 1970-01-01 UTC. All gateways forget it then.
-    /// [`FOREVER`] if it lasts until another order replaces it.
+    /// The time when the order expires, since 1970-01-01 UTC. [`FOREVER`] if it lasts until another
+    /// order ends it.
     pub until: Duration,
+    /// The orders that it ends. `None` in an order of release 0.2.0, which ends those with an earlier
+    /// date.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ends: Option<EndedOrders>,
 }
+
+/// The orders about the same matter that an order ends.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct EndedOrders {
+    /// The orders; at most [`ORDERS_NAMED_MAX`]. They include those that the earlier orders of the
+    /// same region have named, so that gateways can forget these.
+    pub orders: BTreeSet<OrderId>,
+    /// The time until which gateways remember this, since 1970-01-01 UTC.
+    pub kept: Duration,
+}
+
+/// The name of an order among those about one matter.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct OrderId {
+    /// The region that gave the order.
+    pub region: RegionId,
+    /// See [`Order::made`].
+    pub made: Duration,
+}
+
+/// A matter and a region. Gateways exchange all orders with the same key together.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct OrderKey {
+    /// The matter of the orders.
+    pub stop: Stop,
+    /// The region that gave them.
+    pub region: RegionId,
+}
+
+/// A message by which two gateways compare their orders.
+pub type OrdersMessage = ComparisonMessage<OrderKey, OrderEntry>;
 
 impl Order {
     /// Returns true if the order does not expire.
@@ -97,17 +138,73 @@ impl Order {
     }
 }
 
-/// An order that the driver keeps for the next start: a halt, an order about links, or the lift of
-/// one. Without the lifts, a gateway that was off would bring a halt back.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StoredOrder {
+/// An order with the evidence of its origin, as gateways store it and pass it on.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct OrderEntry {
     /// The region that gave it.
     pub region: RegionId,
     /// The order.
     pub order: Order,
+    /// The gateway that signed it, if the driver could verify the signature when the order arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signer: Option<GatewayId>,
+    /// The signed bytes with the certificate chain, or none. The core does not read them.
+    #[serde(default, skip_serializing_if = "Bytes::is_empty", with = "as_base64")]
+    pub sealed: Bytes,
+    /// The regions that have passed it on without a valid signature, the latest last; at most
+    /// [`SUPPLIERS_MAX`]. The order counts only where all of them are followed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub suppliers: Vec<RegionId>,
+    /// The last day on which this gateway had the order and could have learnt of a lift, since
+    /// 1970-01-01 UTC. Peers do not get it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compared: Option<Duration>,
 }
 
-/// The orders of a region, as one of its gateways knows them.
+impl OrderEntry {
+    /// Returns the entry for an order without a signature.
+    #[must_use]
+    pub fn unsigned(region: RegionId, order: Order) -> Self {
+        let (sealed, suppliers) = (Bytes::new(), Vec::new());
+        Self { region, order, signer: None, sealed, suppliers, compared: None }
+    }
+
+    /// Returns the name by which other orders end this one.
+    #[must_use]
+    pub fn id(&self) -> OrderId {
+        OrderId { region: self.region.clone(), made: self.order.made }
+    }
+
+    /// Returns the matter and the region of the order.
+    #[must_use]
+    pub fn key(&self) -> OrderKey {
+        OrderKey { stop: self.order.stop.clone(), region: self.region.clone() }
+    }
+
+    /// Returns the region that gave the order, and those that have supplied it.
+    pub(crate) fn sources(&self) -> impl Iterator<Item = &RegionId> {
+        std::iter::once(&self.region).chain(&self.suppliers)
+    }
+}
+
+/// Writes bytes as base64, because JSON would take four characters for each.
+mod as_base64 {
+    use base64_simd::STANDARD;
+    use bytes::Bytes;
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+
+    pub(super) fn serialize<S: Serializer>(bytes: &Bytes, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(&STANDARD.encode_to_string(bytes))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {
+        let text = String::deserialize(from)?;
+        STANDARD.decode_to_vec(text).map(Bytes::from).map_err(Error::custom)
+    }
+}
+
+/// The orders of a region in an advert: those about forwarding, and the others while a gateway of
+/// release 0.2.0 is known.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orders {
     /// The orders, each about a different matter; at most [`ORDERS_MAX`].
@@ -169,9 +266,29 @@ pub struct OrderView {
     pub region: RegionId,
     /// True if our policy follows that region in this matter.
     pub followed: bool,
-    /// True if the order stops something here: it is a stop, its region is followed, and it is the
-    /// newest order about its matter.
+    /// True if the order stops something here: it is a stop, its region is followed, no order has
+    /// ended it, and it is the newest such order about its matter.
     pub holds: bool,
+    /// True if only this gateway applies the halt, because it had no link with another region for
+    /// [`LIFT_KEPT`], and other gateways may have forgotten a lift.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outdated: bool,
+}
+
+/// The effect of one order at one gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum OrderEffect {
+    /// The order stops its matter, or the lift has ended all halts of it.
+    InForce,
+    /// The gateway does not have the order.
+    Missing,
+    /// The order does not apply there, for example because the policy does not follow its region.
+    NotFollowed,
+    /// The halt has been lifted, or has expired by that gateway's clock.
+    Ended,
+    /// The lift counts, but an order of this region still stops the matter.
+    StillStopped(RegionId),
 }
 
 impl Stop {
@@ -202,6 +319,12 @@ impl Stop {
             Self::Collective { .. } | Self::Caller { .. } | Self::Pair { .. } => true,
             Self::Link { .. } | Self::Forwarding { .. } => false,
         }
+    }
+}
+
+impl fmt::Display for OrderKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the order of region {} about {}", self.region, self.stop)
     }
 }
 

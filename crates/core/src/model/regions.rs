@@ -28,7 +28,7 @@ pub use self::{
     record::{RegionState, RegionStatus},
     signers::{ListSettings, Signers, Unlisted},
 };
-use crate::model::id::RegionId;
+use crate::model::{comparison::ComparisonMessage, id::RegionId};
 
 /// The version of the format of entries. An entry with another one is refused.
 pub const ENTRY_FORMAT: &str = "antiphon.region-entry.v1";
@@ -40,36 +40,10 @@ pub const SIGNATURES_MAX: usize = 16;
 pub const NAMED_MAX: usize = 256;
 /// Limit on the entries in one message.
 pub const ENTRIES_MAX: usize = 1024;
-/// Limit on the regions in one offer.
-pub const OFFERED_MAX: usize = 16_384;
-/// Limit on the regions whose entries a gateway requests at a time.
-pub const WANTED_MAX: usize = 16;
 
-/// A message by which two gateways bring their lists up to date. They exchange these only when a
-/// link comes up, and when a list changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ListMessage {
-    /// The sender uses a list, which has this checksum; `None`: it has no list yet. A gateway sends
-    /// the other messages only to peers that have sent this one.
-    Summary(Option<u64>),
-    /// Regions whose entries the receiver may lack.
-    Offer {
-        /// The regions, each with the checksum of its entries.
-        regions: Vec<(RegionId, u64)>,
-        /// True if these are all regions of the sender's list.
-        is_whole: bool,
-    },
-    /// A request for the entries of these regions. The answer is one [`Self::Entries`] for each.
-    Want(Vec<RegionId>),
-    /// All entries of one region. They travel together, so that an admission never arrives without
-    /// the removals and revocations that restrict it.
-    Entries {
-        /// The region.
-        region: RegionId,
-        /// Its entries. Those with an invalid signature have been removed.
-        entries: Vec<Arc<SignedEntry>>,
-    },
-}
+/// A message by which two gateways compare their lists. All entries of a region travel together, so
+/// that an admission never arrives without the removals and revocations that restrict it.
+pub type ListMessage = ComparisonMessage<RegionId, Arc<SignedEntry>>;
 
 /// The reason why a gateway carries nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -77,6 +77,14 @@ pub struct Snapshot {
     /// The orders of operators of all regions, and which of them are in force here.
     #[serde(default)]
     pub orders: Vec<OrderView>,
+    /// The orders and the entries of the list that peers have, and this gateway has lacked for a
+    /// minute.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disagreements: Vec<crate::Disagreement>,
+    /// True if this gateway works with the orders and the list that it started with, because it has
+    /// not compared them with any peer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_uncompared: bool,
     /// True if this gateway only observes: it forwards no collective and carries nothing for others.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observes: bool,

@@ -1,387 +1,355 @@
 //! The orders of all regions, and which of them are in force here.
 
-mod lasting;
+mod active;
+mod following;
+mod forwarding;
+mod matter;
+mod views;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use antiphon_wire::{CallerParts, Collective};
-
+pub(crate) use self::active::{ActiveOrders, OrderOrigin};
+use self::{
+    following::Following,
+    forwarding::Forwarding,
+    matter::{AHEAD_MAX, Held, Matter, State, kept},
+};
 use crate::{
-    Alarm,
+    SUPPLIERS_MAX, Spokes,
     model::{
-        expiring_map::ExpiringMap,
         id::RegionId,
-        order::{ORDER_LASTS_MAX, ORDERS_MAX, Order, OrderView, Stop},
-        policy::{Halts, Pattern, Policy},
+        order::{ORDER_ENTRIES_MAX, ORDERS_MAX, Order, OrderEntry, OrderGiven, OrderKey, Stop},
+        policy::Policy,
     },
 };
 
-/// Limit on the orders kept for all regions together. Those of our region may exceed it.
-const STORE_MAX: usize = 32 * ORDERS_MAX;
-/// Time for which an order about forwarding is valid at least: it is renewed before that. It has no
-/// end, because a region must not stop forwarding by itself.
-const RENEWED_FOR: Duration = Duration::from_secs(ORDER_LASTS_MAX.as_secs() / 2);
-/// Limit on how far the clock of a region that gives an order may be ahead of ours. It limits how
-/// long an order with a wrong time can override later ones.
-const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
+/// Limit on the orders in one account, in bytes.
+const ACCOUNT_BYTES_MAX: usize = 8 << 20;
+/// Limit on all orders that count here, and on all others, in bytes. Ours may exceed it.
+const STORE_BYTES_MAX: usize = 64 << 20;
+/// The least size with which an order counts towards these limits, so that they limit the number of
+/// orders too.
+const WEIGHT_MIN: usize = 4 << 10;
+const DAY_SECONDS: u64 = 24 * 3600;
 
 /// All known orders.
 ///
-/// Limits: [`ORDERS_MAX`] orders of each region, and [`STORE_MAX`] in total. Each is kept until it
-/// expires.
-#[derive(Debug, Default)]
+/// Limits: [`ACCOUNT_BYTES_MAX`] and [`STORE_BYTES_MAX`]. Beyond them, an account loses its oldest
+/// orders that stop nothing here. If it has no such orders, further ones are refused.
+#[derive(Debug)]
 pub(crate) struct OrderStore {
-    /// The spokes of this hub. Their lifts end only their own halts, because they do not know those
-    /// of the other spokes.
-    spokes: crate::Spokes,
-    orders: ExpiringMap<Key, Order>,
-    /// The orders that ended while the gateway was stopped, or by a jump of the clock. They hold
-    /// again if the clock turns out to be wrong. Limit: [`STORE_MAX`].
-    skipped: BTreeMap<Key, Order>,
+    ours: RegionId,
+    spokes: Spokes,
+    matters: BTreeMap<Stop, Matter>,
+    forwarding: Forwarding,
+    /// The time of the last review, since 1970-01-01 UTC. The other fields below are its result.
+    unix: Duration,
     force: ActiveOrders,
-    /// The time when this gateway started, since 1970-01-01 UTC.
-    started: Duration,
-    /// Our region, whose orders always have room.
-    ours: Option<RegionId>,
+    /// The checksum of the shared orders with each key.
+    checksums: BTreeMap<OrderKey, u64>,
 }
 
-/// The key of an order: its matter, and the region that gave it.
-type Key = (Stop, RegionId);
-
-/// The origin of an order in force, for messages about it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct OrderOrigin {
-    pub(crate) region: RegionId,
-    pub(crate) by: String,
-    pub(crate) reason: String,
-}
-
-/// The orders in force here, by matter.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ActiveOrders {
-    collectives: BTreeMap<Collective, OrderOrigin>,
-    callers: BTreeMap<Pattern, OrderOrigin>,
-    pairs: BTreeMap<(RegionId, RegionId), OrderOrigin>,
-    /// Links that are taken out of use, by the other region.
-    links: BTreeMap<RegionId, OrderOrigin>,
-    /// Collectives about whose forwarding our region has given an order: true if its gateways only
-    /// observe the requests.
-    observed: BTreeMap<Collective, bool>,
+/// The reason why an order that a peer has is not in force here, or is not stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum OrderRefusal {
+    #[error("it has expired by this gateway's clock: compare the clocks")]
+    Expired,
+    #[error("it is dated more than a day ahead of this gateway's clock: compare the clocks")]
+    Ahead,
+    #[error("there is no room for more orders: lift some")]
+    Full,
+    #[error("it has no valid signature, and has passed through too many regions: give it again")]
+    TooManySuppliers,
 }
 
 impl OrderStore {
     /// Creates the store of a gateway of this region that starts at `unix`.
     pub(crate) fn new(ours: RegionId, unix: Duration) -> Self {
-        Self { started: unix, ours: Some(ours), ..Self::default() }
-    }
-
-    /// Takes an order of this region. Returns true if it is newer than the known one.
-    pub(crate) fn take(&mut self, mut order: Order, region: &RegionId, unix: Duration) -> bool {
-        if !order.is_forever() {
-            order.until = order.until.min(unix.saturating_add(ORDER_LASTS_MAX));
+        Self {
+            ours,
+            spokes: Spokes::default(),
+            matters: BTreeMap::new(),
+            forwarding: Forwarding::new(unix),
+            unix,
+            force: ActiveOrders::default(),
+            checksums: BTreeMap::new(),
         }
-        order.made <= unix.saturating_add(AHEAD_MAX) && self.enter(order, region, unix)
     }
 
-    /// Adds an order whose times are trusted. Returns true if it is newer than the known one.
-    fn enter(&mut self, order: Order, region: &RegionId, unix: Duration) -> bool {
-        if order.until <= unix {
-            return false;
-        }
-        let key = (order.stop.clone(), region.clone());
-        let known = self.orders.get(&key, unix);
-        let Some(order) = lasting::successor(known, order) else { return false };
-        let is_known = known.is_some();
-        if !is_known && self.of_region(region).count() >= ORDERS_MAX {
-            self.forget_oldest(region);
-        }
-        let is_ours = self.ours.as_ref() == Some(region);
-        let has_room = is_known || is_ours || self.orders.len() < STORE_MAX;
-        if has_room {
-            let until = order.until;
-            self.orders.insert(key, order, until);
-        }
-        has_room
-    }
-
-    /// Removes all orders of these regions. Returns true if there were any.
-    pub(crate) fn forget(&mut self, regions: &BTreeSet<RegionId>) -> bool {
-        let theirs = self.orders.iter().filter(|((_, region), _)| regions.contains(region));
-        let keys: Vec<Key> = theirs.map(|(key, _)| key.clone()).collect();
-        keys.iter().for_each(|key| drop(self.orders.remove(key)));
-        let skipped = self.skipped.len();
-        self.skipped.retain(|(_, region), _| !regions.contains(region));
-        !keys.is_empty() || self.skipped.len() < skipped
-    }
-
-    /// Returns a time for a new order that makes it newer than all known orders about its matter.
-    pub(crate) fn next_time(&self, stop: &Stop, unix: Duration) -> Duration {
-        // The clock may have been set back since the start.
-        let is_forwarding = matches!(stop, Stop::Forwarding { .. });
-        let unix = if is_forwarding { unix.max(self.started) } else { unix };
-        let about = self.orders.iter().filter(|((known, _), _)| known == stop);
-        about.map(|(_, order)| lasting::time_after(order)).fold(unix, Duration::max)
-    }
-
-    /// Returns the orders of one region.
-    pub(crate) fn of_region(&self, region: &RegionId) -> impl Iterator<Item = &Order> {
-        self.orders.iter().filter(move |((_, known), _)| known == region).map(|(_, order)| order)
-    }
-
-    pub(crate) fn set_spokes(&mut self, spokes: &crate::Spokes) {
+    pub(crate) fn set_spokes(&mut self, spokes: &Spokes) {
         self.spokes.clone_from(spokes);
     }
 
-    /// Returns the other region whose halt about this matter no other region has lifted.
-    pub(crate) fn halted_by_other(
-        &self,
-        stop: &Stop,
-        me: &RegionId,
+    pub(crate) fn len(&self) -> usize {
+        self.held().count()
+    }
+
+    /// Takes an order from a peer. Returns true if it is new, and the reason if it would count here
+    /// and this gateway does not apply it.
+    pub(crate) fn take(
+        &mut self,
+        mut entry: OrderEntry,
         policy: &Policy,
-    ) -> Option<&RegionId> {
-        let about = self
-            .orders
-            .iter()
-            .filter(|(key, _)| key.0 == *stop && key.1 != *me && follows(me, policy, key));
-        let ((_, region), newest) = about.max_by_key(|(_, order)| order.made)?;
-        (stop.is_halt() && newest.is_stop).then_some(region)
+        unix: Duration,
+    ) -> (bool, Result<(), OrderRefusal>) {
+        without_renewals(&mut entry.order);
+        entry.compared = Some(day_of(unix));
+        let is_followed = self.settings(policy).follows(&entry);
+        let (is_new, result) = self.admit(&Held::new(entry, State::Shared, is_followed), unix);
+        (is_new, if is_followed { result } else { Ok(()) })
     }
 
-    /// Returns true if a region has no room for an order about this matter, because each of its
-    /// orders still has an effect.
-    pub(crate) fn is_full(&self, region: &RegionId, stop: &Stop) -> bool {
-        let others = self.of_region(region).filter(|order| order.stop != *stop);
-        others.filter(|order| is_needed(order)).count() >= ORDERS_MAX
+    fn admit(&mut self, new: &Held, unix: Duration) -> (bool, Result<(), OrderRefusal>) {
+        let entry = &new.entry;
+        if entry.order.ends.is_none() && entry.order.made > unix.saturating_add(AHEAD_MAX) {
+            // Such an order would end all those that release 0.2.0 gives until its date.
+            return (false, Err(OrderRefusal::Ahead));
+        }
+        if matches!(entry.order.stop, Stop::Forwarding { .. }) {
+            let is_ours = entry.region == self.ours && entry.suppliers.is_empty();
+            return (is_ours && self.forwarding.take(entry.order.clone()), Ok(()));
+        }
+        let matter = self.matters.get(&entry.order.stop);
+        // It is stored all the same, because it holds if our clock turns out to be wrong.
+        let is_expired = entry.order.is_stop
+            && entry.order.until.max(kept(entry)) <= unix
+            && !matter.is_some_and(|matter| matter.is_withdrawn(entry));
+        let result = if is_expired { Err(OrderRefusal::Expired) } else { Ok(()) };
+        if matter.is_some_and(|matter| matter.covers(new)) {
+            return (false, result);
+        }
+        if entry.suppliers.len() > SUPPLIERS_MAX {
+            return (false, Err(OrderRefusal::TooManySuppliers));
+        }
+        match self.make_room(new) {
+            Ok(true) => {
+                self.add(new);
+                (true, result)
+            }
+            refused => (false, refused.map(drop)),
+        }
     }
 
-    /// Returns the region whose order about this matter is in force here. If both ends have taken
-    /// links out of use, that is our region.
-    pub(crate) fn holding(&self, stop: &Stop, me: &RegionId) -> Option<&RegionId> {
-        let ActiveOrders { collectives, callers, pairs, links, observed: _ } = &self.force;
-        let origin = match stop {
-            Stop::Collective { collective } => collectives.get(collective),
-            Stop::Caller { caller } => callers.get(caller),
-            Stop::Pair { one, other } => pairs.get(&(one.clone(), other.clone())),
-            Stop::Link { with } if with == me => None,
-            Stop::Link { with } => links.get(with),
-            Stop::Forwarding { .. } => None,
-        };
-        origin.map(|origin| &origin.region)
+    /// Takes an order from this gateway's own driver. Its date is not checked, because the clock of
+    /// a machine that has just booted may be far behind.
+    pub(crate) fn restore(&mut self, mut entry: OrderEntry, policy: &Policy) {
+        without_renewals(&mut entry.order);
+        entry.compared.get_or_insert(day_of(self.unix));
+        if !matches!(entry.order.stop, Stop::Forwarding { .. }) {
+            let is_followed = self.settings(policy).follows(&entry);
+            self.add(&Held::new(entry, State::Shared, is_followed));
+        }
     }
 
-    /// Updates the orders in force. Returns true if they have changed.
-    pub(crate) fn review(&mut self, me: &RegionId, policy: &Policy, unix: Duration) -> bool {
-        self.renew(me, unix);
-        self.renew_endless(me, unix);
-        self.orders.expire(unix);
-        let next = self.following(me, policy);
-        let changed = next != self.force;
-        self.force = next;
-        changed
+    /// Takes an order that an operator gives now. Returns it if it has to be signed.
+    pub(crate) fn give(
+        &mut self,
+        given: OrderGiven,
+        policy: &Policy,
+        unix: Duration,
+    ) -> Option<OrderEntry> {
+        // Links carry microseconds, and all gateways must have the same date.
+        let unix = unix - Duration::from_nanos(u64::from(unix.subsec_nanos() % 1000));
+        if matches!(given.stop, Stop::Forwarding { .. }) {
+            self.forwarding.give(given, unix);
+            return None;
+        }
+        let none = Matter::default();
+        let matter = self.matters.get(&given.stop).unwrap_or(&none);
+        let order = matter.draft(given, self.settings(policy), unix);
+        let compared = Some(day_of(unix));
+        let entry = OrderEntry { compared, ..OrderEntry::unsigned(self.ours.clone(), order) };
+        let held = Held::new(entry, State::Unsigned, true);
+        // It is added even without room, because `is_full` limits our orders in force.
+        self.make_room(&held).unwrap_or_default();
+        self.add(&held);
+        Some(held.entry)
     }
 
-    /// Returns the orders in force since the last update.
+    /// Removes all orders that these regions have given or supplied. Returns true if there were any.
+    pub(crate) fn forget(&mut self, regions: &BTreeSet<RegionId>) -> bool {
+        let before = self.len();
+        self.retain(|held| !held.entry.sources().any(|region| regions.contains(region)));
+        self.len() < before
+    }
+
+    /// Removes the orders that had expired at the last review. The clock must be trusted for that.
+    pub(crate) fn forget_expired(&mut self) {
+        self.retain(|held| held.state != State::Expired);
+    }
+
+    /// Notes that this gateway would have learnt of any lift until the last review.
+    pub(crate) fn note_compared(&mut self) {
+        let day = day_of(self.unix);
+        self.matters.values_mut().for_each(|matter| matter.note_compared(day));
+    }
+
+    /// Updates the orders in force. Returns the keys whose shared orders have changed.
+    pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
+        self.unix = unix;
+        self.forwarding.on_clock(unix);
+        let following = Following { ours: &self.ours, policy, spokes: &self.spokes };
+        self.matters.values_mut().for_each(|matter| matter.review(following, unix));
+        self.force = self.following(policy);
+        let mut checksums = BTreeMap::new();
+        for held in self.held().filter(|held| held.state == State::Shared) {
+            let sum: &mut u64 = checksums.entry(held.entry.key()).or_default();
+            *sum = sum.wrapping_add(held.checksum);
+        }
+        let before = std::mem::replace(&mut self.checksums, checksums);
+        let changed = self.checksums.iter().filter(|(key, sum)| before.get(key) != Some(sum));
+        changed.map(|(key, _)| key.clone()).collect()
+    }
+
+    /// Returns the orders that were in force at the last review.
     pub(crate) const fn in_force(&self) -> &ActiveOrders {
         &self.force
     }
 
     /// Returns the known orders that would be in force under this policy.
-    pub(crate) fn following(&self, me: &RegionId, policy: &Policy) -> ActiveOrders {
-        let mut force = ActiveOrders::default();
-        let mut newest = self.newest(me, policy);
+    pub(crate) fn following(&self, policy: &Policy) -> ActiveOrders {
+        let following = self.settings(policy);
+        let holders = self.matters.values().flat_map(|matter| self.holders(matter, following));
+        let mut holders: Vec<_> = holders.collect();
         // Ours come last and replace the others, so that our operators can see and lift them.
-        newest.sort_by_key(|((_, region), _)| region == me);
-        for ((stop, region), order) in newest {
-            if order.is_stop || self.turns_on(order) {
-                force.add(stop, region, order, me);
-            }
-        }
+        holders.sort_by_key(|entry| entry.region == self.ours);
+        let mut force = ActiveOrders::default();
+        holders.iter().for_each(|entry| force.add(&entry.region, &entry.order, &self.ours));
+        self.forwarding.in_force().for_each(|order| force.add(&self.ours, order, &self.ours));
         force
     }
 
-    /// Returns true if an order makes this gateway forward a collective, whatever its configuration
-    /// contains. An order from before the start does not: an operator who starts a gateway with
-    /// `observe` must not have to know what was ordered earlier.
-    fn turns_on(&self, order: &Order) -> bool {
-        let is_forwarding = matches!(order.stop, Stop::Forwarding { .. });
-        is_forwarding && !order.is_stop && order.made >= self.started
+    /// Returns the regions whose halts of this matter are in force here.
+    pub(crate) fn halting(&self, stop: &Stop) -> impl Iterator<Item = &RegionId> {
+        let matter = self.matters.get(stop).filter(|_| stop.is_halt());
+        let held = matter.into_iter().flat_map(Matter::iter);
+        held.filter(|held| held.is_active).map(|held| &held.entry.region)
     }
 
-    /// Renews the orders of our region about forwarding. All gateways of the region make the same
-    /// new orders, so it does not matter which of them is first.
-    fn renew(&mut self, me: &RegionId, unix: Duration) {
-        let is_due = |((stop, region), order): &(&Key, &Order)| {
-            let is_valid = order.until > unix;
-            let ends_soon = order.until <= unix.saturating_add(RENEWED_FOR);
-            matches!(stop, Stop::Forwarding { .. }) && region == me && is_valid && ends_soon
-        };
-        let due = self.orders.iter().filter(is_due);
-        let due: Vec<(Key, Order)> = due.map(|(key, order)| (key.clone(), order.clone())).collect();
-        for (key, mut order) in due {
-            order.made = order.made.saturating_add(Duration::from_micros(1));
-            order.until = unix.saturating_add(ORDER_LASTS_MAX);
-            let until = order.until;
-            self.orders.insert(key, order, until);
-        }
+    /// Returns true if our region has no room for an order about this matter.
+    pub(crate) fn is_full(&self, stop: &Stop) -> bool {
+        let ours = self.held().filter(|held| held.is_active && held.entry.region == self.ours);
+        let orders = ours.map(|held| &held.entry.order).chain(self.forwarding.iter());
+        let others: BTreeSet<_> =
+            orders.map(|order| &order.stop).filter(|it| *it != stop).collect();
+        others.len() >= ORDERS_MAX
     }
 
-    /// Returns the newest order about each matter, among the regions that are followed.
-    fn newest<'a>(&'a self, me: &'a RegionId, policy: &'a Policy) -> Vec<(&'a Key, &'a Order)> {
-        let mut newest: BTreeMap<(&Stop, Option<&RegionId>), (&Key, &Order)> = BTreeMap::new();
-        for (key, order) in self.orders.iter().filter(|(key, _)| follows(me, policy, key)) {
-            // The orders of both ends of a link always count separately.
-            let is_lift_of_spoke = !order.is_stop && self.spokes.contains(&key.1);
-            let is_shared = key.0.is_halt() && policy.halts == Halts::Shared && !is_lift_of_spoke;
-            let end = (!is_shared).then_some(&key.1);
-            let latest = newest.entry((&key.0, end)).or_insert((key, order));
-            if order.made > latest.1.made {
-                *latest = (key, order);
-            }
-        }
+    /// Returns the time when the next order expires, by the wall clock; `None` without any orders.
+    pub(crate) fn next_change(&self) -> Option<Duration> {
+        let times = self.held().flat_map(|held| [held.entry.order.until, kept(&held.entry)]);
+        times.map(|time| if time > self.unix { time } else { Duration::MAX }).min()
+    }
+
+    /// Returns the keys of the orders that peers get.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &OrderKey> {
+        self.checksums.keys()
+    }
+
+    /// Returns the orders with this key that peers get, each with its checksum.
+    pub(crate) fn shared(
+        &self,
+        key: &OrderKey,
+    ) -> impl Iterator<Item = (&OrderEntry, u64)> + use<'_> {
+        let held = self.matters.get(&key.stop).into_iter().flat_map(Matter::iter);
+        let is_shared =
+            |held: &&Held| held.state == State::Shared && held.entry.region == key.region;
+        let mut shared: Vec<_> = held.filter(is_shared).collect();
+        shared.sort_by_key(|held| held.entry.suppliers.len());
+        shared.into_iter().take(ORDER_ENTRIES_MAX).map(|held| (&held.entry, held.checksum))
+    }
+
+    /// Returns the orders to keep for the next start.
+    pub(crate) fn stored(&self) -> Vec<OrderEntry> {
+        self.held().map(|held| held.entry.clone()).collect()
+    }
+
+    fn held(&self) -> impl Iterator<Item = &Held> {
+        self.matters.values().flat_map(Matter::iter)
+    }
+
+    fn settings<'a>(&'a self, policy: &'a Policy) -> Following<'a> {
+        Following { ours: &self.ours, policy, spokes: &self.spokes }
+    }
+
+    /// Returns the orders that operators see as in force: the newest about the matter, or the newest
+    /// of each region if these count separately.
+    fn holders<'a>(&self, matter: &'a Matter, following: Following<'_>) -> Vec<&'a OrderEntry> {
+        let active = matter.entries().filter(|entry| matter.is_active(entry, following, self.unix));
+        let mut active: Vec<_> = active.collect();
+        // An order with a date far ahead must not hide all later ones.
+        active.sort_by_key(|entry| entry.order.made <= self.unix.saturating_add(AHEAD_MAX));
+        let by_region = active.into_iter().map(|entry| {
+            ((!following.is_shared(&entry.order.stop)).then_some(&entry.region), entry)
+        });
+        let mut newest = BTreeMap::new();
+        newest.extend(by_region);
         newest.into_values().collect()
     }
 
-    /// Returns the time when the next order expires or has to be renewed, by the wall clock.
-    pub(crate) fn ends(&self, me: &RegionId) -> Option<Duration> {
-        let ours = self.of_region(me);
-        let renewed = ours.filter(|order| matches!(order.stop, Stop::Forwarding { .. }));
-        let renewals = renewed.map(|order| order.until.saturating_sub(RENEWED_FOR));
-        renewals.chain(self.orders.next_deadline()).min()
+    fn add(&mut self, new: &Held) {
+        self.matters.entry(new.entry.order.stop.clone()).or_default().add(new);
     }
 
-    /// Returns the alarms for the orders in force.
-    pub(crate) fn alarms(&self, me: &RegionId) -> Vec<Alarm> {
-        let halted = |stop: Stop, origin: &OrderOrigin| Alarm::Halted {
-            what: stop.to_string(),
-            region: origin.region.clone(),
-            by: origin.by.clone(),
-            reason: origin.reason.clone(),
-        };
-        // A gateway that observes does what it should, so there is no alarm about that.
-        let ActiveOrders { collectives, callers, pairs, links, observed: _ } = &self.force;
-        let collectives = collectives.iter().map(|(collective, origin)| {
-            halted(Stop::Collective { collective: collective.clone() }, origin)
-        });
-        let callers = callers
-            .iter()
-            .map(|(caller, origin)| halted(Stop::Caller { caller: caller.clone() }, origin));
-        let pairs = pairs.iter().map(|((region, other), origin)| {
-            halted(Stop::pair(region.clone(), other.clone()), origin)
-        });
-        let links = links.iter().map(|(region, origin)| Alarm::LinkOrderedDown {
-            between: [me.clone(), region.clone()],
-            region: origin.region.clone(),
-            by: origin.by.clone(),
-            reason: origin.reason.clone(),
-        });
-        collectives.chain(callers).chain(pairs).chain(links).collect()
+    fn retain(&mut self, keep: impl Fn(&Held) -> bool) {
+        self.matters.values_mut().for_each(|matter| matter.retain(&keep));
+        self.matters.retain(|_, matter| matter.iter().next().is_some());
     }
 
-    /// Returns all orders, and which of them are in force here.
-    pub(crate) fn views(&self, me: &RegionId, policy: &Policy) -> Vec<OrderView> {
-        let newest = self.newest(me, policy);
-        let view = |(key, order): (&Key, &Order)| OrderView {
-            order: order.clone(),
-            region: key.1.clone(),
-            followed: follows(me, policy, key),
-            holds: order.is_stop && newest.iter().any(|(known, _)| *known == key),
-        };
-        self.orders.iter().map(view).collect()
-    }
-
-    /// Makes room for another order of a region. Orders that lift a halt go first. Other orders are
-    /// only removed if operators gave orders at several gateways at once, because
-    /// [`Self::is_full`] is checked before an order is accepted.
-    fn forget_oldest(&mut self, region: &RegionId) {
-        let of_region = self.orders.iter().filter(|((_, known), _)| known == region);
-        let oldest = of_region.min_by_key(|(_, order)| (is_needed(order), order.made));
-        if let Some(key) = oldest.map(|(key, _)| key.clone()) {
-            self.orders.remove(&key);
-        }
-    }
-}
-
-impl ActiveOrders {
-    /// Returns the number of halts in force.
-    pub(crate) fn halts(&self) -> usize {
-        self.collectives.len() + self.callers.len() + self.pairs.len()
-    }
-
-    pub(crate) fn stops_collective(&self, collective: &str) -> Option<&OrderOrigin> {
-        self.collectives.get(collective)
-    }
-
-    /// Returns the origin of a halt of this caller, if there is one. In protocol v2, an id may be a
-    /// name alone. `choria=alice` also halts `alice`, because operators write both like this.
-    pub(crate) fn stops_caller(&self, caller: &str) -> Option<&OrderOrigin> {
-        let whole = (!caller.contains('=')).then(|| CallerParts::plain_id(caller));
-        let mut callers = self.callers.iter();
-        let halted = callers.find(|(pattern, _)| {
-            pattern.matches(caller) || whole.as_ref().is_some_and(|whole| pattern.matches(whole))
-        });
-        halted.map(|(_, origin)| origin)
-    }
-
-    pub(crate) fn stops_pair(&self, region: &RegionId, other: &RegionId) -> Option<&OrderOrigin> {
-        if self.pairs.is_empty() {
-            return None;
-        }
-        let (region, other) = if region <= other { (region, other) } else { (other, region) };
-        self.pairs.get(&(region.clone(), other.clone()))
-    }
-
-    /// Returns true if our region has ordered its gateways to observe this collective, false if it
-    /// has ordered them to forward, and `None` without an order.
-    pub(crate) fn observes(&self, collective: &Collective) -> Option<bool> {
-        self.observed.get(collective).copied()
-    }
-
-    /// Returns true if links between our region and this one are taken out of use.
-    pub(crate) fn has_disabled_links(&self, region: &RegionId) -> bool {
-        self.links.contains_key(region)
-    }
-
-    fn add(&mut self, stop: &Stop, region: &RegionId, order: &Order, me: &RegionId) {
-        let origin = OrderOrigin {
-            region: region.clone(),
-            by: order.by.clone(),
-            reason: order.reason.clone(),
-        };
-        match stop.clone() {
-            Stop::Collective { collective } => drop(self.collectives.insert(collective, origin)),
-            Stop::Caller { caller } => drop(self.callers.insert(caller, origin)),
-            Stop::Pair { one, other } => drop(self.pairs.insert((one, other), origin)),
-            Stop::Link { with: other } => {
-                self.links.insert(if region == me { other } else { region.clone() }, origin);
+    /// Removes old orders from the account of a new one, until that fits. Returns false if the new
+    /// one is needed less than all that could go.
+    fn make_room(&mut self, new: &Held) -> Result<bool, OrderRefusal> {
+        let (account, stop) = (new.account(), &new.entry.order.stop);
+        let is_owned = |held: &Held| held.account() == account;
+        let need = self.matters.get(stop).unwrap_or(&Matter::default()).need(new, self.unix);
+        loop {
+            let alike = self.held().filter(|held| held.is_followed == new.is_followed);
+            let all: usize = alike.map(|held| weight(&held.entry)).sum();
+            let owned = self.held().filter(|held| is_owned(held));
+            let owned: usize = owned.map(|held| weight(&held.entry)).sum();
+            // An order about a known matter usually replaces one, and a lift must always fit.
+            let is_known = self.matters.get(stop).is_some_and(|it| it.iter().any(is_owned));
+            let has_room = owned + weight(&new.entry) <= ACCOUNT_BYTES_MAX
+                && (all + weight(&new.entry) <= STORE_BYTES_MAX || *account.region == self.ours);
+            if has_room || (is_known && owned <= 2 * ACCOUNT_BYTES_MAX) {
+                return Ok(true);
             }
-            Stop::Forwarding { collective } => {
-                self.observed.insert(collective, order.is_stop);
+            // All its orders about a matter go together, or a halt could outlast its lift.
+            let needless = self.matters.iter().filter_map(|(stop, matter)| {
+                let owned = matter.iter().filter(|held| is_owned(held));
+                let need = owned.map(|held| matter.need(held, self.unix)).max();
+                need.filter(|(is_active, ..)| !is_active).map(|need| (need, stop))
+            });
+            let least = needless.min().ok_or(OrderRefusal::Full)?;
+            // Otherwise, two gateways would swap their oldest orders for ever.
+            if (need, stop) < least {
+                return Ok(false);
             }
+            let least = least.1.clone();
+            self.retain(|held| held.entry.order.stop != least || !is_owned(held));
         }
     }
 }
 
-/// Returns true if something changes when an order is forgotten. One that lifts a halt is only kept
-/// to replace older copies of the halt.
-fn is_needed(order: &Order) -> bool {
-    order.is_stop || matches!(order.stop, Stop::Forwarding { .. })
+/// Returns the size with which an order counts towards the limits, in bytes.
+pub(crate) fn weight(entry: &OrderEntry) -> usize {
+    let names = entry.order.ends.as_ref().map_or(0, |ends| ends.orders.len());
+    (entry.sealed.len() + names * size_of::<crate::OrderId>()).max(WEIGHT_MIN)
 }
 
-/// Returns true if an order counts here. An order about links counts at both of its ends, and a
-/// halt counts where its region is followed. Each region decides itself what it forwards.
-fn follows(me: &RegionId, policy: &Policy, (stop, region): &Key) -> bool {
-    match stop {
-        _ if region == me => true,
-        _ if policy.shut_out.contains(region) => false,
-        Stop::Link { with: other } => other == me,
-        Stop::Forwarding { .. } => false,
-        Stop::Collective { .. } | Stop::Caller { .. } | Stop::Pair { .. } => {
-            policy.follow_halts.includes(region)
-        }
+/// Restores the date of an order of release 0.2.0 without an end. That release dates such an order to
+/// a whole second, and counts its renewals in the microseconds.
+fn without_renewals(order: &mut Order) {
+    if order.ends.is_none() && order.is_forever() {
+        order.made = Duration::from_secs(order.made.as_secs());
     }
+}
+
+fn day_of(unix: Duration) -> Duration {
+    Duration::from_secs(unix.as_secs() - unix.as_secs() % DAY_SECONDS)
 }
 
 #[cfg(test)]

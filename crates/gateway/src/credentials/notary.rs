@@ -1,5 +1,5 @@
-//! Signs the statements of this gateway and verifies those of others: adverts, endpoint records and
-//! beacons.
+//! Signs the statements of this gateway and verifies those of others: adverts, endpoint records,
+//! beacons and orders.
 //!
 //! A statement is valid in one fabric, and a gateway may only make statements about itself. The
 //! region and gateway in a statement must therefore match the certificate that signed it. If the
@@ -12,7 +12,9 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use antiphon_core::{Advert, AdvertDraft, Beacon, GatewayId, Member, OriginKey, RegionId, Relayed};
+use antiphon_core::{
+    Advert, AdvertDraft, Beacon, GatewayId, Member, OrderEntry, OriginKey, RegionId, Relayed,
+};
 use antiphon_identity::{
     CertificateDer, Context, Credentials, Names, PeerIdentity, SignError, Signature,
     StatementVerifier, UnixTime,
@@ -47,8 +49,7 @@ pub struct Notary {
     fabric: RegionId,
     current: RwLock<Arc<Current>>,
     renewals: AtomicU64,
-    /// `None` if the system provides no random numbers. Our messages are then unsigned, and other
-    /// regions may reject them if a third region carries them.
+    /// The key that signs our messages, so that third regions can carry them.
     origin: OriginPair,
 }
 
@@ -168,6 +169,19 @@ impl Notary {
         Ok(Advert { draft, sealed })
     }
 
+    /// Signs an order that an operator has given at this gateway.
+    pub(crate) fn sign_order(
+        &self,
+        entry: &mut OrderEntry,
+        gateway: GatewayId,
+    ) -> Result<(), SignError> {
+        let (region, order) = (entry.region.clone(), entry.order.clone());
+        let body = StatementBody::Order { gateway: gateway.clone(), region, order };
+        entry.sealed = self.seal(body, ChainPart::Whole)?;
+        entry.signer = Some(gateway);
+        Ok(())
+    }
+
     /// Signs a beacon. Adds only the leaf certificate.
     ///
     /// # Errors
@@ -207,7 +221,9 @@ impl Notary {
         let statement = Sealed::read(sealed.clone()).ok()?.statement;
         match Statement::decode(statement).ok()?.body {
             StatementBody::Advert(draft) => Some(Advert { draft, sealed: sealed.clone() }),
-            StatementBody::Endpoint(_) | StatementBody::Beacon(_) => None,
+            StatementBody::Endpoint(_) | StatementBody::Beacon(_) | StatementBody::Order { .. } => {
+                None
+            }
         }
     }
 
@@ -218,7 +234,9 @@ impl Notary {
     pub fn open_beacon(&self, sealed: Bytes) -> Result<Beacon, StatementError> {
         match self.open(sealed)? {
             StatementBody::Beacon(beacon) => Ok(beacon),
-            StatementBody::Advert(_) | StatementBody::Endpoint(_) => Err(StatementError::WrongKind),
+            StatementBody::Advert(_) | StatementBody::Endpoint(_) | StatementBody::Order { .. } => {
+                Err(StatementError::WrongKind)
+            }
         }
     }
 
@@ -229,7 +247,9 @@ impl Notary {
     pub fn open_endpoint(&self, sealed: Bytes) -> Result<Member, StatementError> {
         match self.open(sealed)? {
             StatementBody::Endpoint(member) => Ok(member),
-            StatementBody::Advert(_) | StatementBody::Beacon(_) => Err(StatementError::WrongKind),
+            StatementBody::Advert(_) | StatementBody::Beacon(_) | StatementBody::Order { .. } => {
+                Err(StatementError::WrongKind)
+            }
         }
     }
 
@@ -286,6 +306,14 @@ impl Notary {
 }
 
 impl port::Notary for Notary {
+    fn signer_of_order(&self, sealed: &Bytes) -> Option<GatewayId> {
+        // The certificate must be valid now, because a stolen key can write any date.
+        let StatementBody::Order { gateway, .. } = self.open(sealed.clone()).ok()? else {
+            return None;
+        };
+        Some(gateway)
+    }
+
     fn sign_origin(&self, end: Bytes) -> Bytes {
         self.origin.sign(end)
     }
@@ -342,6 +370,7 @@ fn require_own(body: &StatementBody, signer: PeerIdentity) -> Result<(), Stateme
         StatementBody::Advert(draft) => (&draft.region, &draft.gateway),
         StatementBody::Endpoint(member) => (&member.region, &member.gateway),
         StatementBody::Beacon(beacon) => (&beacon.region, &beacon.gateway),
+        StatementBody::Order { region, gateway, .. } => (region, gateway),
     };
     let own = signer.require_region(region.as_str()).is_ok()
         && signer.require_gateway(gateway.as_str()).is_ok();

@@ -145,6 +145,9 @@ pub trait Notary: Send + Sync {
     /// no thread of its own.
     fn known_advert(&self, sealed: &Bytes) -> Option<Advert>;
 
+    /// Returns the gateway that signed an order; `None` without a valid signature.
+    fn signer_of_order(&self, sealed: &Bytes) -> Option<GatewayId>;
+
     /// Adds our signature to an encoded end-to-end part, unless it already carries one.
     fn sign_origin(&self, end: Bytes) -> Bytes;
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use antiphon_admin::regions::{self, ListMessage, SealedEntry, SignedEntry};
-use antiphon_core::{Advert, Connection, Control, LinkFact, LinkId};
+use antiphon_core::{Advert, Connection, Control, LinkFact, LinkId, OrdersMessage};
 use antiphon_proto::{
     ControlIn, decode_sequenced,
     v1::{ControlMessage, DataMessage, control_message, data_message},
@@ -20,6 +20,7 @@ use tonic::Streaming;
 use super::{
     chains::ReceivedChains,
     context::LinkContext,
+    entry_budget::EntryBudget,
     expand::{ExpandError, Expander, Frames},
     outbox::ControlItem,
     port::LinkEvent,
@@ -82,6 +83,7 @@ impl Reader<'_> {
     async fn read_control(&self, mut inbound: Streaming<ControlMessage>) -> ControlEnd {
         let mut activity = self.activity(Connection::Control, &self.meter.control);
         let mut chains = ReceivedChains::default();
+        let mut budget = EntryBudget::new();
         loop {
             let mut message = match self.next(&mut inbound, &mut activity).await {
                 Ok(Some(message)) => message,
@@ -97,7 +99,10 @@ impl Reader<'_> {
                 Ok(ControlIn::Greeting) => {
                     return ControlEnd::Broken("unexpected second hello".to_owned());
                 }
-                Ok(message) => self.on_control(message).await,
+                Ok(message) => {
+                    budget.admit(&message).await;
+                    self.on_control(message).await;
+                }
                 Err(error) => return ControlEnd::Broken(format!("malformed message: {error}")),
             }
         }
@@ -124,7 +129,19 @@ impl Reader<'_> {
             ControlIn::Entries { region, sealed } => {
                 let verify = move || sealed.into_iter().filter_map(verify_entry).collect();
                 let Some(entries) = self.on_thread(verify).await else { return };
-                let message = Control::List(ListMessage::Entries { region, entries });
+                let message = Control::List(ListMessage::Entries { key: region, entries });
+                LinkEvent::Fact(LinkFact::FromPeer { link, message })
+            }
+            ControlIn::Orders { key, mut entries } => {
+                let notary = Arc::clone(&self.context.notary);
+                let verify = move || {
+                    entries
+                        .iter_mut()
+                        .for_each(|it| it.signer = notary.signer_of_order(&it.sealed));
+                    entries
+                };
+                let Some(entries) = self.on_thread(verify).await else { return };
+                let message = Control::Orders(OrdersMessage::Entries { key, entries });
                 LinkEvent::Fact(LinkFact::FromPeer { link, message })
             }
             ControlIn::Greeting | ControlIn::Unknown => return,

@@ -17,6 +17,7 @@ use antiphon_admin::{
     audit::AuditQuery,
     earlier,
     nodes::NodesQuery,
+    orders::EFFECTS_SCHEMA,
     regions::REGIONS_SCHEMA,
     servers::{SERVERS_SCHEMA, ServersQuery},
 };
@@ -206,6 +207,12 @@ impl Shell {
             }
             AnyQuestion::Regions(query) => {
                 ready(&query, self.answer_with(REGIONS_SCHEMA, self.regions_view(&query)))
+            }
+            AnyQuestion::Effects(query) if query.orders.is_empty() && asker == Asker::OwnRegion => {
+                ready(&query, self.answer_with(EFFECTS_SCHEMA, self.gateways_to_ask()))
+            }
+            AnyQuestion::Effects(query) => {
+                ready(&query, self.answer_with(EFFECTS_SCHEMA, self.order_effects(&query)))
             }
             AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };

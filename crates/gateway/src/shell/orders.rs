@@ -3,8 +3,15 @@
 mod file;
 mod store;
 
-use antiphon_admin::Answer;
-use antiphon_core::{Event, OrderError, OrderGiven, OrderView};
+use std::collections::BTreeSet;
+
+use antiphon_admin::{
+    Answer,
+    orders::{EffectsQuery, EffectsView},
+};
+use antiphon_core::{
+    Event, GatewayState, ORDERS_MAX, OrderEntry, OrderError, OrderGiven, OrderView, Snapshot,
+};
 use tokio::sync::oneshot;
 
 pub use self::file::OrdersFileError;
@@ -31,6 +38,35 @@ impl ShellHandle {
 }
 
 impl Shell {
+    pub(super) fn sign_order(&self, mut entry: Box<OrderEntry>) -> Event {
+        if let Err(error) = self.notary.sign_order(&mut entry, self.config.gateway.clone()) {
+            tracing::error!(%error, "cannot sign an order: passing it on without a signature");
+        }
+        Event::OrderSigned { entry }
+    }
+
+    /// Returns the effect that orders have here.
+    pub(super) fn order_effects(&self, query: &EffectsQuery) -> EffectsView {
+        let effects = query.orders.iter().take(ORDERS_MAX);
+        let effects = effects.map(|(stop, id)| self.core.order_effect(stop, id)).collect();
+        EffectsView {
+            effects,
+            is_stored: self.orders.stored.is_written(),
+            ..EffectsView::default()
+        }
+    }
+
+    /// Returns the gateways and the regions that should confirm an order.
+    pub(super) fn gateways_to_ask(&self) -> EffectsView {
+        let Snapshot { mut gateways, regions, .. } = self.core.snapshot(self.clock.now());
+        gateways.retain(|member| member.state != Some(GatewayState::Left));
+        let known: BTreeSet<_> = gateways.iter().map(|member| &member.region).collect();
+        let lost = regions.into_iter().map(|view| view.region).filter(|it| !known.contains(it));
+        let lost = lost.collect();
+        let gateways = gateways.into_iter().map(|member| (member.gateway, member.region)).collect();
+        EffectsView { gateways, lost, ..EffectsView::default() }
+    }
+
     pub(super) fn restore_orders(&mut self) {
         let orders = self.orders.take_restored();
         if !orders.is_empty() {

@@ -332,7 +332,15 @@ fn order() -> impl Strategy<Value = Order> {
         "[a-z]{1,20}".prop_map(|text| Stop::Forwarding { collective: text.parse().unwrap() }),
     ];
     (stop, any::<bool>(), "[ -~]{0,40}", "\\PC{0,20}", micros(), micros()).prop_map(
-        |(stop, is_stop, by, reason, made, until)| Order { stop, is_stop, by, reason, made, until },
+        |(stop, is_stop, by, reason, made, until)| Order {
+            stop,
+            is_stop,
+            by,
+            reason,
+            made,
+            until,
+            ends: None,
+        },
     )
 }
 

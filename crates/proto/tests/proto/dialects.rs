@@ -147,7 +147,7 @@ proptest! {
                 prop_assert!(adverts, "{message:?}");
             }
             ControlIn::Unknown => prop_assert!(!is_known(&today), "{today:?}"),
-            ControlIn::Ping(_) | ControlIn::Pong(_) | ControlIn::Gossip(_) | ControlIn::Entries { .. } | ControlIn::Greeting => {
+            ControlIn::Ping(_) | ControlIn::Pong(_) | ControlIn::Gossip(_) | ControlIn::Entries { .. } | ControlIn::Orders { .. } | ControlIn::Greeting => {
                 prop_assert!(false, "unexpected result for {message:?}");
             }
         }

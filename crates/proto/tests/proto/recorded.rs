@@ -14,9 +14,10 @@ use antiphon_core::regions::{ListMessage, OperatorKey, SealedEntry, Signature};
 use antiphon_core::{
     Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart,
     ArrivedRequest, Beacon, Body, Contact, Control, Creator, DropReason, EndToEnd, Epoch, Frame,
-    GatewayState, Hello, Hop, IdentityHash, Incarnation, Member, NodeEvent, Offer, Order, Orders,
-    Outcome, Pace, Presence, Question, QuestionKey, Reach, Receipt, Receipts, Registered,
-    ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target, Topology, UnitId, WantedEvents,
+    GatewayState, Hello, Hop, IdentityHash, Incarnation, Member, NodeEvent, Offer, Order,
+    OrderEntry, Orders, OrdersMessage, Outcome, Pace, Presence, Question, QuestionKey, Reach,
+    Receipt, Receipts, Registered, ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target,
+    Topology, UnitId, WantedEvents,
 };
 use antiphon_proto::{
     ControlIn, Greeting, Statement, StatementBody, decode_sequenced, encode_control,
@@ -255,9 +256,15 @@ fn controls() -> Vec<(&'static str, Control)> {
         ("control-list-summary", Control::List(ListMessage::Summary(Some(7)))),
         (
             "control-list-offer",
-            Control::List(ListMessage::Offer { regions: vec![(ap(), 7)], is_whole: true }),
+            Control::List(ListMessage::Offer { keys: vec![(ap(), 7)], is_whole: true }),
         ),
         ("control-list-want", Control::List(ListMessage::Want(vec![ap()]))),
+        ("control-orders-summary", Control::Orders(OrdersMessage::Summary(Some(7)))),
+        (
+            "control-orders-offer",
+            Control::Orders(OrdersMessage::Offer { keys: vec![(lift().key(), 7)], is_whole: true }),
+        ),
+        ("control-orders-want", Control::Orders(OrdersMessage::Want(vec![lift().key()]))),
         ("control-checksum", Control::Checksum(0x0102_0304_0506_0708)),
         ("control-renew", Control::Renew(vec![offer])),
         ("control-pace", Control::Pace(pace)),
@@ -266,6 +273,47 @@ fn controls() -> Vec<(&'static str, Control)> {
         ("control-question", Control::Question(question())),
         ("control-answer", Control::Answer(answer())),
     ]
+}
+
+/// Returns a lift that a third region has supplied without a signature.
+fn lift() -> OrderEntry {
+    let halt =
+        antiphon_core::OrderId { region: "us".parse().unwrap(), made: Duration::from_secs(1) };
+    let order = Order {
+        stop: Stop::Caller { caller: "choria=alice".parse().unwrap() },
+        is_stop: false,
+        by: "root at eu-1".to_owned(),
+        reason: "found".to_owned(),
+        made: Duration::from_secs(2),
+        until: Duration::from_secs(3),
+        ends: Some(antiphon_core::EndedOrders {
+            orders: [halt].into(),
+            kept: Duration::from_secs(4),
+        }),
+    };
+    OrderEntry {
+        suppliers: vec!["ap".parse().unwrap()],
+        ..OrderEntry::unsigned("eu".parse().unwrap(), order)
+    }
+}
+
+#[test]
+fn recorded_orders_are_read_as_they_were_meant() {
+    let (gateway, region) = ("eu-1".parse().unwrap(), lift().region);
+    let body = StatementBody::Order { gateway, region, order: lift().order };
+    let statement = Statement { fabric: "acme".parse().unwrap(), body }.encode();
+    let sealed = v1::Sealed { statement, chain: vec![vec![1].into()], ..v1::Sealed::default() };
+    let entries = vec![lift(), OrderEntry { sealed: sealed.encode_to_vec().into(), ..lift() }];
+    let read = |key: antiphon_core::OrderKey, name: Option<&str>| {
+        let message = Control::Orders(OrdersMessage::Entries { key, entries: entries.clone() });
+        let bytes = encode_control(&message).encode_to_vec().into();
+        let bytes = name.map(|name| recording(name, &bytes)).unwrap_or(bytes);
+        ControlIn::try_from(v1::ControlMessage::decode(bytes).unwrap())
+    };
+    let expected = ControlIn::Orders { key: lift().key(), entries: entries.clone() };
+    assert_eq!(read(lift().key(), Some("control-orders-entries")), Ok(expected));
+    let other = antiphon_core::OrderKey { region: "us".parse().unwrap(), ..lift().key() };
+    assert!(read(other, None).is_err(), "a signed order counts only for its own region");
 }
 
 fn question() -> Question {
@@ -337,6 +385,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
         reason: "leak".into(),
         made: Duration::from_secs(100),
         until: Duration::from_secs(200),
+        ends: None,
     };
     let forwarding = Order {
         stop: Stop::Forwarding { collective: "mcollective".parse().unwrap() },

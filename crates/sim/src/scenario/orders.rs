@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use antiphon_core::{OrderGiven, Stop};
+use antiphon_core::{FOREVER, OrderGiven, Stop};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -12,7 +12,7 @@ use super::{
     topology::{Topology, fault},
 };
 
-/// An order of an operator. Besides `by`, exactly one key must be set.
+/// An order of an operator. Exactly one target must be set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OrderSpec {
@@ -31,6 +31,9 @@ pub struct OrderSpec {
     /// The region at the other end of the links.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub with: Option<String>,
+    /// True if the order lasts until it is lifted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub forever: bool,
 }
 
 /// Returns the changes for a step with an order, or `None` for another step.
@@ -62,7 +65,7 @@ pub(super) fn acts(
             is_stop,
             by: "operator".to_owned(),
             reason: step.describe(),
-            lasts: step.lasts.map(|span| span.0),
+            lasts: step.lasts.map(|span| span.0).or(spec.forever.then_some(FOREVER)),
         };
         found = Some(vec![(step.at.0, Act::Order(slots, given))]);
     }

@@ -39,6 +39,10 @@ pub enum Act {
     End(Vec<Slot>, Ending),
     /// The start of processes.
     Start(Vec<Slot>),
+    /// A copy of the stored halts of gateways.
+    BackUp(Vec<Slot>),
+    /// The end of processes, whose stored halts are replaced with their last copy.
+    Restore(Vec<Slot>),
     /// The pause of processes by a signal.
     Pause(Vec<Slot>, bool),
     /// Repeated waits of processes for a processor, each for up to this time. `None` ends them.
@@ -198,6 +202,13 @@ impl Reader<'_> {
         }
         if let Some(names) = &step.start {
             found.push(self.once("start", Act::Start(self.slots("start", names)?))?);
+        }
+        if let Some(names) = &step.back_up {
+            found.push(self.once("back_up", Act::BackUp(self.slots("back_up", names)?))?);
+        }
+        if let Some(names) = &step.restore {
+            let slots = self.slots("restore", names)?;
+            found.push(self.lasting(Act::Restore(slots.clone()), Act::Start(slots)));
         }
         if let Some(names) = &step.crash_loop {
             let slots = self.slots("crash_loop", names)?;

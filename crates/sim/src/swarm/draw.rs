@@ -1,6 +1,7 @@
 //! The generator of random scenarios.
 
 mod faults;
+mod halts;
 mod hints;
 mod lines;
 mod list;
@@ -54,14 +55,17 @@ const SERVER_RESTART: Duration = Duration::from_secs(2);
 /// The service that the nodes of some regions offer.
 const SERVICE: &str = "registry";
 
-/// The use of a signed list of regions.
+/// What operators change while the faults last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum List {
-    Absent,
-    Changing,
+pub(super) enum Changes {
+    Nothing,
+    /// The signed list of regions.
+    List,
+    /// Halts and their lifts.
+    Halts,
 }
 
-pub(super) fn scenario(seed: u64, shape: &Shape, list: List) -> Scenario {
+pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
     let mut chance = Chance::new(seed, Concern::Plan);
     let gateways = chance.within(shape.gateways.clone());
     let count = (gateways / 2).clamp(2, 10);
@@ -98,19 +102,22 @@ pub(super) fn scenario(seed: u64, shape: &Shape, list: List) -> Scenario {
         regions: regions.into_iter().map(|(name, spec)| (name, unspanned(spec))).collect(),
     };
     // Harsh lines demand answers from the end of the faults on, also for regions that are removed.
-    if seed % HARSH_EVERY == 3 && list == List::Absent {
+    if seed % HARSH_EVERY == 3 && changes != Changes::List {
         draw.harshen(&mut scenario);
     }
     if seed.is_multiple_of(MISLEADING_EVERY) {
         draw.mislead(&mut scenario);
     }
-    if list == List::Changing {
+    if changes == Changes::List {
         draw.list(&mut scenario);
     } else if seed % SPOKES_EVERY == 9 {
         draw.add_spokes(&mut scenario);
     }
     if seed % CLOCKS_EVERY == 6 && seed % HARSH_EVERY != 3 {
         scenario.step.extend(draw.corrected_clocks().into_iter().map(unspanned));
+    }
+    if changes == Changes::Halts {
+        draw.halts(&mut scenario);
     }
     scenario
 }

@@ -34,6 +34,7 @@ impl World {
         self.inspect_routes(&living);
         self.inspect_deliveries(&living);
         self.inspect_membership(&living);
+        self.inspect_halts();
     }
 
     /// Checks the invariants that hold some time after the last change.
@@ -53,6 +54,7 @@ impl World {
             self.watch_mut().violated(now, invariant, what);
         }
         self.inspect_agreement_of_lists();
+        self.inspect_agreement_on_halts();
         self.inspect();
     }
 }

@@ -58,7 +58,7 @@ impl World {
                 let entries = self.forgeries(&region);
                 for link in self.links.of(slot) {
                     let (region, entries) = (region.clone(), entries.clone());
-                    let message = Control::List(ListMessage::Entries { region, entries });
+                    let message = Control::List(ListMessage::Entries { key: region, entries });
                     let event = Box::new(Event::Link(LinkFact::FromPeer { link, message }));
                     self.put(slot, link, Connection::Control, LinkMessage::Event(event));
                 }

@@ -125,6 +125,7 @@ impl Liar {
             reason: String::new(),
             made: now.unix.saturating_sub(DAY),
             until: now.unix + DAY,
+            ends: None,
         };
         let replayed = AdvertDraft {
             gateway: named.gateway.clone(),

@@ -1,17 +1,17 @@
 //! `antiphon halt` and `antiphon resume`: the emergency stop.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::Fault;
+use antiphon_admin::{Answer, Fault};
 use antiphon_core::{
-    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderView, RegionId, Stop,
+    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderId, OrderView, RegionId, Stop,
     policy::{Pattern, PatternError},
 };
 use antiphon_gateway::config::{CallerIds, complete_caller, unmatched_caller};
 use antiphon_wire::Collective;
 use anyhow::anyhow;
 
-use super::effect;
+use super::{confirmations, effect};
 use crate::command::{
     read::{self, ReadArgs},
     runtime,
@@ -23,7 +23,10 @@ use crate::{
         screen::{Screen, message},
     },
     resource::{Held, Resource, finding::Finding},
-    source::admin::{AdminArgs, AdminConnection},
+    source::{
+        admin::{AdminArgs, AdminConnection},
+        target::Target,
+    },
 };
 
 /// The arguments of `antiphon halt`.
@@ -36,6 +39,8 @@ pub struct HaltArgs {
     what: What,
     #[command(flatten)]
     terms: Terms,
+    #[command(flatten)]
+    wait: Wait,
     #[command(flatten)]
     admin: AdminArgs,
 }
@@ -52,7 +57,16 @@ pub struct ResumeArgs {
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
     #[command(flatten)]
+    wait: Wait,
+    #[command(flatten)]
     admin: AdminArgs,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+struct Wait {
+    /// The longest time to wait until the other gateways have confirmed; 0s asks none of them
+    #[arg(long, value_name = "TIME", default_value = "2s", value_parser = wait)]
+    wait: Duration,
 }
 
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -106,6 +120,11 @@ fn lasts(text: &str) -> Result<Duration, String> {
     if fits { Ok(lasts) } else { Err("expected 1s to 30d".to_owned()) }
 }
 
+fn wait(text: &str) -> Result<Duration, String> {
+    let wait = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    if wait <= Duration::from_secs(3600) { Ok(wait) } else { Err("expected 0s to 1h".to_owned()) }
+}
+
 impl What {
     fn stop(&self) -> Result<Option<Stop>, Failure> {
         let collective = self.collective.clone().map(|collective| Stop::Collective { collective });
@@ -133,7 +152,7 @@ pub fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
     match args.what.stop()? {
         Some(stop) => {
             require_callers(&stop)?;
-            give(&args.admin, vec![order(stop, true, reason, lasts)])
+            give(&args.admin, vec![order(stop, true, reason, lasts)], args.wait.wait)
         }
         None if lasts.is_some() || !reason.is_empty() => {
             let wanted = "nothing to halt: add --collective, --caller or --between";
@@ -162,7 +181,7 @@ fn require_callers(stop: &Stop) -> Result<(), Failure> {
 /// Fails if there is no such halt, or if the gateway does not answer.
 pub fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     if let Some(stop) = args.what.stop()? {
-        return give(&args.admin, vec![order(stop, false, &args.reason, None)]);
+        return give(&args.admin, vec![order(stop, false, &args.reason, None)], args.wait.wait);
     }
     if !args.all {
         let wanted = "nothing to resume: add --collective, --caller, --between or --all";
@@ -171,12 +190,13 @@ pub fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     let asking = async { args.admin.connect().await?.report().await };
     let orders = runtime()?.block_on(asking)?.core.orders;
     let halts = orders.into_iter().filter(|view| view.holds && view.order.stop.is_halt());
+    let halted: BTreeSet<_> = halts.map(|view| view.order.stop).collect();
     let lifts: Vec<_> =
-        halts.map(|view| order(view.order.stop, false, &args.reason, None)).collect();
+        halted.into_iter().map(|stop| order(stop, false, &args.reason, None)).collect();
     if lifts.is_empty() {
         message("nothing is halted");
     }
-    give(&args.admin, lifts)
+    give(&args.admin, lifts, args.wait.wait)
 }
 
 pub(super) fn order(
@@ -188,43 +208,67 @@ pub(super) fn order(
     OrderGiven { stop, is_stop, by: String::new(), reason: reason.to_owned(), lasts }
 }
 
-/// Sends an operator's orders to the gateway, one after the other, and prints the result of each.
-pub(super) fn give(admin: &AdminArgs, orders: Vec<OrderGiven>) -> Result<Exit, Failure> {
+/// Sends an operator's orders to the gateway, one after the other, and prints the result of each. Then
+/// waits for the other gateways to confirm them, for `wait` at most.
+pub(super) fn give(
+    admin: &AdminArgs,
+    orders: Vec<OrderGiven>,
+    wait: Duration,
+) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let mut asked = admin.connect().await?;
-        for order in orders {
+        let (mut exit, mut in_force, mut giver) = (Exit::Good, Vec::new(), None);
+        for order in &orders {
             let known = asked.order(order.clone()).await?;
-            tell(&asked, &order, &known);
-            if order.is_stop {
-                effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
+            match accepted(order, &known) {
+                Some(id) => {
+                    tell(&asked, order, &known);
+                    in_force.push((order.stop.clone(), id));
+                }
+                None => {
+                    let (address, stop) = (asked.address(), &order.stop);
+                    message(format_args!(
+                        "{address}: {stop}: the gateway has accepted the command, but it is not in \
+                         force: see antiphon halt list, and compare the clocks of the gateways"
+                    ));
+                    exit = Exit::Problem;
+                }
             }
+            giver = Some(Target { gateway: known.gateway, region: known.region });
         }
-        tell_weaknesses(&mut asked).await;
-        Ok(Exit::Good)
+        let confirming = async {
+            let giver = giver.filter(|_| !wait.is_zero() && !in_force.is_empty())?;
+            Some(confirmations::wait(&asked, giver, in_force, wait).await)
+        };
+        let ((), confirmed) = tokio::join!(tell_doubts(asked.clone(), &orders), confirming);
+        confirmed.into_iter().flatten().for_each(message);
+        Ok(exit)
     })
 }
 
-/// Prints a warning if the gateway could not store its orders for the next start, or if they are too
-/// many for some gateways.
-async fn tell_weaknesses(asked: &mut AdminConnection) {
+/// Returns the name of the order that the gateway has just accepted, unless that has no effect there.
+fn accepted(given: &OrderGiven, known: &Answer<Vec<OrderView>>) -> Option<OrderId> {
+    let mut about = known.content.iter().filter(|view| view.order.stop == given.stop);
+    let ours = about.clone().filter(|view| view.region == known.region);
+    let ours = ours.max_by_key(|view| view.order.made)?;
+    let has_effect = !given.is_stop || about.any(|view| view.holds);
+    (ours.order.is_stop == given.is_stop && has_effect)
+        .then(|| OrderId { region: ours.region.clone(), made: ours.order.made })
+}
+
+/// Prints notes if an order seems to stop nothing, or if the gateway could not store it.
+async fn tell_doubts(mut asked: AdminConnection, orders: &[OrderGiven]) {
+    for order in orders.iter().filter(|order| order.is_stop) {
+        effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
+    }
     // An operator who may give orders may lack the right to read reports.
     let Ok(report) = asked.report().await else { return };
     if let Some(reason) = &report.daemon.files.orders_problem {
         message(Finding::of(&Fault::OrdersNotStored(reason)).text);
     }
-    let core = &report.core;
-    let ours = core.orders.iter().filter(|view| view.region == core.region && view.order.is_stop);
-    let older = core.gateways.iter().filter(|member| member.version == "0.1.0");
-    let older: Vec<_> = older.map(|member| &member.gateway).collect();
-    if ours.count() > antiphon_core::ORDERS_FIRST_MAX && !older.is_empty() {
-        let older = human::list(older);
-        message(format_args!(
-            "release 0.1.0 follows only 32 halts of a region, and may miss their lifts: upgrade {older}"
-        ));
-    }
 }
 
-fn tell(asked: &AdminConnection, given: &OrderGiven, known: &[OrderView]) {
+fn tell(asked: &AdminConnection, given: &OrderGiven, known: &Answer<Vec<OrderView>>) {
     let OrderGiven { stop, is_stop, .. } = given;
     if let Stop::Forwarding { collective } = stop {
         let now = if *is_stop { "only observed" } else { "forwarded" };
@@ -244,8 +288,18 @@ fn tell(asked: &AdminConnection, given: &OrderGiven, known: &[OrderView]) {
         true => ("halted", "resumed"),
         false => ("held down", "in use again"),
     };
-    let ours = known.iter().find(|view| view.order.stop == *stop && view.holds);
-    match ours.filter(|_| *is_stop) {
+    // The other end of a link names the same matter after our region.
+    let theirs = Stop::Link { with: known.region.clone() };
+    let is_same = |view: &OrderView| match stop.link() {
+        Some(other) if view.region == *other => view.order.stop == theirs,
+        Some(_) | None => view.order.stop == *stop,
+    };
+    let holding = known.content.iter().filter(|view| view.holds && is_same(view));
+    match holding.max_by_key(|view| view.region == known.region) {
+        Some(OrderView { region, .. }) if !is_stop => message(format_args!(
+            "{}: {stop}: the order of this region is lifted, but still {held} by region {region}",
+            asked.address()
+        )),
         Some(view) => {
             let until = if view.order.is_forever() {
                 "it is lifted".to_owned()

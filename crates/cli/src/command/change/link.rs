@@ -1,6 +1,8 @@
 //! `antiphon link down REGION` and `antiphon link up REGION`: take the links to a region out of
 //! use, and use them again.
 
+use std::time::Duration;
+
 use antiphon_core::{RegionId, Stop};
 use anyhow::anyhow;
 
@@ -44,11 +46,13 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
         Command::Down { region, terms, admin } => {
             require_known(&admin, &region)?;
             let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts());
-            give(&admin, vec![order])
+            give(&admin, vec![order], Duration::ZERO)
         }
-        Command::Up { region, reason, admin } => {
-            give(&admin, vec![order(Stop::Link { with: region }, false, &reason, None)])
-        }
+        Command::Up { region, reason, admin } => give(
+            &admin,
+            vec![order(Stop::Link { with: region }, false, &reason, None)],
+            Duration::ZERO,
+        ),
     }
 }
 

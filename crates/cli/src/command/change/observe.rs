@@ -1,5 +1,7 @@
 //! `antiphon observe`: shows what observing gateways would forward, and turns forwarding on and off.
 
+use std::time::Duration;
+
 use antiphon_core::Stop;
 use antiphon_wire::Collective;
 
@@ -52,5 +54,5 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
         Some(Change::On(args)) => (true, args),
     };
     let stop = Stop::Forwarding { collective: args.collective.clone() };
-    give(&args.admin, vec![order(stop, is_stop, &args.reason, None)])
+    give(&args.admin, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO)
 }

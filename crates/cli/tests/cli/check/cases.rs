@@ -250,8 +250,15 @@ fn order(stop: Stop) -> OrderView {
         reason: "a runaway".to_owned(),
         made: NOW - Duration::from_secs(300),
         until: NOW + Duration::from_secs(3600),
+        ends: None,
     };
-    OrderView { order, region: "us".parse().unwrap(), followed: true, holds: true }
+    OrderView {
+        order,
+        region: "us".parse().unwrap(),
+        followed: true,
+        holds: true,
+        is_outdated: false,
+    }
 }
 
 /// Returns what a gateway reports about a collective that it only observes.
@@ -804,6 +811,14 @@ fn runtime() -> Vec<(&'static str, Break)> {
         ("IDENT-022", |evidence| {
             let list = first(evidence).daemon.regions.insert(Default::default());
             list.vouched_by_file.insert("us".parse().unwrap());
+        }),
+        ("RUNT-030", |evidence| {
+            first(evidence).core.disagreements.push(antiphon_core::Disagreement {
+                gateway: "us-1".parse().unwrap(),
+                about: "the order of region us about collective mcollective".to_owned(),
+                reason: "it has expired by this gateway's clock: compare the clocks".to_owned(),
+                more: 1,
+            });
         }),
         ("RUNT-021", |evidence| {
             first(evidence).daemon.files.orders_problem = Some("disk full".to_owned());

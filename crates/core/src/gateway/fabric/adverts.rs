@@ -193,7 +193,9 @@ impl Gateway {
                 self.on_new_filters(&advert.draft.gateway, &advert.draft.region);
             }
             Taken::Changed => {
-                self.learn_orders(&advert.draft);
+                if from.is_some() {
+                    self.learn_orders(&advert.draft);
+                }
                 self.on_topology_changed(&advert.draft);
             }
         }

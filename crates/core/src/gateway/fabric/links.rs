@@ -150,7 +150,7 @@ impl Gateway {
         self.send_spoke_notice(link);
         self.send_digest(link);
         self.begin_reports(link);
-        self.begin_list_exchange(link);
+        self.compare_lists(link);
     }
 
     /// Returns the reason if a link with this peer has to be rejected.
@@ -241,6 +241,7 @@ impl Gateway {
             }
             Control::Digest(digest) => {
                 self.on_spokes_complete(link);
+                self.compare_orders(link);
                 self.on_digest(link, &digest);
             }
             Control::Spokes(notice) => self.on_spoke_notice(link, notice),
@@ -260,6 +261,7 @@ impl Gateway {
             Control::Arrived(requests) => self.on_arrived(link, &requests),
             Control::ArrivedAck => self.on_arrived_ack(link),
             Control::List(message) => self.on_list_message(link, message),
+            Control::Orders(message) => self.on_orders_message(link, message),
             Control::Relayed(relayed) => self.on_relayed(relayed),
             message @ (Control::Receipts(_)
             | Control::Question(_)

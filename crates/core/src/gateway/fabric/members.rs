@@ -301,7 +301,8 @@ impl Gateway {
     /// once.
     pub(crate) fn dial_delay(&self, gateway: &GatewayId, region: &RegionId) -> Duration {
         let dials_us = self.config.reach.is_all() || region == self.region();
-        let waits = dials_us && *gateway < self.me.gateway;
+        // The other gateway may not know yet that this one has started, and requests wait meanwhile.
+        let waits = dials_us && *gateway < self.me.gateway && !self.fabric.start.is_waiting();
         let courtesy = if waits { self.config.periods.dial_courtesy } else { Duration::ZERO };
         courtesy + self.spoke_dial_delay(gateway, region)
     }

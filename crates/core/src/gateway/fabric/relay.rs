@@ -187,6 +187,7 @@ impl Gateway {
             | Control::Arrived(_)
             | Control::ArrivedAck
             | Control::List(_)
+            | Control::Orders(_)
             | Control::Spokes(_)
             | Control::Unheard(_)
             | Control::Relayed(_) => {}
@@ -256,6 +257,7 @@ impl Control {
             | Self::Arrived(_)
             | Self::ArrivedAck
             | Self::List(_)
+            | Self::Orders(_)
             | Self::Spokes(_)
             | Self::Unheard(_)
             | Self::Relayed(_) => return None,

@@ -128,14 +128,24 @@ impl Gateway {
 
     /// Returns true if this advert is exchanged with a peer. Both ends get the same result.
     pub(crate) fn shares(&self, peer: &Peer, draft: &AdvertDraft) -> bool {
+        if draft.content.kind() == AdvertKind::SpokeLinks {
+            return !self.hides_from(peer, |_| true);
+        }
+        self.shares_region(peer, &draft.region)
+    }
+
+    /// Returns true if the adverts and orders of a region are exchanged with a peer.
+    pub(crate) fn shares_region(&self, peer: &Peer, region: &RegionId) -> bool {
+        [&peer.hello.region, self.region()].contains(&region)
+            || !self.hides_from(peer, |spokes| spokes.contains(region))
+    }
+
+    /// Returns true if one end of a link is a spoke, by patterns for which `is_hidden` is true.
+    fn hides_from(&self, peer: &Peer, is_hidden: impl Fn(&Spokes) -> bool) -> bool {
         let ends = [&peer.hello.region, self.region()];
-        let is_foreign =
-            |spokes: &Spokes| spokes.contains(&draft.region) && !ends.contains(&&draft.region);
-        let hides = |spokes: &Spokes| {
-            (draft.content.kind() == AdvertKind::SpokeLinks || is_foreign(spokes))
-                && ends.iter().any(|end| spokes.contains(end))
-        };
-        !hides(self.spokes()) && !peer.spokes().is_some_and(hides)
+        let hides =
+            |spokes: &Spokes| is_hidden(spokes) && ends.iter().any(|end| spokes.contains(end));
+        hides(self.spokes()) || peer.spokes().is_some_and(hides)
     }
 
     /// Returns the adverts that may be shared with one of our spokes. It visits no adverts of the
@@ -359,7 +369,7 @@ impl Gateway {
         Some(&mut self.peers.at_mut(link)?.link.as_mut()?.spokes)
     }
 
-    fn current_links(&self) -> Vec<LinkId> {
+    pub(super) fn current_links(&self) -> Vec<LinkId> {
         self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id)).collect()
     }
 }

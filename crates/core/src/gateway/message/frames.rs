@@ -162,6 +162,9 @@ impl Gateway {
     /// Returns where a frame goes next. All routing decisions of the gateway are made here.
     pub(crate) fn next_step(&mut self, frame: &Frame) -> Step {
         let (me, end) = (&self.me, &frame.end);
+        if self.fabric.start.is_waiting() && matches!(end.body, crate::Body::Request(_)) {
+            return Step::Wait;
+        }
         let other = |gateway: &&GatewayId| **gateway != me.gateway && self.is_usable(gateway, end);
         let prefer = end.prefer.as_ref().filter(other);
         let here = Here {

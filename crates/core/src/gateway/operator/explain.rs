@@ -74,7 +74,7 @@ impl Gateway {
     /// in its place.
     pub fn explain(&self, asked: &ExplainQuery, now: Now) -> Result<Explanation, ExplainError> {
         let from = asked.from.clone().unwrap_or_else(|| self.region().clone());
-        let orders = |policy: &Policy| self.rules.orders.under(policy, self.region());
+        let orders = |policy: &Policy| self.rules.orders.under(policy);
         let assumptions =
             Assumptions::new(self.fabric.routes.graph(), self.region(), &asked.what_if, orders)?;
         let entry = self.entry(&from, &assumptions)?;

@@ -84,6 +84,8 @@ impl Gateway {
             table_version: self.fabric.routes.version(),
             policy: self.policy_view(now),
             orders: self.orders(),
+            disagreements: self.disagreements(now.mono),
+            is_uncompared: self.fabric.start.is_uncompared(),
             observes: self.carries_nothing(),
             observed: self.observed_views(now),
         }

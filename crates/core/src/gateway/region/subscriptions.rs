@@ -173,7 +173,9 @@ impl Gateway {
         JoinConditions {
             broker: self.local.broker.is_up(),
             draining: self.drain.is_some() || self.exclusion().is_some(),
-            synchronised: self.is_synchronised() && !is_listening,
+            synchronised: self.is_synchronised()
+                && !is_listening
+                && !self.fabric.start.is_waiting(),
             waited: now.mono.saturating_sub(self.local.broker.since),
             join_alone: self.join_wait(),
             cut_off,

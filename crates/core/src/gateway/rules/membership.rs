@@ -23,8 +23,6 @@ pub(crate) struct Membership {
     pub(crate) list: RegionList,
     /// True once the list is whole: it was stored or configured, or a sibling has supplied it.
     pub(crate) has_list: bool,
-    /// True once the list has been compared with that of a peer.
-    is_compared: bool,
     /// The other regions that are removed, or that the configuration refuses.
     removed: BTreeSet<RegionId>,
     /// The members and our own region, if the configuration refuses all others.
@@ -47,7 +45,6 @@ impl Membership {
         let mut membership = Self {
             list: RegionList::new(config.fabric.clone(), Vec::new()),
             has_list: false,
-            is_compared: false,
             removed: BTreeSet::new(),
             only: None,
             disputes: Disputes::default(),
@@ -132,23 +129,6 @@ impl Gateway {
         self.rules.membership.has_list
     }
 
-    /// Returns true once a peer's list has been compared with ours.
-    #[must_use]
-    pub const fn has_compared_list(&self) -> bool {
-        self.rules.membership.is_compared
-    }
-
-    /// Returns true if the first comparison of the list with a peer has just ended.
-    pub(crate) fn has_just_compared_list(&self) -> bool {
-        self.config.regions.is_some()
-            && !self.has_compared_list()
-            && self.peers.values().any(|peer| peer.synchronised)
-    }
-
-    pub(crate) const fn note_compared_list(&mut self) {
-        self.rules.membership.is_compared = true;
-    }
-
     /// Returns the other regions that are removed, or that the configuration refuses.
     #[must_use]
     pub const fn removed_regions(&self) -> &BTreeSet<RegionId> {
@@ -198,7 +178,7 @@ impl Gateway {
         if !merged.changed.is_empty() {
             self.rules.membership.review(&self.config);
             if self.rules.membership.has_list {
-                self.offer_changes(&merged.changed);
+                self.offer_list_changes(&merged.changed);
             }
             self.apply_membership();
             self.actions.push(Action::ListChanged { regions: merged.changed });
@@ -254,7 +234,7 @@ impl Gateway {
     fn review_whole_list(&mut self) {
         self.rules.membership.review(&self.config);
         self.apply_membership();
-        self.restart_list_exchanges();
+        self.compare_lists_again();
         self.actions.push(Action::ListChanged { regions: BTreeSet::new() });
     }
 

@@ -4,53 +4,71 @@
 //! as possible without parsing the request), and where it leaves. Replies are never checked,
 //! because they belong to a request that was allowed.
 
-use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_wire::RequestHead;
 
 use crate::{
-    AdvertContent, AdvertDraft, AdvertKind, Body, DropReason, EndToEnd, Gateway, ORDER_TEXT_MAX,
-    ORDERS_FIRST_MAX, ORDERS_MAX, Order, OrderError, OrderGiven, OrderView, Orders, RegionId,
-    Rejection, Stop, StoredOrder,
+    Action, AdvertContent, AdvertDraft, AdvertKind, Body, DropReason, EndToEnd, Gateway,
+    ORDER_TEXT_MAX, ORDERS_MAX, OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId,
+    OrderView, Orders, RegionId, Rejection, Stop,
     model::{
         policy::{Halts, Policy},
         steady_clock::SteadyClock,
     },
-    rules::orders::{ActiveOrders, OrderOrigin, OrderStore},
+    rules::orders::{ActiveOrders, OrderOrigin, OrderRefusal, OrderStore},
 };
 
 /// Longest time between two reviews of the orders. Their ends are times of the wall clock, which may
 /// have been corrected since.
 const REVIEW_MAX: Duration = Duration::from_secs(3600);
-/// Time without a jump after which the clock is trusted enough to forget the orders that it skipped.
+/// Time without a jump after which the clock is trusted enough to forget orders that have expired.
 const TRUST_AFTER: Duration = Duration::from_secs(24 * 3600);
+/// The pause after a review, for each thousand orders. Peers send them one by one, and each review
+/// visits all.
+const PAUSE_PER_THOUSAND: Duration = Duration::from_millis(20);
 
 /// The known orders, and when they have to be reviewed.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct OrderState {
     store: OrderStore,
     /// True if something has changed that decides which orders are in force.
     pub(crate) stale: bool,
     /// When the next order expires, as far as that is known.
     due: Option<Duration>,
+    /// The time before which changes wait, unless our operator has made them.
+    paused_until: Duration,
     /// See [`Gateway::order_reviews`].
     reviews: u64,
     /// The clock by which orders expire, so that a moment of wrong time lifts no halt.
     clock: SteadyClock,
-    /// When the clock is trusted, unless it jumps before; `None` once it is.
-    trusted_at: Option<Duration>,
+    /// When the clock is trusted, unless it jumps before.
+    trusted_at: Duration,
     /// The orders of the store that the audit log has: matter, region and time.
     pub(super) audited: BTreeSet<(Stop, RegionId, Duration)>,
 }
 
 impl OrderState {
-    /// Creates the state of a gateway of this region that starts at `unix`.
-    pub(crate) fn new(ours: RegionId, unix: Duration) -> Self {
-        Self { store: OrderStore::new(ours, unix), ..Self::default() }
+    /// Creates the state of a gateway of this region that starts now.
+    pub(crate) fn new(ours: RegionId, now: crate::Now) -> Self {
+        Self {
+            store: OrderStore::new(ours, now.unix),
+            stale: false,
+            due: None,
+            paused_until: Duration::ZERO,
+            reviews: 0,
+            clock: SteadyClock::default(),
+            trusted_at: now.mono + TRUST_AFTER,
+            audited: BTreeSet::new(),
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        self.due.into_iter().chain(self.trusted_at).min()
+        self.due.into_iter().chain(self.stale.then_some(self.paused_until)).min()
+    }
+
+    pub(crate) const fn store(&self) -> &OrderStore {
+        &self.store
     }
 
     /// Returns true if an order has taken links between our region and this one out of use.
@@ -64,8 +82,8 @@ impl OrderState {
     }
 
     /// Returns the orders that would be in force here under this policy.
-    pub(crate) fn under(&self, policy: &Policy, me: &RegionId) -> ActiveOrders {
-        self.store.following(me, policy)
+    pub(crate) fn under(&self, policy: &Policy) -> ActiveOrders {
+        self.store.following(policy)
     }
 }
 
@@ -93,7 +111,8 @@ impl Gateway {
             | Stop::Forwarding { .. } => {}
         }
         let store = &self.rules.orders.store;
-        if store.is_full(me, stop) {
+        let takes_room = given.is_stop || matches!(stop, Stop::Forwarding { .. });
+        if takes_room && store.is_full(stop) {
             return Err(OrderError::Full(me.clone()));
         }
         if given.is_stop {
@@ -101,12 +120,11 @@ impl Gateway {
         }
         if self.is_spoke()
             && self.policy().halts == Halts::Shared
-            && let Some(region) = store.halted_by_other(stop, me, self.policy())
-            && !self.is_apart(region)
+            && let Some(region) = store.halting(stop).find(|it| *it != me && !self.is_apart(it))
         {
             return Err(OrderError::AtSpoke(stop.clone(), region.clone()));
         }
-        match store.holding(stop, me) {
+        match store.in_force().origin(stop) {
             // The configuration may make the gateways observe, without an order to lift.
             None if matches!(stop, Stop::Forwarding { .. }) => Ok(()),
             None => Err(OrderError::NothingHolds(stop.clone())),
@@ -123,12 +141,18 @@ impl Gateway {
     /// Returns all known orders, and which of them are in force here.
     #[must_use]
     pub fn orders(&self) -> Vec<OrderView> {
-        self.rules.orders.store.views(&self.me.region, self.policy())
+        self.rules.orders.store.views(self.policy())
+    }
+
+    /// Returns the effect that an order has here.
+    #[must_use]
+    pub fn order_effect(&self, stop: &Stop, id: &OrderId) -> OrderEffect {
+        self.rules.orders.store.effect(stop, id, self.policy())
     }
 
     /// Returns the orders that the driver has to keep for the next start.
     #[must_use]
-    pub fn stored_orders(&self) -> Vec<StoredOrder> {
+    pub fn stored_orders(&self) -> Vec<OrderEntry> {
         self.rules.orders.store.stored()
     }
 
@@ -138,9 +162,10 @@ impl Gateway {
         self.rules.orders.reviews
     }
 
-    pub(crate) fn on_orders_restored(&mut self, orders: Vec<StoredOrder>) {
-        self.rules.orders.store.restore(orders, self.now.unix);
-        self.rules.orders.trusted_at = Some(self.now.mono + TRUST_AFTER);
+    pub(crate) fn on_orders_restored(&mut self, orders: Vec<OrderEntry>) {
+        for entry in orders {
+            self.rules.orders.store.restore(entry, &self.rules.policing.policy);
+        }
         self.rules.orders.stale = true;
         self.forget_orders_of_removed();
     }
@@ -151,17 +176,52 @@ impl Gateway {
         self.rules.orders.stale |= self.rules.orders.store.forget(&removed);
     }
 
-    /// Handles an order that an operator gives here, in the name of our region.
+    /// Handles an order that an operator gives here, in the name of our region. It is in force at
+    /// once, and peers get it when it is signed.
     pub(crate) fn on_ordered(&mut self, given: OrderGiven) {
         if self.may_order(&given).is_err() {
             return;
         }
-        let (made, until) = self.rules.orders.store.period_of(&given, self.now.unix);
-        let OrderGiven { stop, is_stop, by, reason, lasts: _ } = given;
-        let by = cut(format!("{by} at {}", self.me.gateway));
-        let order = Order { stop, is_stop, by, reason: cut(reason), made, until };
-        self.rules.orders.stale |=
-            self.rules.orders.store.take(order, &self.me.region, self.now.unix);
+        let by = cut(format!("{} at {}", given.by, self.me.gateway));
+        let given = OrderGiven { by, reason: cut(given.reason), ..given };
+        let unix = self.read_order_clock();
+        let state = &mut self.rules.orders;
+        let unsigned = state.store.give(given, &self.rules.policing.policy, unix);
+        (state.stale, state.paused_until) = (true, Duration::ZERO);
+        self.actions.extend(unsigned.map(|entry| Action::SignOrder { entry: Box::new(entry) }));
+    }
+
+    pub(crate) fn on_order_signed(&mut self, entry: OrderEntry) {
+        let key = entry.key();
+        self.rules.orders.store.restore(entry, &self.rules.policing.policy);
+        (self.rules.orders.stale, self.rules.orders.paused_until) = (true, Duration::ZERO);
+        self.send_orders(&key);
+    }
+
+    /// Takes an order from a peer in the region `supplier`.
+    pub(crate) fn take_order(
+        &mut self,
+        mut entry: OrderEntry,
+        supplier: &RegionId,
+    ) -> Result<(), OrderRefusal> {
+        // The driver verifies certificates, but the list may also revoke a gateway by its name.
+        entry.signer.take_if(|signer| self.rules.membership.excludes(&entry.region, signer));
+        let is_own = *supplier == entry.region && entry.suppliers.is_empty();
+        if entry.signer.is_some() {
+            entry.suppliers.clear();
+        } else if !is_own && supplier != self.region() {
+            entry.suppliers.retain(|region| region != supplier);
+            entry.suppliers.push(supplier.clone());
+            entry.sealed.clear();
+        }
+        if entry.sources().any(|region| self.removed_regions().contains(region)) {
+            return Ok(());
+        }
+        let unix = self.read_order_clock();
+        let (is_new, taken) =
+            self.rules.orders.store.take(entry, &self.rules.policing.policy, unix);
+        self.rules.orders.stale |= is_new;
+        taken
     }
 
     /// Takes the orders from an advert: those of other regions, those of our siblings, and those
@@ -169,49 +229,61 @@ impl Gateway {
     pub(crate) fn learn_orders(&mut self, draft: &AdvertDraft) {
         let AdvertContent::Orders(orders) = &draft.content else { return };
         for order in orders.orders.iter().take(ORDERS_MAX) {
-            let news = self.rules.orders.store.take(order.clone(), &draft.region, self.now.unix);
-            self.rules.orders.stale |= news;
+            let entry = OrderEntry::unsigned(draft.region.clone(), order.clone());
+            // An advert is repeated, so a refused order gets another chance.
+            self.take_order(entry, &draft.region).unwrap_or_default();
         }
+    }
+
+    /// Returns the time by which orders expire, and notes if it has jumped.
+    fn read_order_clock(&mut self) -> Duration {
+        let state = &mut self.rules.orders;
+        let (unix, has_jumped) = state.clock.read(self.now);
+        if has_jumped {
+            state.trusted_at = self.now.mono + TRUST_AFTER;
+            state.stale = true;
+            self.compare_orders_again();
+        }
+        unix
     }
 
     /// Works out which orders are in force, if that may have changed. Halted requests that wait
     /// here are dropped, and frames that wait for a link that is out of use get another route.
     pub(crate) fn update_orders(&mut self) {
-        let due = self.rules.orders.due.is_some_and(|due| due <= self.now.mono);
-        let (unix, has_jumped) = self.rules.orders.clock.read(self.now);
-        let state = &mut self.rules.orders;
-        if has_jumped {
-            state.store.on_clock_jump(unix);
-            state.trusted_at = Some(self.now.mono + TRUST_AFTER);
-        } else if state.trusted_at.take_if(|at| *at <= self.now.mono).is_some() {
-            state.store.forget_skipped();
-            state.stale = true;
-        }
-        if !std::mem::take(&mut self.rules.orders.stale) && !due && !has_jumped {
+        let (unix, now) = (self.read_order_clock(), self.now.mono);
+        if self.rules.orders.next_deadline().is_none_or(|due| now < due) {
             return;
         }
-        let me = self.me.region.clone();
-        let before = self.rules.orders.store.alarms(&me);
-        let policy = &self.rules.policing.policy;
-        self.rules.orders.store.set_spokes(&self.config.spokes);
-        let changed = self.rules.orders.store.review(&me, policy, unix);
-        let ends = self.rules.orders.store.ends(&me);
-        let left = ends.map(|ends| ends.saturating_sub(unix).min(REVIEW_MAX));
-        self.rules.orders.due = left.map(|left| self.now.mono + left);
-        self.rules.orders.reviews += 1;
+        let is_linked = self.has_compared_with_other_region();
+        let state = &mut self.rules.orders;
+        let before = state.store.in_force().clone();
+        state.store.set_spokes(&self.config.spokes);
+        let changed = state.store.review(&self.rules.policing.policy, unix);
+        if is_linked {
+            state.store.note_compared();
+        }
+        if state.trusted_at <= now {
+            state.store.forget_expired();
+        }
+        let left = state.store.next_change().map(|at| at.saturating_sub(unix).min(REVIEW_MAX));
+        state.due = left.map(|left| now + left);
+        let thousands = u32::try_from(state.store.len() / 1000).unwrap_or(u32::MAX);
+        state.paused_until = now + PAUSE_PER_THOUSAND * thousands;
+        state.stale = false;
+        state.reviews += 1;
         self.audit_orders();
+        self.offer_order_changes(&changed);
         self.fabric.adverts.task.wake();
-        if changed {
-            self.carry_out(before);
+        if before != *self.rules.orders.in_force() {
+            self.carry_out(&before);
         }
     }
 
     /// Applies a change of the orders in force to alarms, links and waiting frames.
-    fn carry_out(&mut self, before: Vec<crate::Alarm>) {
-        let after = self.rules.orders.store.alarms(&self.me.region);
-        let staying: BTreeSet<_> = after.iter().collect();
-        for alarm in before.into_iter().filter(|alarm| !staying.contains(alarm)) {
-            self.clear_alarm(alarm);
+    fn carry_out(&mut self, before: &ActiveOrders) {
+        let after = self.rules.orders.in_force().alarms(self.region());
+        for alarm in before.alarms(self.region()).difference(&after) {
+            self.clear_alarm(alarm.clone());
         }
         for alarm in after {
             self.raise_alarm(alarm);
@@ -221,11 +293,11 @@ impl Gateway {
 
     /// Returns the advert with the orders of our region, or `None` if there have never been any.
     pub(crate) fn orders_to_advertise(&self) -> Option<AdvertContent> {
-        let mut orders: Vec<Order> =
-            self.rules.orders.store.of_region(&self.me.region).cloned().collect();
-        if orders.len() > ORDERS_FIRST_MAX {
-            // Gateways of 0.1.0 read only the first ones: give them the stops, then the latest lifts.
-            orders.sort_by_key(|order| Reverse((order.is_stop, order.made)));
+        let store = &self.rules.orders.store;
+        let mut orders: Vec<_> = store.forwarding().cloned().collect();
+        if self.knows_release_0_2() {
+            orders.extend(store.newest_of_ours());
+            orders.truncate(ORDERS_MAX);
         }
         let advertised = self.fabric.adverts.has_advertised(AdvertKind::Orders);
         (advertised || !orders.is_empty()).then_some(AdvertContent::Orders(Orders { orders }))

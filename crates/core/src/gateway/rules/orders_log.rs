@@ -10,7 +10,10 @@ impl Gateway {
             return;
         }
         let mut followed = self.orders();
-        followed.retain(|view| view.followed && view.region != self.me.region);
+        // A halt that arrives together with its lift has never stopped anything here.
+        let store = self.rules.orders.store();
+        followed.retain(|view| view.holds || (view.followed && store.is_lift(view)));
+        followed.retain(|view| view.region != self.me.region);
         let key = |OrderView { order, region, .. }: &OrderView| {
             (order.stop.clone(), region.clone(), order.made)
         };

@@ -116,6 +116,7 @@ fn halting(gateway: &str, region: &str, made: Duration) -> Advert {
         reason: String::new(),
         made,
         until: at(0).unix + HOUR,
+        ends: None,
     };
     let mut advert =
         advert(gateway, region, AdvertContent::Orders(crate::Orders { orders: vec![order] }));

@@ -1,7 +1,7 @@
 //! Orders that are stored for the next start, and orders without an end.
 
 use super::{hinted::hear, *};
-use crate::{FOREVER, ORDERS_MAX, Order, OrderGiven, Orders, Stop, StoredOrder};
+use crate::{FOREVER, ORDERS_MAX, Order, OrderEntry, OrderGiven, Orders, Stop};
 
 const DAY: u64 = 86_400;
 
@@ -20,7 +20,7 @@ fn holds(gateway: &Gateway) -> usize {
 }
 
 /// Returns `eu-1` with these stored orders, this many seconds after the first start.
-fn restarted(orders: Vec<StoredOrder>, seconds: u64) -> Bench {
+fn restarted(orders: Vec<OrderEntry>, seconds: u64) -> Bench {
     let gateway = Gateway::new(config("eu", "eu-1"), 1, at(seconds));
     let mut bench = Bench { gateway, seconds, listened: Duration::ZERO, sent: Vec::new() };
     bench.handle(Event::OrdersRestored { orders });
@@ -107,22 +107,11 @@ fn a_gateway_that_was_off_for_a_year_does_not_revive_a_lifted_halt() {
     assert_eq!((holds(&stayed.gateway), holds(&was_off.gateway)), (0, 0));
 }
 
-/// A gateway of 0.1.0 keeps an order for 30 days, and takes it again only with a later time.
-#[test]
-fn a_halt_without_an_end_is_renewed_for_older_gateways() {
-    let mut bench = Bench::new();
-    let mut last = advertised(&give(&mut bench, alice(), true, Some(FOREVER))).remove(0);
-    for _ in 0..4 {
-        let renewed = advertised(&bench.wait(16 * DAY)).remove(0);
-        assert!(renewed.made > last.made && renewed.is_forever(), "{renewed:?}");
-        last = renewed;
-    }
-}
-
 #[test]
 fn the_shortened_copy_of_an_older_sibling_does_not_end_a_halt() {
     let mut bench = Bench::new();
-    let halt = advertised(&give(&mut bench, alice(), true, Some(FOREVER))).remove(0);
+    give(&mut bench, alice(), true, Some(FOREVER));
+    let halt = Order { ends: None, ..bench.gateway.stored_orders().remove(0).order };
     let short = Order { until: at(30 * DAY).unix, ..halt.clone() };
     for copies in [[short.clone(), halt.clone()], [halt, short]] {
         let mut bench = Bench::new();
@@ -133,16 +122,20 @@ fn the_shortened_copy_of_an_older_sibling_does_not_end_a_halt() {
 }
 
 #[test]
-fn older_gateways_get_the_halts_before_the_lifts() {
+fn advert_for_0_2_has_the_halts_before_the_lifts() {
     let mut bench = Bench::new();
     let caller = |number| Stop::Caller { caller: format!("choria=c{number:03}").parse().unwrap() };
-    for number in 0..ORDERS_MAX {
+    for number in 0..ORDERS_MAX + 9 {
         give(&mut bench, caller(number), true, None);
-        if number < ORDERS_MAX - 3 {
+        if number >= 3 {
             give(&mut bench, caller(number), false, None);
         }
     }
-    let orders = advertised(&bench.wait(1));
+    assert_eq!(advertised(&bench.wait(1)), [], "no gateway needs the advert");
+    let mut earlier = topology_of("ap-1", "ap", "us-1");
+    place_of(&mut earlier).presence.as_mut().unwrap().contact.version = "0.2.0".to_owned();
+    let message = Control::Adverts { adverts: vec![earlier], answered: false };
+    let orders = advertised(&bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message })));
     assert_eq!(orders.len(), ORDERS_MAX);
     assert!(orders[..3].iter().all(|order| order.is_stop));
 }

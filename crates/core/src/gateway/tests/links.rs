@@ -246,13 +246,15 @@ fn a_lost_link_that_only_the_peer_can_open_is_shown_as_down() {
 
 #[test]
 fn a_gateway_that_others_cannot_dial_does_not_wait_for_them() {
-    let at_once = |reach| {
+    let at_once = |reach, uptime| {
         let mut bench = Bench::unlinked(Config { reach, ..config("eu", "eu-2") });
+        bench.wait(uptime);
         let actions = bench.handle(Event::MemberSeen(testing::member("ap", "ap-1")));
         actions.iter().any(|action| matches!(action, Action::Dial { .. }))
     };
-    assert!(!at_once(Reach::All), "ap-1 has the lower name, and dials first");
-    assert!(at_once(Reach::Siblings));
+    assert!(!at_once(Reach::All, 5), "ap-1 has the lower name, and dials first");
+    assert!(at_once(Reach::Siblings, 5));
+    assert!(at_once(Reach::All, 0), "requests wait until a new gateway has compared its halts");
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn control(bench: &mut Bench, message: Control) -> Vec<Action> {
 }
 
 fn entries(entry: SignedEntry) -> ListMessage {
-    ListMessage::Entries { region: entry.entry.region.clone(), entries: vec![entry.into()] }
+    ListMessage::Entries { key: entry.entry.region.clone(), entries: vec![entry.into()] }
 }
 
 fn submit(bench: &mut Bench, name: &str, change: Change) -> Vec<Action> {
@@ -85,7 +85,8 @@ fn link_up(bench: &mut Bench, region: &str, gateway: &str) -> Vec<Action> {
 fn adverts_of_ap() -> Control {
     let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
     let (by, reason) = (String::new(), String::new());
-    let order = Order { stop, is_stop: true, by, reason, made: at(0).unix, until: at(99).unix };
+    let order =
+        Order { stop, is_stop: true, by, reason, made: at(0).unix, until: at(99).unix, ends: None };
     let orders = advert("ap-1", "ap", AdvertContent::Orders(Orders { orders: vec![order] }));
     let adverts = vec![topology_of("ap-1", "ap", "us-1"), offer_of("ap-1", "ap"), orders];
     Control::Adverts { adverts, answered: false }
@@ -127,14 +128,14 @@ fn gateway_fetches_a_long_list_a_few_regions_at_a_time() {
 /// Offers a whole list, and answers the requests for it. Returns the size of each request.
 fn fetch(bench: &mut Bench, list: &RegionList) -> Vec<usize> {
     let regions = list.regions().map(|region| (region.clone(), list.checksum(region).unwrap()));
-    let offer = ListMessage::Offer { regions: regions.collect(), is_whole: true };
+    let offer = ListMessage::Offer { keys: regions.collect(), is_whole: true };
     let (mut pending, mut sizes) = (sent(&receive(bench, offer)), Vec::new());
     while let Some(message) = pending.pop() {
         let ListMessage::Want(regions) = message else { continue };
         sizes.push(regions.len());
         for region in regions {
             let entries = list.shared(&region);
-            pending.extend(sent(&receive(bench, ListMessage::Entries { region, entries })));
+            pending.extend(sent(&receive(bench, ListMessage::Entries { key: region, entries })));
         }
     }
     sizes

@@ -149,7 +149,7 @@ fn an_order_turns_a_collective_on_after_the_old_subscriptions_have_ended() {
 fn learn_old_order(bench: &mut Bench, is_stop: bool) {
     let OrderGiven { stop, by, reason, .. } = forwarding(is_stop);
     let made = at(0).unix - Duration::from_secs(1);
-    let old = Order { stop, is_stop, by, reason, made, until: at(100).unix };
+    let old = Order { stop, is_stop, by, reason, made, until: at(100).unix, ends: None };
     let content = AdvertContent::Orders(Orders { orders: vec![old] });
     let mut advert = advert("eu-2", "eu", content);
     advert.draft.made = Some(at(0).unix);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::{
-    AdvertKind, Assumption, ExplainQuery, ORDERS_MAX, Order, OrderError, OrderGiven, Orders, Stop,
+    Assumption, ExplainQuery, ORDERS_MAX, Order, OrderError, OrderGiven, Orders, Stop,
     model::policy::{Follow, Policy},
 };
 
@@ -38,15 +38,12 @@ fn holds(bench: &Bench) -> usize {
     bench.gateway.orders().iter().filter(|view| view.holds).count()
 }
 
-fn told(actions: &[Action]) -> Vec<Orders> {
-    let orders = actions.iter().filter_map(|action| match action {
-        Action::Originate { draft } => match &draft.content {
-            AdvertContent::Orders(orders) => Some(orders.clone()),
-            _ => None,
-        },
+fn signed(actions: &[Action]) -> &Order {
+    let mut orders = actions.iter().filter_map(|action| match action {
+        Action::SignOrder { entry } => Some(&entry.order),
         _ => None,
     });
-    orders.collect()
+    orders.next().unwrap()
 }
 
 fn advert_of(gateway: &str, region: &str, stop: Stop) -> Event {
@@ -57,6 +54,7 @@ fn advert_of(gateway: &str, region: &str, stop: Stop) -> Event {
         reason: "leak".to_owned(),
         made: at(0).unix,
         until: at(100).unix,
+        ends: None,
     };
     let content = AdvertContent::Orders(Orders { orders: vec![order] });
     let adverts = vec![advert(gateway, region, content)];
@@ -72,8 +70,8 @@ fn a_halt_stops_requests_both_ways_at_once_and_is_lifted() {
     for stop in [collective(), caller, pair()] {
         let mut bench = Bench::new();
         let actions = bench.handle(order(stop.clone(), true));
-        let orders = told(&actions);
-        assert_eq!((&orders[0].orders[0].stop, &*orders[0].orders[0].by), (&stop, "root at eu-1"));
+        let signed = signed(&actions);
+        assert_eq!((&signed.stop, &*signed.by), (&stop, "root at eu-1"));
         assert!(actions.iter().any(|action| matches!(action, Action::Alarm { raised: true, .. })));
         assert_eq!(ping(&mut bench), [DropReason::Halted], "{stop}");
         let frame = request_frame(0, broadcast(), None);
@@ -121,13 +119,13 @@ fn an_order_that_would_remove_a_halt_is_refused() {
     }
     bench.handle(advert_of("us-1", "us", collective()));
     let forwarding = Stop::Forwarding { collective: "mcollective".parse().unwrap() };
-    let more =
-        [(pair(), true), (forwarding.clone(), true), (forwarding, false), (collective(), false)];
-    for (stop, is_stop) in more {
+    for (stop, is_stop) in [(pair(), true), (forwarding.clone(), true), (forwarding, false)] {
         let refused = bench.gateway.may_order(&given(stop.clone(), is_stop));
         assert!(matches!(refused, Err(OrderError::Full(_))), "{stop}, {is_stop}: {refused:?}");
     }
-    assert_eq!(bench.gateway.may_order(&given(caller(0), false)), Ok(()));
+    for lifted in [caller(0), collective()] {
+        assert_eq!(bench.gateway.may_order(&given(lifted, false)), Ok(()));
+    }
 }
 
 #[test]
@@ -183,8 +181,7 @@ fn an_assumed_policy_applies_the_halts_that_it_follows() {
 fn our_operator_may_lift_what_another_region_halted() {
     let mut bench = Bench::new();
     bench.handle(advert_of("us-1", "us", collective()));
-    let orders = told(&bench.handle(order(collective(), false)));
-    assert!(!orders[0].orders[0].is_stop);
+    assert!(!signed(&bench.handle(order(collective(), false))).is_stop);
     assert!(ping(&mut bench).is_empty());
     assert!(matches!(
         bench.gateway.may_order(&given(collective(), false)),
@@ -209,8 +206,8 @@ fn a_halt_ends_when_its_time_is_over() {
     bench.wait(1);
     assert_eq!(ping(&mut bench), [DropReason::Halted]);
     assert!(bench.gateway.next_deadline().unwrap() <= at(2).mono);
-    let actions = bench.wait(1);
-    assert_eq!(told(&actions), [Orders::default()], "no order is in force any more");
+    bench.wait(1);
+    assert_eq!(bench.gateway.orders(), []);
     assert!(ping(&mut bench).is_empty());
 }
 
@@ -228,12 +225,9 @@ fn a_restarted_gateway_learns_its_orders_from_others() {
     };
     adverts[0].draft.stamp.incarnation = Incarnation(0);
     let message = Control::Adverts { adverts, answered };
-    let actions = bench.handle(Event::Link(LinkFact::FromPeer { link, message }));
-    assert_eq!(told(&actions).len(), 1, "the order is advertised again");
+    bench.handle(Event::Link(LinkFact::FromPeer { link, message }));
     assert_eq!(ping(&mut bench), [DropReason::Halted]);
-    assert!(
-        bench.gateway.fabric.database.stamp(&"eu-1".parse().unwrap(), AdvertKind::Orders).is_some()
-    );
+    assert_eq!(bench.gateway.stored_orders().len(), 1);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 mod clocks;
 mod discovery;
-mod net;
+pub(super) mod net;
 mod pings;
 
 use self::net::{Net, id};
@@ -80,6 +80,7 @@ fn a_new_gateway_gets_renewed_adverts_that_are_not_flooded() {
     assert!(net.adverts("eu").iter().all(|draft| draft.gateway != id("ap")));
     net.run(2);
     assert_eq!(members(&net, "eu"), ["ap", "sa", "us"]);
+    net.run(4);
     net.run(100);
     assert!(is_quiet(&net) && net.dropped.is_empty(), "{:?}", net.dropped);
 }
@@ -193,7 +194,7 @@ fn a_downgraded_gateway_needs_no_refreshes() {
         net.cut("ap");
         net.start("ap", adjust);
         net.link("us", "ap");
-        net.run(2);
+        net.run(6);
         assert!(net.knows("ap", "eu") && net.reaches("ap", "eu"));
     };
     restart(&mut net, |config| config.imitate(crate::Release::V0_2));
@@ -210,13 +211,14 @@ fn checksums_repair_a_missed_advert_and_back_off_while_it_is_refused() {
     let mut net = Net::row(&["eu", "us", "ap"]);
     net.run(5);
     net.refusing.insert("eu");
-    net.handle("ap", halt());
+    net.handle("ap", order(Stop::Forwarding { collective: "mcollective".parse().unwrap() }));
     net.run(5 * 30);
     assert_eq!(digests(&net, "us"), 3, "after the first, second and fourth checksum");
     net.refusing.clear();
     net.handle("eu", Event::CredentialsChanged { is_renewed: false });
     net.run(31);
-    assert!(is_halted(&net, "eu"));
+    let missed = AdvertKey { gateway: id("ap"), kind: AdvertKind::Orders };
+    assert!(net.gateways["eu"].stored_advert(&missed).is_some());
 }
 
 #[test]

@@ -71,7 +71,15 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
         reason: reason.clone(),
         lasts: None,
     };
-    let order = Order { stop, is_stop: true, by, reason, made: at(0).unix, until: at(100).unix };
+    let order = Order {
+        stop,
+        is_stop: true,
+        by,
+        reason,
+        made: at(0).unix,
+        until: at(100).unix,
+        ends: None,
+    };
     let adverts =
         vec![advert("hub-1", "hub", AdvertContent::Orders(Orders { orders: vec![order] }))];
     let mut bench = site();
@@ -87,7 +95,15 @@ fn hub_keeps_the_halt_of_a_spoke_that_another_one_lifts() {
     for (region, is_stop, second) in [("ap", true, 0), ("us", false, 1)] {
         let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
         let (by, reason) = ("root".to_owned(), "leak".to_owned());
-        let order = Order { stop, is_stop, by, reason, made: at(second).unix, until: at(100).unix };
+        let order = Order {
+            stop,
+            is_stop,
+            by,
+            reason,
+            made: at(second).unix,
+            until: at(100).unix,
+            ends: None,
+        };
         let orders = AdvertContent::Orders(Orders { orders: vec![order] });
         let adverts = vec![advert(&format!("{region}-1"), region, orders)];
         receive(&mut bench, LINK, Control::Adverts { adverts, answered: false });

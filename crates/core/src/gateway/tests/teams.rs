@@ -46,7 +46,8 @@ fn ours(is_stop: bool) -> OrderGiven {
 /// Lets `us` halt the collective or lift its halt, after all orders of ours.
 fn order_in_us(bench: &mut Bench, is_stop: bool) {
     let OrderGiven { stop, by, reason, .. } = ours(is_stop);
-    let order = Order { stop, is_stop, by, reason, made: at(5).unix, until: at(100).unix };
+    let order =
+        Order { stop, is_stop, by, reason, made: at(5).unix, until: at(100).unix, ends: None };
     learn(bench, vec![advert("us-1", "us", AdvertContent::Orders(Orders { orders: vec![order] }))]);
 }
 

@@ -36,6 +36,7 @@ impl Fabric {
             Topic::Nodes => serde_json::to_vec(&NodesQuery::default()),
             Topic::Audit => serde_json::to_vec(&AuditQuery::default()),
             Topic::NodeChanges => serde_json::to_vec(&NodeChangesQuery::default()),
+            Topic::Effects => serde_json::to_vec(&antiphon_admin::orders::EffectsQuery::default()),
             Topic::Regions => serde_json::to_vec(&antiphon_admin::regions::RegionsQuery::default()),
             Topic::Reload => serde_json::to_vec(&antiphon_admin::ReloadQuery::default()),
             Topic::Report | Topic::Advert | Topic::Trace | Topic::Explain | Topic::Servers => {

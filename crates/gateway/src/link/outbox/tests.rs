@@ -41,6 +41,10 @@ fn frame(number: u64, payload: usize) -> DataItem {
 struct Unsigned;
 
 impl Notary for Unsigned {
+    fn signer_of_order(&self, _: &Bytes) -> Option<antiphon_core::GatewayId> {
+        None
+    }
+
     fn verify_advert(&self, _: Bytes) -> Result<Option<Advert>, String> {
         Ok(None)
     }

@@ -1,8 +1,11 @@
 //! The file that keeps halts and other orders while all gateways restart.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::UNIX_EPOCH,
+};
 
-use antiphon_core::{Config, StoredOrder};
+use antiphon_core::{Config, OrderEntry};
 
 use crate::shell::stored::StateFile;
 
@@ -16,8 +19,8 @@ pub(crate) struct OrdersFile(pub(super) StateFile);
 /// would let halted requests pass.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{}: cannot read the stored halts: {reason}; remove the file to start without them, then compare \
-     `antiphon halt list` with another gateway",
+    "{}: cannot read the stored halts: {reason}; remove the file, and the gateway takes them from \
+     the other gateways",
     path.display()
 )]
 pub struct OrdersFileError {
@@ -32,7 +35,7 @@ impl OrdersFile {
     }
 
     /// Returns the stored orders. A missing file has none, and so has that of another fabric.
-    pub(crate) fn read(&self) -> Result<Vec<StoredOrder>, OrdersFileError> {
+    pub(crate) fn read(&self) -> Result<Vec<OrderEntry>, OrdersFileError> {
         let path = self.0.path.clone();
         if self.0.is_inaccessible() {
             let file = path.display();
@@ -40,7 +43,12 @@ impl OrdersFile {
             return Ok(Vec::new());
         }
         let read = self.0.read().map_err(|reason| OrdersFileError { path, reason })?;
-        Ok(read.unwrap_or_default())
+        let mut orders: Vec<OrderEntry> = read.unwrap_or_default();
+        // A file of release 0.2.0 does not state when its gateway last ran, which was not before this time.
+        let changed = self.0.path.metadata().and_then(|metadata| metadata.modified()).ok();
+        let changed = changed.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+        orders.iter_mut().for_each(|entry| entry.compared = entry.compared.or(changed));
+        Ok(orders)
     }
 }
 
@@ -57,12 +65,12 @@ mod tests {
     const V1: &str = include_str!("v1.orders");
 
     impl OrdersFile {
-        fn parse(&self, text: &str) -> Result<Vec<StoredOrder>, String> {
+        fn parse(&self, text: &str) -> Result<Vec<OrderEntry>, String> {
             self.0.parse(text).map(Option::unwrap_or_default)
         }
     }
 
-    fn halt() -> Vec<StoredOrder> {
+    fn halt() -> Vec<OrderEntry> {
         let order = Order {
             stop: Stop::Caller { caller: "choria=alice.mcollective".parse().unwrap() },
             is_stop: true,
@@ -70,8 +78,9 @@ mod tests {
             reason: "lost laptop".to_owned(),
             made: Duration::from_secs(1_795_478_400),
             until: FOREVER,
+            ends: None,
         };
-        vec![StoredOrder { region: "eu".parse().unwrap(), order }]
+        vec![OrderEntry::unsigned("eu".parse().unwrap(), order)]
     }
 
     #[test]
@@ -80,9 +89,16 @@ mod tests {
         let file = OrdersFile::new(folder.path(), &core_config());
         assert_eq!(file.read().unwrap(), []);
         fs::write(folder.path().join("eu-1.orders.new"), "left by a crash").unwrap();
-        file.0.write(&halt()).unwrap();
-        assert_eq!(file.read().unwrap(), halt());
+        let mut signed = halt();
+        signed[0].order.ends = Some(antiphon_core::EndedOrders::default());
+        signed[0].sealed = vec![0, 255, 7].into();
+        signed[0].suppliers = vec!["us".parse().unwrap()];
+        signed[0].compared = Some(Duration::from_secs(1));
+        file.0.write(&signed).unwrap();
+        assert_eq!(file.read().unwrap(), signed);
         assert_eq!(file.parse(V1).unwrap(), halt());
+        fs::write(&file.0.path, V1).unwrap();
+        assert!(file.read().unwrap()[0].compared.is_some(), "the time of the file counts");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Keeps the file of orders up to date.
 
-use antiphon_core::{Gateway, StoredOrder};
+use antiphon_core::{Gateway, OrderEntry};
 
 use super::file::{OrdersFile, OrdersFileError};
 use crate::shell::stored::Stored;
@@ -9,10 +9,10 @@ use crate::shell::stored::Stored;
 #[derive(Debug)]
 pub(crate) struct OrderStorage {
     /// The orders that were read at the start, until the core has them.
-    restored: Option<Vec<StoredOrder>>,
+    restored: Option<Vec<OrderEntry>>,
     /// The core's count of reviews when its orders were last compared.
     reviews: u64,
-    pub(in crate::shell) stored: Stored<Vec<StoredOrder>>,
+    pub(in crate::shell) stored: Stored<Vec<OrderEntry>>,
 }
 
 impl OrderStorage {
@@ -27,7 +27,7 @@ impl OrderStorage {
     }
 
     /// Returns the orders that were read at the start. From now on, those of the core are stored.
-    pub(super) fn take_restored(&mut self) -> Vec<StoredOrder> {
+    pub(super) fn take_restored(&mut self) -> Vec<OrderEntry> {
         self.restored.take().unwrap_or_default()
     }
 

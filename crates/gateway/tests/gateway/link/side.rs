@@ -224,6 +224,10 @@ fn frame(payload: Bytes) -> Frame {
 struct TestNotary;
 
 impl Notary for TestNotary {
+    fn signer_of_order(&self, _: &Bytes) -> Option<antiphon_core::GatewayId> {
+        None
+    }
+
     fn sign_origin(&self, end: Bytes) -> Bytes {
         end
     }

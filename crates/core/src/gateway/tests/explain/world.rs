@@ -202,7 +202,7 @@ impl World {
         let unix = at(self.bench.seconds).unix;
         let made = unix + Duration::from_micros(self.version);
         let (by, reason, until) = (text.clone(), text, unix + Duration::from_secs(20));
-        let orders = vec![Order { stop, is_stop, by, reason, made, until }];
+        let orders = vec![Order { stop, is_stop, by, reason, made, until, ends: None }];
         let content = AdvertContent::Orders(Orders { orders });
         self.advertise(advert(OTHERS[who].0, OTHERS[who].1, content));
     }

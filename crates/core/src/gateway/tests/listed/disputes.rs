@@ -15,7 +15,7 @@ fn with_sibling() -> Bench {
 fn sibling_sends(bench: &mut Bench, entries: &[&SignedEntry]) -> Vec<Action> {
     let region = entries[0].entry.region.clone();
     let entries = entries.iter().map(|signed| (*signed).clone().into()).collect();
-    let message = Control::List(ListMessage::Entries { region, entries });
+    let message = Control::List(ListMessage::Entries { key: region, entries });
     bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message }))
 }
 

@@ -7,43 +7,43 @@ use crate::{CollectiveInterest, IdentityHash, InterestRead};
 
 /// The gateways `REGION-1`, by region.
 #[derive(Default)]
-pub(super) struct Net {
-    pub(super) gateways: BTreeMap<&'static str, Gateway>,
+pub(crate) struct Net {
+    pub(crate) gateways: BTreeMap<&'static str, Gateway>,
     links: BTreeMap<LinkId, [&'static str; 2]>,
     next_link: u64,
-    pub(super) now: Duration,
+    pub(crate) now: Duration,
     /// The time by which the wall clock of a gateway is behind.
-    pub(super) behind: BTreeMap<&'static str, Duration>,
+    pub(crate) behind: BTreeMap<&'static str, Duration>,
     /// The time by which the wall clock of a gateway is ahead.
-    pub(super) ahead: BTreeMap<&'static str, Duration>,
+    pub(crate) ahead: BTreeMap<&'static str, Duration>,
     /// Gateways whose messages wait in `delayed`.
-    pub(super) muted: BTreeSet<&'static str>,
+    pub(crate) muted: BTreeSet<&'static str>,
     /// Gateways that refuse all adverts, as if they did not verify.
-    pub(super) refusing: BTreeSet<&'static str>,
+    pub(crate) refusing: BTreeSet<&'static str>,
     /// The sender, the receiver and the content of each message on a link.
-    pub(super) sent: Vec<(&'static str, &'static str, LinkOrder)>,
+    pub(crate) sent: Vec<(&'static str, &'static str, LinkOrder)>,
     /// The subjects of dropped messages.
-    pub(super) dropped: Vec<String>,
+    pub(crate) dropped: Vec<String>,
     /// The connections that carry nothing.
-    pub(super) dead: Vec<Connection>,
+    pub(crate) dead: Vec<Connection>,
     delayed: Vec<(&'static str, Event)>,
     queue: VecDeque<(&'static str, Event)>,
 }
 
-pub(super) fn id(region: &str) -> GatewayId {
+pub(crate) fn id(region: &str) -> GatewayId {
     format!("{region}-1").parse().unwrap()
 }
 
 impl Net {
     /// Returns gateways in a row, each with a link to the next.
-    pub(super) fn row(regions: &[&'static str]) -> Self {
+    pub(crate) fn row(regions: &[&'static str]) -> Self {
         let mut net = Self::default();
         regions.iter().for_each(|region| net.start(region, |_| {}));
         regions.windows(2).for_each(|pair| net.link(pair[0], pair[1]));
         net
     }
 
-    pub(super) fn start(&mut self, region: &'static str, adjust: impl FnOnce(&mut Config)) {
+    pub(crate) fn start(&mut self, region: &'static str, adjust: impl FnOnce(&mut Config)) {
         let mut config = config(region, id(region).as_str());
         config.incarnation = Incarnation(self.now.as_secs() + 1);
         adjust(&mut config);
@@ -51,7 +51,7 @@ impl Net {
         self.handle(region, Event::BrokerUp(broker()));
     }
 
-    pub(super) fn link(&mut self, region: &'static str, other: &'static str) {
+    pub(crate) fn link(&mut self, region: &'static str, other: &'static str) {
         self.next_link += 1;
         let link = LinkId(self.next_link);
         self.links.insert(link, [region, other]);
@@ -65,26 +65,26 @@ impl Net {
     }
 
     /// Ends all links of a gateway.
-    pub(super) fn cut(&mut self, region: &str) {
+    pub(crate) fn cut(&mut self, region: &str) {
         for (link, ends) in self.links.extract_if(.., |_, ends| ends.contains(&region)) {
             self.queue.extend(ends.map(|at| (at, Event::LinkDown { link, reason: String::new() })));
         }
         self.deliver();
     }
 
-    pub(super) fn unmute(&mut self) {
+    pub(crate) fn unmute(&mut self) {
         self.muted.clear();
         self.queue.extend(self.delayed.drain(..));
         self.deliver();
     }
 
-    pub(super) fn handle(&mut self, region: &'static str, event: Event) {
+    pub(crate) fn handle(&mut self, region: &'static str, event: Event) {
         self.queue.push_back((region, event));
         self.deliver();
     }
 
     /// Lets time pass. The messages of earlier calls are forgotten.
-    pub(super) fn run(&mut self, seconds: u64) {
+    pub(crate) fn run(&mut self, seconds: u64) {
         self.sent.clear();
         let end = self.now + Duration::from_secs(seconds);
         for _ in 0..100_000 {
@@ -101,7 +101,7 @@ impl Net {
     }
 
     /// Returns the control messages that a gateway has got.
-    pub(super) fn received(&self, region: &str) -> Vec<&Control> {
+    pub(crate) fn received(&self, region: &str) -> Vec<&Control> {
         let controls = self.sent.iter().filter_map(|(_, to, order)| match order {
             LinkOrder::Control { message, .. } if *to == region => Some(message),
             _ => None,
@@ -110,7 +110,7 @@ impl Net {
     }
 
     /// Returns the adverts that a gateway has got.
-    pub(super) fn adverts(&self, region: &str) -> Vec<&AdvertDraft> {
+    pub(crate) fn adverts(&self, region: &str) -> Vec<&AdvertDraft> {
         let adverts = self.received(region).into_iter().flat_map(|message| match message {
             Control::Adverts { adverts, .. } => adverts.as_slice(),
             _ => &[],
@@ -119,17 +119,17 @@ impl Net {
     }
 
     /// Returns true if a gateway has the topology, the offer and the hints of another one.
-    pub(super) fn knows(&self, region: &str, other: &str) -> bool {
+    pub(crate) fn knows(&self, region: &str, other: &str) -> bool {
         [AdvertKind::Topology, AdvertKind::Offer, AdvertKind::Hints].into_iter().all(|kind| {
             self.gateways[region].stored_advert(&AdvertKey { gateway: id(other), kind }).is_some()
         })
     }
 
-    pub(super) fn reaches(&self, region: &str, other: &str) -> bool {
+    pub(crate) fn reaches(&self, region: &str, other: &str) -> bool {
         self.gateways[region].reachable().unwrap().contains(&other.parse::<RegionId>().unwrap())
     }
 
-    pub(super) fn clocks(&self, region: &str) -> Now {
+    pub(crate) fn clocks(&self, region: &str) -> Now {
         let behind = self.behind.get(region).copied().unwrap_or_default();
         let ahead = self.ahead.get(region).copied().unwrap_or_default();
         Now { mono: self.now, unix: at(0).unix + self.now + ahead - behind }
@@ -150,6 +150,10 @@ impl Net {
         let event = match action {
             Action::Originate { draft } => {
                 Event::Originated { advert: Advert { draft, sealed: Bytes::new() } }
+            }
+            Action::SignOrder { mut entry } => {
+                entry.signer = Some(id(region));
+                Event::OrderSigned { entry }
             }
             Action::Barrier { barrier } => Event::BarrierPassed { barrier },
             Action::ReadInterest { .. } => Event::InterestRead(reading(region)),
@@ -180,6 +184,12 @@ impl Net {
         let Some(to) = self.links.get(&link).into_iter().flatten().find(|end| **end != from) else {
             return;
         };
+        let is_0_2 = |end: &str| self.gateways[end].config.release() == crate::Release::V0_2;
+        if matches!(fact, LinkFact::FromPeer { message: Control::Orders(_), .. })
+            && (is_0_2(from) || is_0_2(to))
+        {
+            return;
+        }
         let is_advert = matches!(fact, LinkFact::FromPeer { message: Control::Adverts { .. }, .. });
         self.sent.push((from, to, order));
         if self.muted.contains(from) {

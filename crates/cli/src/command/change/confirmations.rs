@@ -1,0 +1,149 @@
+//! Asks all gateways whether a halt or a lift is in force there, and names those that do not confirm.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use antiphon_admin::{
+    UNKNOWN_TOPIC,
+    orders::{EffectsQuery, EffectsView},
+};
+use antiphon_core::{GatewayId, ORDERS_MAX, OrderEffect, OrderId, Stop};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::{
+    output::human,
+    source::{admin::AdminConnection, ask_all, target::Target},
+};
+
+/// The pause before a gateway is asked again. A region may ask another one 20 questions in a second.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The result of one question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Progress {
+    Confirmed,
+    /// The gateway may still confirm. The text is the reason why it has not.
+    Pending(String),
+    /// It will not, for this reason.
+    Declined(String),
+}
+
+/// Asks until all gateways have confirmed the orders, or until `limit` has passed. Returns the lines
+/// to print. Nothing here fails the command, because the orders are in force at `giver`.
+pub(super) async fn wait(
+    asked: &AdminConnection,
+    giver: Target,
+    orders: Vec<(Stop, OrderId)>,
+    limit: Duration,
+) -> Vec<String> {
+    let deadline = Instant::now() + limit;
+    let fabric = match asked.ask(&giver, &EffectsQuery::default(), limit).await {
+        Ok(Ok(answer)) => answer.content,
+        Ok(Err(reason)) => return vec![unasked(&giver, &reason)],
+        Err(failure) => return vec![unasked(&giver, &failure.to_string())],
+    };
+    let targets = fabric.gateways.into_iter().map(|(gateway, region)| Target { gateway, region });
+    let asking = ask_all(asked, targets.collect(), |asked, target| {
+        let orders = orders.clone();
+        async move { Ok(confirm(&asked, &target, &orders, deadline).await) }
+    });
+    let (confirmed, silent) = match asking.await {
+        Ok(results) => results,
+        Err(failure) => return vec![unasked(&giver, &failure.to_string())],
+    };
+    let all = human::count((confirmed.len() + silent.len()) as u64, "gateway");
+    let mut by_reason = BTreeMap::<String, Vec<GatewayId>>::new();
+    silent.into_iter().for_each(|it| by_reason.entry(it.reason).or_default().push(it.gateway));
+    let missing = by_reason.into_iter().map(|(reason, mut gateways)| {
+        gateways.sort();
+        format!("not confirmed by {}: {reason}", human::list(gateways))
+    });
+    let lost = (!fabric.lost.is_empty()).then(|| {
+        format!("not confirmed in {}: no gateway can be reached there", human::list(&fabric.lost))
+    });
+    missing.chain(lost).chain([format!("confirmed by {} of {all}", confirmed.len())]).collect()
+}
+
+fn unasked(giver: &Target, reason: &str) -> String {
+    let reason = if reason.contains(UNKNOWN_TOPIC) { "it runs an earlier release" } else { reason };
+    format!("cannot ask other gateways through {} for confirmations: {reason}", giver.gateway)
+}
+
+/// Asks one gateway until it has confirmed all orders. Returns the reason if it has not.
+async fn confirm(
+    asked: &AdminConnection,
+    target: &Target,
+    orders: &[(Stop, OrderId)],
+    deadline: Instant,
+) -> Result<(), String> {
+    for part in orders.chunks(ORDERS_MAX) {
+        let query = EffectsQuery { orders: part.to_vec() };
+        let mut reason = "no answer in time".to_owned();
+        loop {
+            let left = deadline.saturating_duration_since(Instant::now());
+            let progress = match timeout_at(deadline, asked.ask(target, &query, left)).await {
+                Ok(Ok(Ok(answer))) => progress(&answer.content, part),
+                Ok(Ok(Err(why))) if why.contains(UNKNOWN_TOPIC) => Progress::Declined(
+                    "release 0.2.0 cannot confirm: see antiphon halt list there".into(),
+                ),
+                Ok(Ok(Err(why))) => Progress::Pending(why),
+                Ok(Err(failure)) => Progress::Declined(failure.to_string()),
+                Err(_) => return Err(reason),
+            };
+            match progress {
+                Progress::Confirmed => break,
+                Progress::Pending(why) if left > PAUSE => reason = why,
+                Progress::Pending(why) | Progress::Declined(why) => return Err(why),
+            }
+            sleep(PAUSE).await;
+        }
+    }
+    Ok(())
+}
+
+fn progress(view: &EffectsView, orders: &[(Stop, OrderId)]) -> Progress {
+    let effects = view.effects.iter().chain(std::iter::repeat(&OrderEffect::Missing));
+    for ((stop, id), effect) in orders.iter().zip(effects) {
+        return match effect {
+            OrderEffect::InForce => continue,
+            OrderEffect::Missing => {
+                Progress::Pending("the command has not arrived there".to_owned())
+            }
+            OrderEffect::NotFollowed => {
+                Progress::Declined(format!("the policy there does not follow region {}", id.region))
+            }
+            OrderEffect::Ended => Progress::Declined(
+                "the halt has been lifted there, or has expired by the clock there".to_owned(),
+            ),
+            OrderEffect::StillStopped(region) => {
+                Progress::Declined(format!("{stop} is still halted there by region {region}"))
+            }
+        };
+    }
+    if view.is_stored {
+        return Progress::Confirmed;
+    }
+    Progress::Pending(
+        "in force, but not stored for the next start: see antiphon status there".into(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_order_that_is_in_force_and_stored_is_confirmed() {
+        let id = OrderId { region: "eu".parse().unwrap(), made: Duration::ZERO };
+        let order = (Stop::Caller { caller: "choria=alice".parse().unwrap() }, id);
+        let of = |effects: &[OrderEffect], is_stored| {
+            let view = EffectsView { effects: effects.to_vec(), is_stored, ..Default::default() };
+            progress(&view, &[order.clone(), order.clone()])
+        };
+        use OrderEffect::{InForce, Missing, NotFollowed};
+        assert_eq!(of(&[InForce, InForce], true), Progress::Confirmed);
+        assert!(matches!(of(&[InForce, InForce], false), Progress::Pending(_)));
+        assert!(matches!(of(&[InForce, Missing], true), Progress::Pending(_)));
+        assert!(matches!(of(&[InForce], true), Progress::Pending(_)), "an answer is missing");
+        assert!(matches!(of(&[InForce, NotFollowed], true), Progress::Declined(_)));
+    }
+}

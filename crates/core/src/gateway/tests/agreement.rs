@@ -1,0 +1,257 @@
+//! Gateways agree on halts, whatever files they start with and whoever is away.
+
+use super::{
+    quiet::net::{Net, id},
+    *,
+};
+use crate::{
+    FOREVER, ORDERS_MAX, OrderEntry, OrderGiven, OrderKey, OrdersMessage, Release, Spokes, Stop,
+    policy::{Follow, Policy},
+};
+
+fn caller(name: &str) -> Stop {
+    Stop::Caller { caller: format!("choria={name}").parse().unwrap() }
+}
+
+fn order(stop: Stop, lasts: Option<Duration>) -> Event {
+    let (by, reason) = ("root".to_owned(), String::new());
+    let order = OrderGiven { stop, is_stop: lasts.is_some(), by, reason, lasts };
+    Event::Ordered { order: Box::new(order) }
+}
+
+fn halt(name: &str) -> Event {
+    order(caller(name), Some(FOREVER))
+}
+
+fn lift(name: &str) -> Event {
+    order(caller(name), None)
+}
+
+fn halted(gateway: &Gateway) -> Vec<String> {
+    let holding = gateway.orders().into_iter().filter(|view| view.holds);
+    holding.map(|view| view.order.stop.to_string().replace("caller choria=", "")).collect()
+}
+
+/// Starts a gateway again with these stored orders, and links it with a peer.
+fn restart(net: &mut Net, region: &'static str, orders: Vec<OrderEntry>, peer: &'static str) {
+    net.cut(region);
+    net.run(1);
+    net.start(region, |_| {});
+    net.handle(region, Event::OrdersRestored { orders });
+    net.link(region, peer);
+}
+
+fn from_peer(link: LinkId, message: OrdersMessage) -> Event {
+    Event::Link(LinkFact::FromPeer { link, message: Control::Orders(message) })
+}
+
+fn supplying(link: LinkId, entry: OrderEntry) -> Event {
+    from_peer(link, OrdersMessage::Entries { key: entry.key(), entries: vec![entry] })
+}
+
+/// Returns a signed halt of all requests.
+fn halt_of(region: &'static str) -> OrderEntry {
+    let mut net = Net::row(&[region]);
+    let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
+    net.handle(region, order(stop, Some(Duration::from_secs(3600))));
+    net.gateways[region].stored_orders().remove(0)
+}
+
+#[test]
+fn old_file_does_not_override_what_the_fabric_knows() {
+    let mut net = Net::row(&["eu", "us"]);
+    net.handle("us", halt("old"));
+    let last_week = net.gateways["us"].stored_orders();
+    net.handle("us", lift("old"));
+    net.handle("us", halt("new"));
+    restart(&mut net, "us", last_week, "eu");
+    net.start("ap", |_| {});
+    net.link("ap", "us");
+    for region in ["eu", "us", "ap"] {
+        assert_eq!(halted(&net.gateways[region]), ["new"], "{region}");
+    }
+}
+
+#[test]
+fn halt_of_a_lost_region_reaches_gateways_without_state() {
+    let mut net = Net::row(&["ap", "eu", "us"]);
+    net.handle("ap", halt("mallory"));
+    net.cut("ap");
+    net.run(900);
+    restart(&mut net, "eu", Vec::new(), "us");
+    restart(&mut net, "us", Vec::new(), "eu");
+    assert_eq!(halted(&net.gateways["us"]), ["mallory"]);
+}
+
+#[test]
+fn lifted_halt_stays_lifted_after_a_short_one() {
+    let mut net = Net::row(&["eu", "us"]);
+    net.handle("eu", halt("alice"));
+    net.handle("us", lift("alice"));
+    net.handle("us", order(caller("alice"), Some(Duration::from_secs(3))));
+    assert_eq!(halted(&net.gateways["eu"]), ["alice"]);
+    net.run(5);
+    assert!(net.gateways.values().all(|gateway| halted(gateway).is_empty()));
+}
+
+#[test]
+fn our_halt_holds_beside_a_shut_out_region_whose_clock_is_a_day_ahead() {
+    let mut bench = Bench::new();
+    let policy = Policy { shut_out: ["us".parse().unwrap()].into(), ..Policy::default() };
+    bench.handle(Event::PolicyApplied { policy: Box::new(policy) });
+    let mut theirs = halt_of("us");
+    (theirs.order.made, theirs.order.until) = (at(86_400).unix, at(90_000).unix);
+    theirs.order.ends = None;
+    bench.handle(supplying(LINK, theirs.clone()));
+    bench.handle(order(theirs.order.stop, Some(FOREVER)));
+    assert_eq!(halted(&bench.gateway), ["collective mcollective"]);
+}
+
+#[test]
+fn order_without_a_valid_signature_is_followed_only_where_its_supplier_is() {
+    let only_ap = Policy {
+        follow_halts: Follow::Regions(["ap".parse().unwrap()].into()),
+        ..Policy::default()
+    };
+    let (signed, unsigned) = (halt_of("ap"), OrderEntry { signer: None, ..halt_of("ap") });
+    let passed_on = OrderEntry { suppliers: vec!["us".parse().unwrap()], ..unsigned.clone() };
+    for (supplier, entry, holds) in [
+        ("us", &signed, 1),
+        ("us", &unsigned, 0),
+        ("ap", &unsigned, 1),
+        ("eu", &unsigned, 1),
+        ("ap", &passed_on, 0),
+        ("eu", &passed_on, 0),
+    ] {
+        let mut bench = Bench::unlinked(config("eu", "eu-1"));
+        bench.link(&format!("{supplier}-2"), supplier);
+        bench.handle(Event::PolicyApplied { policy: Box::new(only_ap.clone()) });
+        bench.handle(supplying(LINK, entry.clone()));
+        assert_eq!(halted(&bench.gateway).len(), holds, "from {supplier}: {entry:?}");
+    }
+}
+
+#[test]
+fn invented_order_ends_everywhere_when_its_supplier_is_shut_out() {
+    let mut net = Net::row(&["sa", "eu", "us"]);
+    net.handle("eu", supplying(LinkId(1), OrderEntry { signer: None, ..halt_of("ap") }));
+    for region in ["eu", "us"] {
+        assert_eq!(halted(&net.gateways[region]).len(), 1);
+        let policy = Policy { shut_out: ["sa".parse().unwrap()].into(), ..Policy::default() };
+        net.handle(region, Event::PolicyApplied { policy: Box::new(policy) });
+    }
+    net.run(100);
+    assert!(["eu", "us"].iter().all(|region| halted(&net.gateways[region]).is_empty()));
+}
+
+#[test]
+fn halt_of_a_spoke_reaches_the_hub_and_no_other_spoke() {
+    let mut net = Net::default();
+    let spokes = Spokes { regions: ["s*".parse().unwrap()].into(), ..Spokes::default() };
+    net.start("hub", |config| config.spokes = spokes);
+    for spoke in ["s1", "s2"] {
+        net.start(spoke, |_| {});
+        net.link("hub", spoke);
+    }
+    net.handle("s1", halt("local"));
+    net.handle("hub", halt("all"));
+    restart(&mut net, "s2", Vec::new(), "hub");
+    net.run(100);
+    assert_eq!(halted(&net.gateways["hub"]), ["all", "local"]);
+    assert_eq!(halted(&net.gateways["s2"]), ["all"]);
+    assert!(net.gateways.values().all(|gateway| gateway.disagreements(net.now).is_empty()));
+}
+
+#[test]
+fn starting_gateway_carries_no_request_until_all_linked_peers_have_answered() {
+    let (second, halt) = (LinkId(2), halt_of("ap"));
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    bench.handle(Event::LinkUp { link: second, peer: hello("ap", "ap-1", 5), dialed: None });
+    bench.link("us-1", "us");
+    let waiting = bench.frame(0, request_frame(0, broadcast(), None));
+    assert!(published(&waiting).is_empty() && !bench.gateway.is_ready());
+
+    let keys: Vec<(OrderKey, u64)> = vec![(halt.key(), 7)];
+    bench.handle(from_peer(second, OrdersMessage::Summary(Some(7))));
+    let message = Control::Adverts { adverts: Vec::new(), answered: true };
+    bench.handle(Event::Link(LinkFact::FromPeer { link: second, message }));
+    bench.handle(from_peer(second, OrdersMessage::Offer { keys, is_whole: true }));
+    assert!(!bench.gateway.is_ready());
+    let actions = bench.handle(supplying(second, halt));
+    assert_eq!(dropped(&actions), [DropReason::Halted]);
+    bench.pass(&actions);
+    assert!(bench.gateway.is_ready());
+}
+
+#[test]
+fn starting_gateway_waits_for_a_silent_seed_for_five_seconds() {
+    let seeds = vec!["ap.example.net:7440".parse().unwrap()];
+    let mut bench = Bench::with(Config { seeds, ..config("eu", "eu-1") });
+    bench.seconds = 1;
+    let waiting = [bench.frame(0, request_frame(0, broadcast(), None)), bench.wait(3)].concat();
+    assert!(published(&waiting).is_empty());
+    assert_eq!(published(&bench.wait(1)).len(), 1);
+    assert!(!bench.gateway.snapshot(at(5)).is_uncompared);
+}
+
+#[test]
+fn gateway_that_reaches_no_peer_works_alone_and_reports_that() {
+    let mut net = Net::row(&["eu"]);
+    net.run(20);
+    let is_uncompared = |net: &Net| net.gateways["eu"].snapshot(at(20)).is_uncompared;
+    assert!(net.gateways["eu"].is_ready() && is_uncompared(&net));
+    net.start("us", |_| {});
+    net.link("eu", "us");
+    assert!(!is_uncompared(&net));
+}
+
+#[test]
+fn halt_that_one_gateway_takes_for_expired_is_a_disagreement_until_its_clock_is_corrected() {
+    let mut net = Net::default();
+    net.behind.insert("us", Duration::from_secs(7200));
+    ["eu", "us"].into_iter().for_each(|region| net.start(region, |_| {}));
+    net.link("eu", "us");
+    net.handle("us", order(caller("alice"), Some(Duration::from_secs(3600))));
+    net.run(59);
+    assert_eq!(net.gateways["eu"].disagreements(net.now), []);
+    net.run(1);
+    let [found] = net.gateways["eu"].disagreements(net.now).try_into().unwrap();
+    assert_eq!(
+        (found.gateway, &*found.about),
+        (id("us"), "the order of region us about caller choria=alice")
+    );
+    net.behind.insert("eu", Duration::from_secs(7200));
+    net.run(2);
+    assert_eq!(halted(&net.gateways["eu"]), ["alice"]);
+    assert_eq!(net.gateways["eu"].disagreements(net.now), []);
+}
+
+#[test]
+fn halts_cost_an_idle_fabric_nothing() {
+    let idle_messages = |halts: usize| {
+        let mut net = Net::row(&["eu", "us", "ap"]);
+        (0..halts).for_each(|number| net.handle("eu", halt(&format!("c{number}"))));
+        net.run(100);
+        assert_eq!(halted(&net.gateways["ap"]).len(), halts);
+        net.run(600);
+        net.sent.len()
+    };
+    assert_eq!(idle_messages(ORDERS_MAX), idle_messages(0));
+}
+
+#[test]
+fn halts_and_lifts_cross_a_gateway_of_0_2() {
+    let mut net = Net::row(&["eu"]);
+    net.handle("eu", halt("before"));
+    net.start("us", |config| config.imitate(Release::V0_2));
+    net.start("ap", |_| {});
+    net.link("eu", "us");
+    net.link("us", "ap");
+    net.handle("us", halt("during"));
+    net.run(2);
+    assert!(net.gateways.values().all(|gateway| halted(gateway) == ["before", "during"]));
+    net.handle("ap", lift("before"));
+    net.handle("eu", lift("during"));
+    net.run(2);
+    assert!(net.gateways.values().all(|gateway| halted(gateway).is_empty()));
+}

@@ -1,0 +1,95 @@
+//! Random halts and lifts, and gateways that start with old files or none.
+
+use std::time::Duration;
+
+use super::{Draw, FAULTS, unspanned};
+use crate::{
+    message::CALLER,
+    process::Skew,
+    scenario::{Offset, OrderSpec, RegionSpec, Scenario, SkewSpec, Span, StepSpec},
+};
+
+/// A region that gives a halt, and is then lost for good.
+const LOST: &str = "lost";
+/// The time at which the operators of all gateways lift the halt that stops the clients.
+const RESUMED: Duration = Duration::from_secs(100);
+
+impl Draw {
+    /// Adds halts of three callers. One of them sends the requests of the scenario.
+    pub(super) fn halts(&mut self, scenario: &mut Scenario) {
+        let mut steps = Vec::new();
+        if scenario.regions.values().all(|spec| spec.get_ref().spokes.is_empty()) {
+            let spec = RegionSpec { nodes: Some(0), gateways: Some(1), ..RegionSpec::default() };
+            scenario.regions.insert(LOST.to_owned(), unspanned(spec));
+            steps.push(halt(FAULTS.0 - Duration::from_secs(2), LOST.to_owned(), "choria=c0", None));
+            let power_off = Some(vec![LOST.to_owned()]);
+            steps.push(StepSpec { at: Span(self.moment()), power_off, ..StepSpec::default() });
+        }
+        for _ in 0..self.chance.within(4..=10) {
+            let caller = format!("choria=c{}", self.chance.within(0..=1));
+            let (at, by) = (self.moment(), self.either());
+            let short = self.chance.between(Duration::from_secs(1), Duration::from_secs(10));
+            steps.push(match self.chance.below(3) {
+                0 => halt(at, by, &caller, None),
+                1 => halt(at, by, &caller, Some(short)),
+                _ => resume(at, by, &caller),
+            });
+        }
+        if self.chance.happens(0.5) {
+            steps.push(halt(self.moment(), self.either(), CALLER, None));
+            let gateways = self.regions.iter().flat_map(|(name, spec)| {
+                (1..=spec.gateways.unwrap_or(1)).map(move |number| format!("{name}-{number}"))
+            });
+            steps.extend(gateways.map(|by| resume(RESUMED, by, CALLER)));
+        }
+        for _ in 0..self.chance.within(1..=3) {
+            steps.extend(self.old_files());
+        }
+        steps.extend(self.halt_with_wrong_clock());
+        scenario.step.extend(steps.into_iter().map(unspanned));
+    }
+
+    fn moment(&mut self) -> Duration {
+        self.chance.between(FAULTS.0, FAULTS.1 - Duration::from_secs(5))
+    }
+
+    /// Returns a restart with an earlier copy of the files, or without any.
+    fn old_files(&mut self) -> Vec<StepSpec> {
+        let (of, at) = (Some(vec![self.either()]), self.moment());
+        let earlier = Span(self.chance.between(FAULTS.0, at));
+        let backup = StepSpec { at: earlier, back_up: of.clone(), ..StepSpec::default() };
+        let lasts = Some(Span(self.chance.between(Duration::ZERO, Duration::from_secs(5))));
+        let restore = StepSpec { at: Span(at), lasts, restore: of, ..StepSpec::default() };
+        self.chance.happens(0.6).then_some(backup).into_iter().chain([restore]).collect()
+    }
+
+    /// Returns a halt by a gateway that has started with a clock that is hours ahead or behind.
+    fn halt_with_wrong_clock(&mut self) -> Vec<StepSpec> {
+        if self.chance.happens(0.5) {
+            return Vec::new();
+        }
+        let (of, at, second) = (self.gateway(), self.moment(), Duration::from_secs(1));
+        let off = self.chance.between(Duration::from_secs(3600), Duration::from_secs(23 * 3600));
+        let by =
+            Offset(if self.chance.happens(0.7) { Skew::Ahead(off) } else { Skew::Behind(off) });
+        let skew = Some(SkewSpec { of: of.clone(), by, restart: true });
+        vec![
+            StepSpec { at: Span(at), lasts: Some(Span(second * 5)), skew, ..StepSpec::default() },
+            halt(at + second * 3, of.concat(), "choria=c1", None),
+        ]
+    }
+}
+
+fn order(by: String, caller: &str) -> OrderSpec {
+    OrderSpec { by, caller: Some(caller.to_owned()), ..OrderSpec::default() }
+}
+
+/// Returns a halt. Without a duration, it lasts until it is lifted.
+fn halt(at: Duration, by: String, caller: &str, lasts: Option<Duration>) -> StepSpec {
+    let halt = Some(OrderSpec { forever: lasts.is_none(), ..order(by, caller) });
+    StepSpec { at: Span(at), lasts: lasts.map(Span), halt, ..StepSpec::default() }
+}
+
+fn resume(at: Duration, by: String, caller: &str) -> StepSpec {
+    StepSpec { at: Span(at), resume: Some(order(by, caller)), ..StepSpec::default() }
+}

@@ -1,0 +1,177 @@
+//! The checks of halts and their lifts. All simulated gateways follow all regions.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use antiphon_core::{
+    Action, Gateway, OrderEffect, OrderEntry, OrderGiven, OrderView, Release, Snapshot, Stop,
+};
+use antiphon_wire::Subject;
+
+use super::Invariant;
+use crate::{
+    message::CALLER,
+    world::{Slot, World},
+};
+
+/// The time after which a working link has carried all orders, also over a bad line.
+const COMPARED_AFTER: Duration = Duration::from_secs(20);
+
+/// The history of the halts.
+#[derive(Debug, Default)]
+pub(crate) struct Halts {
+    /// The halts and lifts that gateways have signed, in order.
+    given: Vec<OrderEntry>,
+    /// What each host has shown about these since its files were last replaced, by position in `given`.
+    seen: BTreeMap<(Slot, usize), Seen>,
+    /// The halt that each host has accepted, and has not signed yet.
+    unsigned: BTreeMap<Slot, Stop>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Seen {
+    InForce,
+    Lifted,
+}
+
+impl Halts {
+    /// Forgets what a host has shown, because its files were replaced.
+    pub(crate) fn forget(&mut self, slot: Slot) {
+        self.seen.retain(|(host, _), _| *host != slot);
+    }
+
+    /// Returns true if no operator has given an order that could end the one at this position.
+    fn is_unchallenged(&self, position: usize, halt: &OrderEntry) -> bool {
+        let mut others = self.given.iter().enumerate().filter(|(other, _)| *other != position);
+        // An order of 0.2.0 decides by its date, so one that was given earlier can end the halt too.
+        !others.any(|(other, entry)| {
+            entry.order.stop == halt.order.stop
+                && (other > position || entry.order.made > halt.order.made)
+        })
+    }
+}
+
+impl World {
+    /// Notes a halt that a gateway is about to accept.
+    pub(crate) fn expect_halt(&mut self, slot: Slot, given: &OrderGiven) {
+        let accepts = self.current_gateway(slot).is_some_and(|it| it.may_order(given).is_ok());
+        if accepts && given.is_stop && given.stop.is_halt() {
+            self.watch_mut().halts.unsigned.insert(slot, given.stop.clone());
+        }
+    }
+
+    /// Checks that a new halt is in force at once, and that no halted request is published.
+    pub(crate) fn inspect_halts_in(&mut self, slot: Slot, action: &Action) {
+        if let Action::SignOrder { entry } = action {
+            self.watch_mut().halts.unsigned.remove(&slot);
+            self.watch_mut().halts.given.push((**entry).clone());
+            let effect = self.effect(slot, entry).filter(|_| entry.order.is_stop);
+            if effect.is_some_and(|effect| effect != OrderEffect::InForce) {
+                self.violate_halts(
+                    slot,
+                    &format!("does not apply its halt of {}", entry.order.stop),
+                );
+            }
+        } else if let Action::Publish { subject, .. } = action {
+            let is_halt = |entry: &&OrderEntry| {
+                matches!(&entry.order.stop, Stop::Caller { caller } if caller.matches(CALLER))
+                    && entry.order.is_stop
+            };
+            let mut halts = self.watch().halts.given.iter().filter(is_halt);
+            if halts.any(|halt| self.effect(slot, halt) == Some(OrderEffect::InForce))
+                && matches!(
+                    Subject::parse(subject),
+                    Ok(Subject::Node { .. } | Subject::Broadcast { .. })
+                )
+            {
+                self.violate_halts(slot, "publishes a request of a halted caller");
+            }
+        }
+    }
+
+    /// Checks that no gateway has lost a halt without an end, or its lift. The others depend on clocks.
+    pub(super) fn inspect_halts(&mut self) {
+        for (slot, stop) in std::mem::take(&mut self.watch_mut().halts.unsigned) {
+            self.violate_halts(slot, &format!("has accepted a halt of {stop} without an effect"));
+        }
+        let given = self.watch().halts.given.clone();
+        for (position, halt) in given.iter().enumerate().filter(|(_, it)| it.order.is_stop) {
+            for slot in self.slots() {
+                self.inspect_halt(slot, position, halt);
+            }
+        }
+    }
+
+    fn inspect_halt(&mut self, slot: Slot, position: usize, halt: &OrderEntry) {
+        let Some(effect) = self.effect(slot, halt) else { return };
+        if !halt.order.is_forever() {
+            return;
+        }
+        let halts = &mut self.watch_mut().halts;
+        let seen = halts.seen.get(&(slot, position)).copied();
+        let is_unchallenged = halts.is_unchallenged(position, halt);
+        let stop = &halt.order.stop;
+        if effect == OrderEffect::InForce {
+            halts.seen.insert((slot, position), Seen::InForce);
+            if seen == Some(Seen::Lifted) {
+                self.violate_halts(slot, &format!("has undone a lift of {stop}"));
+            }
+        } else if seen == Some(Seen::InForce) && is_unchallenged {
+            halts.seen.remove(&(slot, position));
+            self.violate_halts(slot, &format!("has lost the halt of {stop}"));
+        } else if effect == OrderEffect::Ended {
+            halts.seen.insert((slot, position), Seen::Lifted);
+        }
+    }
+
+    /// Checks that linked gateways halt the same, and report no disagreement.
+    pub(super) fn inspect_agreement_on_halts(&mut self) {
+        let current = self.slots().filter(|slot| self.current_gateway(*slot).is_some());
+        let views: Vec<_> = current.filter_map(|slot| Some((slot, self.snapshot(slot)?))).collect();
+        let spokes = self.watch().spokes.clone();
+        for (slot, ours) in &views {
+            let links =
+                ours.links.iter().filter(|it| it.state == "up" && it.since > COMPARED_AFTER);
+            let peers =
+                links.filter_map(|link| views.iter().find(|it| it.1.gateway == link.gateway));
+            for (_, theirs) in peers {
+                // The halts of a spoke do not reach the other spokes.
+                let is_shared = |view: &&OrderView| !spokes.contains(&view.region);
+                let mut missing = holding(theirs).filter(is_shared).map(|view| &view.order.stop);
+                if let Some(stop) =
+                    missing.find(|it| !holding(ours).any(|our| our.order.stop == **it))
+                {
+                    self.violate_halts(
+                        *slot,
+                        &format!("lacks the halt of {stop} of {}", theirs.gateway),
+                    );
+                }
+            }
+            if let Some(first) = ours.disagreements.first() {
+                self.violate_halts(*slot, &format!("still reports {first:?}"));
+            }
+        }
+    }
+
+    /// Returns the gateway of a host, if it is honest and does not imitate an earlier release.
+    fn current_gateway(&self, slot: Slot) -> Option<&Gateway> {
+        let config = self.config(slot);
+        let counts =
+            config.release() == Release::Current && !self.watch().is_malicious(&config.region);
+        self.gateway(slot).filter(|_| counts).map(|(gateway, _)| gateway)
+    }
+
+    fn effect(&self, slot: Slot, entry: &OrderEntry) -> Option<OrderEffect> {
+        let is_counted = entry.order.stop.is_halt();
+        let gateway = self.current_gateway(slot).filter(|_| is_counted)?;
+        Some(gateway.order_effect(&entry.order.stop, &entry.id()))
+    }
+
+    fn violate_halts(&mut self, slot: Slot, what: &str) {
+        let (now, what) = (self.now().mono, format!("{} {what}", self.name(slot)));
+        self.watch_mut().violated(now, Invariant::Halts, what);
+    }
+}
+
+fn holding(view: &Snapshot) -> impl Iterator<Item = &OrderView> {
+    view.orders.iter().filter(|view| view.holds && view.order.stop.is_halt())
+}
