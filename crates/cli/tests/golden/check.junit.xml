@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="141" failures="4" errors="0" skipped="112">
+<testsuites name="antiphon check" tests="142" failures="4" errors="0" skipped="113">
   <testsuite name="identity" tests="20" failures="0" errors="0" skipped="20">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -128,7 +128,7 @@
     <testcase classname="antiphon.check.streams" name="STRM-005 Copies of buckets have as many replicas as their home"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports fewer)"/></testcase>
     <testcase classname="antiphon.check.streams" name="STRM-006 Other teams read only the buckets that are meant for them"><skipped message="not checked at us-2, which did not answer (the rest: no region with separate_teams sends buckets without a rule)"/></testcase>
   </testsuite>
-  <testsuite name="runtime" tests="12" failures="0" errors="0" skipped="12">
+  <testsuite name="runtime" tests="13" failures="0" errors="0" skipped="13">
     <testcase classname="antiphon.check.runtime" name="RUNT-001 Gateways may open enough files"><skipped message="not checked at us-2, which did not answer (the rest: 60 open at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-002 Gateways have memory left"><skipped message="not checked at us-2, which did not answer (the rest: 60 MiB at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-003 No command was lost inside a gateway"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
@@ -141,6 +141,7 @@
     <testcase classname="antiphon.check.runtime" name="RUNT-010 Audit logs are complete"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-020 Changed files are applied"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a changed file)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-021 Halts are stored"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports an error)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-030 Gateways agree on halts and the list of regions"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
   </testsuite>
   <testsuite name="versions" tests="6" failures="0" errors="0" skipped="4">
     <testcase classname="antiphon.check.versions" name="VERS-001 All gateways run one release"><skipped message="not checked at us-2, which did not answer (the rest: 0.1.0)"/></testcase>
