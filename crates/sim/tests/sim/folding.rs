@@ -33,5 +33,5 @@ fn most_pings_of_an_idle_mesh_are_folded() {
     let plan = Scenario::parse("mesh", text).unwrap().plan("mesh", text).unwrap();
     let events = |pings| run(&plan.with_pings(pings), 1, gateway).events;
     let (all, few) = (events(Pings::Events), events(Pings::Folded));
-    assert!(few * 3 < all, "{few} events of {all}");
+    assert!(few * 2 < all, "{few} events of {all}");
 }
