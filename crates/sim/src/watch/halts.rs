@@ -146,7 +146,10 @@ impl World {
                     );
                 }
             }
-            if let Some(first) = ours.disagreements.first() {
+            // A peer that forges entries is rightly reported.
+            let forges =
+                |gateway| views.iter().any(|it| it.1.gateway == gateway && self.forges(it.0));
+            if let Some(first) = ours.disagreements.iter().find(|it| !forges(it.gateway.clone())) {
                 self.violate_halts(*slot, &format!("still reports {first:?}"));
             }
         }

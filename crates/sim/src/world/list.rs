@@ -119,7 +119,7 @@ impl World {
         self.schedule(slot, Duration::ZERO, trust);
     }
 
-    fn forges(&self, slot: Slot) -> bool {
+    pub(crate) fn forges(&self, slot: Slot) -> bool {
         self.watch.membership.forgers.contains(&self.process(slot).config.region)
     }
 

@@ -37,8 +37,10 @@ impl Draw {
         }
         if self.chance.happens(0.5) {
             steps.push(halt(self.moment(), self.either(), CALLER, None));
-            let gateways = self.regions.iter().flat_map(|(name, spec)| {
-                (1..=spec.gateways.unwrap_or(1)).map(move |number| format!("{name}-{number}"))
+            let regions = scenario.regions.iter().filter(|(name, _)| *name != LOST);
+            let gateways = regions.flat_map(|(name, spec)| {
+                (1..=spec.get_ref().gateways.unwrap_or(1))
+                    .map(move |number| format!("{name}-{number}"))
             });
             steps.extend(gateways.map(|by| resume(RESUMED, by, CALLER)));
         }
