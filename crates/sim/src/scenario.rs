@@ -118,7 +118,7 @@ pub struct RegionSpec {
     /// The release that its gateways imitate. Default: this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<antiphon_core::Release>,
-    /// The former way to select a release: `false` stands for `release = "0.2.0"`.
+    /// The former way to select a release: `false` means `release = "0.2.0"`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grouped_replies: Option<bool>,
     /// The service agents that all of its nodes run.

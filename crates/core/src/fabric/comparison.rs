@@ -68,7 +68,7 @@ pub(crate) struct Comparison<K> {
     earned: Duration,
 }
 
-/// What this gateway knows about the entries of the peer.
+/// This gateway's knowledge of the peer's entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PeerState {
     /// The peer has sent no summary. It uses no list, or its release exchanges no orders.

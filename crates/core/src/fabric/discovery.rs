@@ -16,7 +16,7 @@ pub(crate) const MEMBER_GRACE: Duration = Duration::from_secs(15);
 /// The name of a gateway, and its region. Gateways of several regions may use the same name.
 pub(crate) type MemberKey = (GatewayId, RegionId);
 
-/// What gossip and adverts report about the addresses of other gateways.
+/// The addresses of other gateways, as gossip and adverts report them.
 #[derive(Debug, Default)]
 pub(crate) struct Discovery {
     /// Limit: that of [`Self::take_record`], and one for each advertised gateway.

@@ -4,8 +4,8 @@
 //! halt is in force in the region that gave it, and where the policy follows that region. An order
 //! names the orders that it ends, so that no date decides between them. A link that is taken out of
 //! use is not used by either of its two regions until the region that gave the order lifts it.
-//! Whether gateways forward the requests of a collective, or only observe them, is decided by each
-//! region for itself.
+//! Each region decides for itself whether its gateways forward the requests of a collective, or only
+//! observe them.
 //!
 //! Cost: a region that other regions follow can halt anything there, and each gateway uses its own
 //! clock to decide when an order expires.

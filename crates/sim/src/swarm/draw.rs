@@ -55,7 +55,7 @@ const SERVER_RESTART: Duration = Duration::from_secs(2);
 /// The service that the nodes of some regions offer.
 const SERVICE: &str = "registry";
 
-/// What operators change while the faults last.
+/// The changes that operators make while the faults last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Changes {
     Nothing,

@@ -21,7 +21,7 @@ const COMPARED_AFTER: Duration = Duration::from_secs(20);
 pub(crate) struct Halts {
     /// The halts and lifts that gateways have signed, in order.
     given: Vec<OrderEntry>,
-    /// What each host has shown about these since its files were last replaced, by position in `given`.
+    /// The state of each order at each host since its files were replaced, by position in `given`.
     seen: BTreeMap<(Slot, usize), Seen>,
     /// The halt that each host has accepted, and has not signed yet.
     unsigned: BTreeMap<Slot, Stop>,

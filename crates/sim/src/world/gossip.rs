@@ -1,5 +1,5 @@
 //! Gossip, reduced to its effect: records spread between the partners that the machines name. The
-//! machines themselves decide whom they dial, and who is gone.
+//! machines themselves decide which gateways they dial, and which are gone.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

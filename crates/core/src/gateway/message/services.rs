@@ -6,8 +6,8 @@
 //! and then goes to the region that has the service at the lowest cost. A service may start at any
 //! time, so only a question that was asked after a request arrived lets it leave.
 //!
-//! Each such question costs a broker time in proportion to its nodes. So there is none for services
-//! that the operator has declared remote, as long as our hints do not list them after all.
+//! Each such question costs a broker time in proportion to its nodes. So the gateway does not ask
+//! about services that the operator has declared remote, unless our hints list them after all.
 //!
 //! The destination asks its brokers too. If the service has stopped, it does not publish the request,
 //! and its receipt lets the request go to the next region.

@@ -1,4 +1,4 @@
-//! Gateways agree on halts, whatever files they start with and whoever is away.
+//! Gateways agree on halts, also with old files and while some of them are away.
 
 use super::{
     quiet::net::{Net, id},

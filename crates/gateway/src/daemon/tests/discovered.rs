@@ -1,4 +1,4 @@
-//! How gateways find each other, and which of them gossip.
+//! Tests that gateways find each other, and that spokes do not gossip.
 
 use antiphon_core::{AddressSource, Spokes};
 use tokio::time::sleep;
