@@ -123,9 +123,6 @@ pub struct Client {
 
 impl Client {
     /// Connects to a gateway. TCP requires `tls`, and a Unix socket ignores it.
-    ///
-    /// # Errors
-    /// Returns an error if the gateway cannot be reached or does not accept the certificate.
     pub async fn connect(
         address: &Address,
         tls: Option<&CredentialFiles>,
@@ -165,18 +162,12 @@ impl Client {
     }
 
     /// Returns the state of the gateway as JSON with `"schema": "antiphon.snapshot.v1"`.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost.
     pub async fn snapshot_json(&mut self) -> Result<Vec<u8>, AdminError> {
         let reply = self.client.snapshot(snapshot_request()).await.map_err(Box::new)?;
         Ok(reply.into_inner().json.into())
     }
 
     /// Returns the state of the gateway.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost, or if this release cannot read the answer.
     pub async fn snapshot(&mut self) -> Result<Report, AdminError> {
         Ok(serde_json::from_slice(&self.snapshot_json().await?)?)
     }
@@ -189,9 +180,6 @@ impl Client {
     }
 
     /// Returns the gateway's records of requests.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`snapshot`](Self::snapshot).
     pub async fn requests(
         &mut self,
         wanted: &RequestsQuery,
@@ -204,7 +192,6 @@ impl Client {
 
     /// Returns the decisions that the gateway would make about a message.
     ///
-    /// # Errors
     /// Returns [`AdminError::InvalidRequest`] if a name is unknown in the fabric or a value is invalid, else
     /// the same errors as [`snapshot`](Self::snapshot).
     pub async fn explain(
@@ -219,9 +206,6 @@ impl Client {
 
     /// Starts a drain with this time limit or the configured one. Returns the limit. `who` is for
     /// the gateway's log.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost.
     pub async fn drain(
         &mut self,
         grace: Option<Duration>,
@@ -235,9 +219,6 @@ impl Client {
 
     /// Applies or tries a policy. `text` contains its name and its text. Without it, the gateway
     /// reads the configured policy file again.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost.
     pub async fn apply_policy(
         &mut self,
         text: Option<(String, String)>,
@@ -252,7 +233,6 @@ impl Client {
     /// Gives an order: halts or resumes requests, or takes links out of use or back. Returns all
     /// known orders.
     ///
-    /// # Errors
     /// Returns [`AdminError::InvalidRequest`] if the order is invalid, [`AdminError::Declined`] if the
     /// gateway cannot follow it, and another error if the connection is lost.
     pub async fn order(
@@ -271,7 +251,6 @@ impl Client {
     /// Adds entries to this gateway's list of regions, from where they reach all others, or only
     /// tries them. `who` is for the gateway's log.
     ///
-    /// # Errors
     /// Returns [`AdminError::InvalidRequest`] if an entry is invalid, and another error if the
     /// connection is lost or the gateway's release has no list.
     pub async fn submit_regions(
@@ -288,7 +267,6 @@ impl Client {
 
     /// Cancels a drain before the gateway has left the fabric. `who` is for the gateway's log.
     ///
-    /// # Errors
     /// Returns [`AdminError::Declined`] if the gateway is not draining or it is too late to cancel,
     /// and another error if the connection is lost.
     pub async fn undrain(&mut self, who: String) -> Result<(), AdminError> {
@@ -298,9 +276,6 @@ impl Client {
 
     /// Changes the log filter until the process ends. Returns the new filter and the previous one.
     /// If `filter` is `None`, nothing changes.
-    ///
-    /// # Errors
-    /// Returns an error if the filter is invalid, or if the connection is lost.
     pub async fn log(
         &mut self,
         filter: Option<String>,
@@ -313,7 +288,6 @@ impl Client {
 
     /// Asks any gateway of the fabric through this one.
     ///
-    /// # Errors
     /// Returns [`AdminError::Declined`] if that gateway does not answer or refuses,
     /// [`AdminError::Answer`] if its answer is invalid, and another error if the connection is lost.
     pub async fn ask<Q: Question>(

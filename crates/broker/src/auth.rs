@@ -74,9 +74,6 @@ pub enum AuthError {
 
 impl Auth {
     /// Reads the configured credentials and checks their form, as each connection attempt does.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be read, or if a secret has the wrong form.
     pub fn check(&self) -> Result<(), AuthError> {
         self.load().map(drop)
     }

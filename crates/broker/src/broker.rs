@@ -38,9 +38,6 @@ pub struct Broker {
 /// Cancelling `shutdown` ends the adapter at once, without a flush. [`BrokerCommand::Close`]
 /// finishes earlier commands first. Must be called within a tokio runtime with I/O and time
 /// enabled.
-///
-/// # Errors
-/// Returns an error if the configuration cannot work; see [`BrokerConfig::check`].
 pub fn connect(config: BrokerConfig, shutdown: CancellationToken) -> Result<Broker, ConfigError> {
     config.check()?;
     let (commands, command_receiver) = mpsc::channel(config.queue_len_max);

@@ -116,9 +116,6 @@ impl BrokerConfig {
     }
 
     /// Checks everything that can be checked without a connection.
-    ///
-    /// # Errors
-    /// Returns an error for the first invalid key.
     pub fn check(&self) -> Result<(), ConfigError> {
         if self.servers.is_empty() && self.srv.is_none() {
             return Err(ConfigError::NoServers);

@@ -102,9 +102,6 @@ impl MemoryBroker {
     }
 
     /// Publishes a message, as a separate client would.
-    ///
-    /// # Errors
-    /// Returns the reason if the message was rejected.
     pub fn publish(&self, publication: &Publication) -> Result<(), RefusedPublish> {
         self.exchange().publish(publication)
     }

@@ -213,9 +213,6 @@ impl Monitors {
     }
 
     /// Connects to the monitoring port of one server.
-    ///
-    /// # Errors
-    /// Returns the errors of [`MonitorPages::connect`].
     pub async fn pages(&self, url: &MonitorUrl) -> Result<MonitorPages, MonitorError> {
         MonitorPages::connect(url, self.tls.as_ref()).await
     }

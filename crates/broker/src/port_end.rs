@@ -112,9 +112,6 @@ impl PortEnd {
 
     /// Accepts commands without a connection until `until` completes, or until the adapter must
     /// end.
-    ///
-    /// # Errors
-    /// Returns the reason if the adapter must end.
     pub(crate) async fn offline_until<T>(
         &mut self,
         until: impl Future<Output = T>,
@@ -128,9 +125,6 @@ impl PortEnd {
     }
 
     /// Accepts commands without a connection until the caller has received every event.
-    ///
-    /// # Errors
-    /// Returns the reason if the adapter must end.
     pub(crate) async fn offline_until_events_sent(&mut self) -> Result<(), Stop> {
         while !self.send_events() {
             self.step_offline().await?;

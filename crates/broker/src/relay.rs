@@ -55,9 +55,6 @@ impl Relays {
     }
 
     /// Logs in at the next server that allows it.
-    ///
-    /// # Errors
-    /// Returns the reason why the last server failed, for people.
     pub async fn open(&mut self) -> Result<Relay, String> {
         let mut reason = String::new();
         for _ in 0..self.servers.count() {
@@ -98,9 +95,6 @@ impl Relay {
     }
 
     /// Waits for the library, and passes bytes on until one side closes.
-    ///
-    /// # Errors
-    /// Returns an error if one of the connections fails.
     pub async fn run(&mut self) -> io::Result<()> {
         let client = loop {
             let (client, _) = self.listener.accept().await?;

@@ -116,9 +116,6 @@ impl Srv {
     /// Looks up the servers of the first name that has any. Returns at most 64, by priority, and
     /// randomly by weight among equal priorities (RFC 2782). The list is empty if there are no
     /// records. Takes at most 5 s.
-    ///
-    /// # Errors
-    /// Returns an error if the records could not be looked up.
     pub async fn look_up(&self) -> Result<Vec<ServerUrl>, SrvError> {
         timeout(LOOK_UP_TIMEOUT, self.ask()).await.map_err(|_| SrvError::Timeout)?
     }

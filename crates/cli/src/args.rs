@@ -49,9 +49,6 @@ pub struct Cli {
 impl Cli {
     /// Parses the command line. If it does not say which gateway or file to query, the values of
     /// the selected context apply.
-    ///
-    /// # Errors
-    /// Fails if the arguments are invalid, and also if they ask for help or the version.
     pub fn read<T: Into<OsString> + Clone>(
         typed: impl IntoIterator<Item = T>,
         context: Result<Option<Context>, ContextError>,

@@ -58,9 +58,6 @@ pub struct Args {
 }
 
 /// Serves the console until interrupted.
-///
-/// # Errors
-/// Fails if no gateway answers at the start, the file is not an archive, or the port is taken.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(serve(args))
 }

@@ -109,9 +109,6 @@ fn others(name: &str, known: &[String]) -> String {
 
 impl Contexts {
     /// Returns the path of the file.
-    ///
-    /// # Errors
-    /// Fails with [`ContextError::NoFolder`].
     pub fn file() -> Result<PathBuf, ContextError> {
         let folder = |variable| env::var_os(variable).filter(|value| !value.is_empty());
         let own = folder("XDG_CONFIG_HOME").map(PathBuf::from);
@@ -121,7 +118,6 @@ impl Contexts {
 
     /// Reads the file. If it does not exist, there are no contexts.
     ///
-    /// # Errors
     /// Fails if the file exists but cannot be read or parsed.
     pub fn read(path: &Path) -> Result<Self, ContextError> {
         match read_sound_text(path) {
@@ -133,9 +129,6 @@ impl Contexts {
     }
 
     /// Replaces the file atomically.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written, or if a path is not UTF-8.
     pub fn write(&self, path: &Path) -> Result<(), ContextError> {
         let text = toml::to_string(self).map_err(|error| ContextError::File {
             path: path.into(),
@@ -147,9 +140,6 @@ impl Contexts {
     }
 
     /// Returns the context of that name.
-    ///
-    /// # Errors
-    /// Fails with [`ContextError::Unknown`].
     pub fn find(&self, name: &str) -> Result<&Context, ContextError> {
         let known = || self.all.keys().cloned().collect();
         self.all
@@ -158,9 +148,6 @@ impl Contexts {
     }
 
     /// Returns the context that the environment names, or else the one in use.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read, or if there is no context of that name.
     pub fn chosen() -> Result<Option<Context>, ContextError> {
         let named = env::var(VARIABLE).ok().filter(|name| !name.is_empty());
         let path = match (Self::file(), &named) {

@@ -61,9 +61,6 @@ pub struct InspectedFile {
 
 impl InspectedFile {
     /// Reads a file and judges its certificates.
-    ///
-    /// # Errors
-    /// Fails with [`CredentialsError`] if the file is unreadable or contains no certificate.
     pub fn at(file: &Path, rules: &Rules, at: Duration) -> Result<Self, CredentialsError> {
         let certificates = Inspected::from_file(file)?;
         let mut inspected = Self {

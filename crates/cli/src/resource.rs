@@ -204,9 +204,6 @@ impl Resource {
 
     /// Returns the exit code. A list always succeeds, a status fails on problems, and a single
     /// route fails if its region cannot be reached.
-    ///
-    /// # Errors
-    /// Fails if the region of a route is unknown.
     pub fn judge(&self, view: &View) -> Result<Exit, Failure> {
         let mut worst = Exit::Good;
         for report in view.reports() {

@@ -21,9 +21,6 @@ use crate::{
 };
 
 /// Runs a command and returns its exit code.
-///
-/// # Errors
-/// Fails with an error for the user and the exit code that goes with it.
 pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| read::run(&resource, &args).map(Into::into);
     let ask = |ask| choria::run(ask, &cli.allow_missing_regions);

@@ -68,9 +68,6 @@ pub enum Extra {
 
 impl SourceArgs {
     /// Returns the reports to show.
-    ///
-    /// # Errors
-    /// Fails if no gateway answers, or if the file cannot be read.
     pub async fn view(&self, extra: Extra) -> Result<View, Failure> {
         match &self.archive {
             Some(file) => self.of_archive(Archive::read(file).map_err(Failure::usage)?),
@@ -170,9 +167,6 @@ pub(crate) fn gateways(report: &Report, region: Option<&RegionId>) -> Vec<Target
 }
 
 /// Queries the connected gateway and all gateways that it knows, in parallel.
-///
-/// # Errors
-/// Fails if the connected gateway does not answer.
 pub(crate) async fn query_all(
     asked: &AdminConnection,
     patience: Duration,
@@ -193,9 +187,6 @@ pub(crate) async fn query_all(
 }
 
 /// Queries the other gateways that a report contains: see [`ask_all`].
-///
-/// # Errors
-/// Fails if a query panicked.
 pub(crate) async fn ask_others<T: Send + 'static, F>(
     asked: &AdminConnection,
     own: &Report,
@@ -209,9 +200,6 @@ where
 
 /// Queries gateways through the connected one, in parallel. Returns their answers in any order, and
 /// the gateways that did not answer.
-///
-/// # Errors
-/// Fails if a query panicked.
 pub(crate) async fn ask_all<T: Send + 'static, F>(
     asked: &AdminConnection,
     gateways: Vec<Target>,
@@ -238,9 +226,6 @@ where
 }
 
 /// Returns the report of the connected gateway.
-///
-/// # Errors
-/// Fails if the gateway does not answer.
 pub(crate) async fn only(mut asked: AdminConnection) -> Result<View, Failure> {
     asked.report().await.map(View::of_one)
 }

@@ -3,6 +3,8 @@
 //! The client sends requests to one broker, and accepts replies from any node. It needs no gateway.
 //! With a [`Fabric`], its commands also name the regions that they did not reach.
 
+#![warn(clippy::missing_errors_doc)]
+
 mod aggregate;
 pub mod cli;
 mod client;

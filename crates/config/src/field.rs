@@ -106,9 +106,6 @@ impl<'f, K: Ord> Field<'f, BTreeMap<K, String>> {
 }
 
 /// Returns the path if its file can be opened.
-///
-/// # Errors
-/// Returns the reason for a problem.
 pub fn readable(path: PathBuf) -> Result<PathBuf, String> {
     match fs::File::open(&path) {
         Ok(_) => Ok(path),

@@ -52,7 +52,6 @@ pub struct Findings {
 
 /// Reads the text of a file, in UTF-8 or UTF-16.
 ///
-/// # Errors
 /// Returns a problem if the file cannot be read, or one for each line with invalid bytes.
 pub fn read_text(path: &Path) -> Result<String, Problems> {
     let text = antiphon_text::read_text(path)
@@ -66,9 +65,6 @@ pub fn read_text(path: &Path) -> Result<String, Problems> {
 
 impl<'t> File<'t> {
     /// Parses the text of a file. Relative paths in it start at the folder of `path`.
-    ///
-    /// # Errors
-    /// Returns all syntax errors, in the order of their lines.
     pub fn parse(path: &'t Path, text: &'t str, program: Program) -> Result<Self, Problems> {
         let (root, errors) = DeTable::parse_recoverable(text);
         if !errors.is_empty() {
@@ -176,7 +172,6 @@ impl<'t> File<'t> {
 impl Findings {
     /// Returns the value that was read and the warnings, if there are no problems.
     ///
-    /// # Errors
     /// Returns the problems. A value may only be `None` if a problem explains it.
     pub fn accept<T>(self, value: Option<T>) -> Result<(T, Vec<Problem>), Problems> {
         match value {

@@ -80,9 +80,6 @@ impl Action {
     /// values.
     ///
     /// Names are converted to lower case. If a name occurs more than once, the last value counts.
-    ///
-    /// # Errors
-    /// Returns the first input that is invalid or missing.
     pub fn inputs(&self, pairs: &[String]) -> Result<Map<String, Value>, InputError> {
         let mut data = Map::new();
         for pair in pairs {

@@ -134,9 +134,6 @@ pub struct Aggregate {
 
 impl AgentDdl {
     /// Returns the action with this name.
-    ///
-    /// # Errors
-    /// Returns [`DdlError::UnknownAction`] with the known names.
     pub fn action(&self, name: &str) -> Result<&Action, DdlError> {
         self.actions.iter().find(|action| action.name == name).ok_or_else(|| {
             let known: Vec<_> = self.actions.iter().map(|action| action.name.as_str()).collect();

@@ -47,9 +47,6 @@ impl Action {
     }
 
     /// Checks the inputs of a request, and adds the defaults of missing ones.
-    ///
-    /// # Errors
-    /// Returns an error for the first input that is unknown, missing or invalid.
     pub fn check(&self, data: &mut Map<String, Value>) -> Result<(), RequestError> {
         data.remove(NO_INPUT);
         if let Some(name) = data.keys().find(|name| !self.input.contains_key(*name)) {

@@ -58,9 +58,6 @@ impl<'f> Matcher<'f> {
     }
 
     /// Returns true if the filter matches a node.
-    ///
-    /// # Errors
-    /// Returns the reason if an expression has no result for this node, which then does not match.
     pub fn evaluate(&self, node: &Profile<'_>) -> Result<bool, String> {
         let mut expressions = self.expressions.iter();
         expressions.try_fold(node.matches_lists(self.filter), |holds, expression| {

@@ -254,17 +254,11 @@ pub struct Log {
 }
 
 /// Reads a configuration file and the certificates that it names.
-///
-/// # Errors
-/// Returns all problems, each with file, key and, where known, line.
 pub fn check(path: &Path) -> Result<Config, Problems> {
     check_text(path, &antiphon_config::read_text(path)?)
 }
 
 /// Checks the text of a configuration like [`check`]. The file itself need not exist yet.
-///
-/// # Errors
-/// Returns the same problems as [`check`].
 pub fn check_text(path: &Path, text: &str) -> Result<Config, Problems> {
     resolve::config(path, text)
 }

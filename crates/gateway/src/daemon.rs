@@ -99,7 +99,6 @@ impl Daemon {
     /// Builds all parts, binds the remaining sockets and starts the gateway. Must be called in a
     /// runtime.
     ///
-    /// # Errors
     /// Returns a [`StartError`] if a part cannot be started. No other part keeps running then.
     pub async fn start(config: Config, environment: Environment) -> Result<Self, StartError> {
         let loaded = config.link.tls.credentials()?;
@@ -146,9 +145,6 @@ impl Daemon {
 
     /// Waits until the gateway has left the fabric, after [`ShellHandle::drain`], then closes the
     /// remaining connections.
-    ///
-    /// # Errors
-    /// Returns an error if the gateway stopped for any other reason.
     pub async fn wait(mut self) -> Result<(), DaemonError> {
         self.left().await?;
         self.cancelled.cancel();

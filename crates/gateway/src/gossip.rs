@@ -174,7 +174,6 @@ impl Gossip {
     /// Publishes the signed endpoint record of this gateway. If trust has changed, this also verifies
     /// the records of the others again.
     ///
-    /// # Errors
     /// Returns an error if the record is too large. The previous one stays published.
     pub fn publish(&self, sealed: &Bytes) -> Result<(), OverBudget> {
         self.record.send_replace(record::value(sealed)?);

@@ -79,9 +79,6 @@ struct Shared {
 
 impl Recorder {
     /// Starts a recording, and deletes old ones to make room.
-    ///
-    /// # Errors
-    /// Returns an error if the folder or the file cannot be created.
     pub(crate) fn begin(record: &Record, begin: Begin) -> Result<Self, RecordError> {
         let (file, path) = folder::open(record, &begin)?;
         let shared = Arc::new(Shared::default());

@@ -61,9 +61,6 @@ async fn read_one(monitors: &Monitors, url: &MonitorUrl, clock: Clock) -> Server
 }
 
 /// Reads the pages about a server as a whole. `asked` is our clock, since 1970-01-01 UTC.
-///
-/// # Errors
-/// Returns an error if the connection is lost.
 pub async fn read_overview(
     facts: &mut ServerFacts,
     pages: &mut MonitorPages,

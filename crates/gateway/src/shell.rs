@@ -167,9 +167,6 @@ pub(crate) struct State {
 
 impl Shell {
     /// Runs the state machine until it has drained.
-    ///
-    /// # Errors
-    /// Returns an error if an adapter ended unexpectedly.
     pub(crate) async fn run(mut self) -> Result<(), ShellError> {
         self.update_trust(&self.notary.credentials());
         self.publish_member();

@@ -31,9 +31,6 @@ impl Body {
     }
 
     /// Returns the next part, or `None` at the end.
-    ///
-    /// # Errors
-    /// Returns an error if the connection breaks or the part does not arrive in time.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Error> {
         let deadline = self.limit.for_part(self.head);
         let next = async {
@@ -48,10 +45,6 @@ impl Body {
     }
 
     /// Returns the whole body.
-    ///
-    /// # Errors
-    /// Returns an error if the body is larger than `bytes_max`, and the errors of
-    /// [`next`](Self::next).
     pub async fn collect(mut self, bytes_max: usize) -> Result<Vec<u8>, Error> {
         let mut collected = Vec::new();
         while let Some(part) = self.next().await? {

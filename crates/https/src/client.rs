@@ -51,18 +51,12 @@ impl Client {
     }
 
     /// Opens a connection to the server of a URL, within `limit`.
-    ///
-    /// # Errors
-    /// Returns an error if the URL is invalid or the server cannot be reached.
     pub async fn connect(&self, url: &Uri, limit: Duration) -> Result<Connection, Error> {
         self.open(url, Deadline::after(limit)).await
     }
 
     /// Sends a request over a new connection. Its URL must be absolute. Returns the answer whatever
     /// its status is.
-    ///
-    /// # Errors
-    /// Returns an error if there is no answer.
     pub async fn send(
         &self,
         request: Request<Bytes>,
@@ -73,9 +67,6 @@ impl Client {
 
     /// Sends a request as [`send`](Self::send) does, and follows up to ten redirects. Returns the
     /// redirect itself if there are more, or if it would send the body of the request again.
-    ///
-    /// # Errors
-    /// Returns an error if there is no answer.
     pub async fn send_and_follow(
         &self,
         mut request: Request<Bytes>,

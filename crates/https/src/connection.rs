@@ -44,9 +44,6 @@ impl Connection {
 
     /// Sends a request, and returns the answer whatever its status is. The answer to the previous
     /// request must have been read or dropped.
-    ///
-    /// # Errors
-    /// Returns an error if the connection breaks or the answer does not begin in time.
     pub async fn send(
         &mut self,
         request: Request<Bytes>,

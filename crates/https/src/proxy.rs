@@ -88,9 +88,6 @@ impl HttpProxy {
     }
 
     /// Has the proxy connect us to a server, within `limit`. `login` is a user and a password.
-    ///
-    /// # Errors
-    /// Returns an error if the proxy cannot be reached, or does not connect us.
     pub async fn connect(
         &self,
         (host, port): (&str, u16),

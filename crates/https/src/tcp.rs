@@ -30,9 +30,6 @@ pub fn loopback() -> IpAddr {
 /// Resolves a name, and returns at least one address, in the order in which to try them. IPv4 and
 /// IPv6 addresses alternate, and the family that the system prefers comes first (RFC 8305, section
 /// 4). In each family, the address with the index `first` comes first. The index wraps around.
-///
-/// # Errors
-/// Returns an error if the name is unknown, or if it is not resolved in time.
 pub async fn resolve(
     (host, port): (&str, u16),
     first: usize,
@@ -69,7 +66,6 @@ fn in_turn(addresses: Vec<SocketAddr>, first: usize) -> VecDeque<SocketAddr> {
 
 /// Opens a TCP connection to a name. The look-up and each address have the time `limit`.
 ///
-/// # Errors
 /// Returns an error if the name has no address or none answered. It names each address with its
 /// error, unless there is only one.
 pub async fn open(place: (&str, u16), limit: Duration) -> Result<TcpStream, Error> {
@@ -79,9 +75,6 @@ pub async fn open(place: (&str, u16), limit: Duration) -> Result<TcpStream, Erro
 /// Opens a TCP connection to a name as [`open`] does, and completes a handshake over it. At all
 /// addresses but the last, the handshake must also end within `limit`, or the next address is tried.
 /// Returns the result of the first handshake that ends, even if that is an error.
-///
-/// # Errors
-/// Returns the same errors as [`open`].
 pub async fn open_with<T, F>(
     place: (&str, u16),
     limit: Duration,
@@ -95,9 +88,6 @@ where
 
 /// Connects as [`open_with`] does, to addresses that are already known. `prepare` sets the options
 /// of each socket before it connects.
-///
-/// # Errors
-/// Returns the same errors as [`open`].
 pub async fn open_any<T, F>(
     mut addresses: VecDeque<SocketAddr>,
     limit: Duration,
@@ -145,9 +135,6 @@ pub(crate) fn of_all(mut failed: Vec<(SocketAddr, Error)>) -> Error {
 
 /// Opens a TCP connection to the first address that answers. Each address has the time `limit`. The
 /// addresses that failed and the one that answered are removed from `addresses`.
-///
-/// # Errors
-/// Returns the error of each address if none answered.
 pub async fn connect(
     addresses: &mut VecDeque<SocketAddr>,
     limit: Duration,

@@ -83,7 +83,6 @@ pub struct Leaf {
 impl Leaf {
     /// Parses a certificate.
     ///
-    /// # Errors
     /// Returns [`IdentityError::Malformed`] if it is not an X.509 certificate, or if it contains
     /// two lists of alternative names.
     pub fn parse(certificate: &CertificateDer<'_>) -> Result<Self, IdentityError> {
@@ -110,10 +109,6 @@ impl Leaf {
 
 /// Returns the validity of the certificate in `chain` that expires first. Everything that depends
 /// on the whole chain must be renewed before that.
-///
-/// # Errors
-/// Returns [`IdentityError::NoCertificate`] for an empty chain, and [`IdentityError::Malformed`] for
-/// a certificate that cannot be parsed.
 pub fn earliest_expiry(chain: &[CertificateDer<'_>]) -> Result<Validity, IdentityError> {
     let mut first: Option<Validity> = None;
     for certificate in chain {

@@ -121,18 +121,12 @@ impl Credentials {
     ///
     /// Does not check that the certificate chains to the bundle. During a rollover, the CA of our
     /// certificate may be one that only our peers trust.
-    ///
-    /// # Errors
-    /// Returns a [`CredentialsError`] that names the file.
     pub fn from_files(certificate: &Path, key: &Path, ca: &Path) -> Result<Self, CredentialsError> {
         Self::from_files_at(certificate, key, ca, UnixTime::now())
     }
 
     /// Loads files as [`from_files`](Self::from_files) does, but checks their dates at the time
     /// `now`.
-    ///
-    /// # Errors
-    /// Returns a [`CredentialsError`] that names the file.
     pub fn from_files_at(
         certificate: &Path,
         key: &Path,
@@ -145,9 +139,6 @@ impl Credentials {
 
     /// Loads files as [`from_files`](Self::from_files) does, with all options of
     /// [`CredentialFiles`], and checks their dates at the time `now`.
-    ///
-    /// # Errors
-    /// Returns a [`CredentialsError`] that names the file.
     pub fn load(files: &CredentialFiles, now: UnixTime) -> Result<Self, CredentialsError> {
         let CredentialFiles { certificate, key, ca, crl, region_cas, key_access } = files;
         let chain = read_chain(certificate)?;
@@ -192,9 +183,6 @@ impl Credentials {
 
     /// Checks that a peer with the same trust bundle would accept this certificate for `purpose` at
     /// `now`.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`TrustBundle::verify`].
     pub fn verify(&self, now: UnixTime, purpose: Purpose) -> Result<Validity, IdentityError> {
         let intermediates = self.chain().get(1..).unwrap_or_default();
         self.trust.verify(self.certificate(), intermediates, now, purpose)
@@ -202,9 +190,6 @@ impl Credentials {
 
     /// Checks the certificate as [`verify`](Self::verify) does, and returns our identity as such a
     /// peer sees it.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`TrustBundle::verify_member`].
     pub fn verify_member(
         &self,
         names: &Names,

@@ -34,10 +34,6 @@ pub struct Inspected {
 
 impl Inspected {
     /// Reads all certificates of a PEM file, in order.
-    ///
-    /// # Errors
-    /// Returns an error if the file is missing, contains no certificate, or contains one that
-    /// cannot be parsed.
     pub fn from_file(path: &Path) -> Result<Vec<Self>, CredentialsError> {
         let text = fs::read(path).map_err(|source| CredentialsError::Read {
             what: "certificate",
@@ -48,9 +44,6 @@ impl Inspected {
     }
 
     /// Parses all certificates of a PEM text. `path` is only used in error messages.
-    ///
-    /// # Errors
-    /// Returns an error if the text has no certificate, or a damaged one.
     pub fn from_pem(text: &[u8], path: &Path) -> Result<Vec<Self>, CredentialsError> {
         let (what, file) = ("certificate", || path.to_owned());
         let found = pem::certificates(text).map_err(|error| CredentialsError::Pem {

@@ -77,7 +77,6 @@ impl Names {
     /// `regions` contains the DNS names of each region. It is needed only for regions whose
     /// certificates contain no URI.
     ///
-    /// # Errors
     /// Returns an error if a name is invalid, or if two regions have the same DNS name.
     pub fn new(
         fabric: &str,
@@ -118,7 +117,6 @@ impl Names {
     /// Returns the region and gateway that a certificate identifies. Does not verify the
     /// certificate: its chain must be verified before.
     ///
-    /// # Errors
     /// Returns an error if no name identifies a region, if several regions are identified, or if
     /// the certificate belongs to another fabric.
     pub fn identify(&self, leaf: &CertificateDer<'_>) -> Result<PeerIdentity, IdentityError> {
@@ -127,9 +125,6 @@ impl Names {
 
     /// Returns the identity in a certificate that is already parsed; see
     /// [`identify`](Self::identify).
-    ///
-    /// # Errors
-    /// Returns the same errors as [`identify`](Self::identify).
     pub fn identify_leaf(&self, leaf: &Leaf) -> Result<PeerIdentity, IdentityError> {
         if let Some(identity) = self.by_uri(&leaf.uris)? {
             return Ok(identity);

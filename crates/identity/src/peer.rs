@@ -17,9 +17,6 @@ pub struct PeerIdentity {
 
 impl PeerIdentity {
     /// Checks that the certificate belongs to the expected region.
-    ///
-    /// # Errors
-    /// Returns [`IdentityError::RegionMismatch`] if it belongs to another one.
     pub fn require_region(&self, expected: &str) -> Result<(), IdentityError> {
         if self.region == expected {
             return Ok(());
@@ -32,9 +29,6 @@ impl PeerIdentity {
 
     /// Checks that the certificate permits its holder to use the gateway name `claimed`. It does if
     /// it contains this name, or no gateway name at all.
-    ///
-    /// # Errors
-    /// Returns [`IdentityError::GatewayMismatch`] if it contains another name.
     pub fn require_gateway(&self, claimed: &str) -> Result<(), IdentityError> {
         match &self.gateway {
             Some(presented) if presented != claimed => Err(IdentityError::GatewayMismatch {

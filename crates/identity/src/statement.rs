@@ -93,9 +93,6 @@ impl Signer {
     }
 
     /// Signs a statement. RSA and ECDSA signatures differ from call to call.
-    ///
-    /// # Errors
-    /// Returns an error if the system has no randomness, or if the key fails.
     pub fn sign(&self, context: Context, statement: &[u8]) -> Result<Signature, SignError> {
         let failed = |detail: &dyn fmt::Display| SignError { detail: detail.to_string() };
         let signer = self

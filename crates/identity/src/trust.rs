@@ -143,9 +143,6 @@ pub enum TrustError {
 
 impl TrustBundle {
     /// Reads a PEM file of CAs.
-    ///
-    /// # Errors
-    /// Returns a [`TrustError`] that names the file.
     pub fn from_file(path: &Path) -> Result<Self, TrustError> {
         let text =
             fs::read(path).map_err(|source| TrustError::Read { path: path.to_owned(), source })?;
@@ -153,9 +150,6 @@ impl TrustBundle {
     }
 
     /// Reads a PEM file with the CAs of callers.
-    ///
-    /// # Errors
-    /// Returns a [`TrustError`] that names the file.
     pub fn for_callers(path: &Path, other_cas: OtherCas) -> Result<Self, TrustError> {
         let bundle = Self::from_file(path)?;
         Ok(match other_cas {
@@ -165,9 +159,6 @@ impl TrustBundle {
     }
 
     /// Parses the CAs in PEM text. `path` is only used in error messages.
-    ///
-    /// # Errors
-    /// Returns a [`TrustError`], but never [`TrustError::Read`].
     pub fn from_pem(text: &[u8], path: &Path) -> Result<Self, TrustError> {
         let certificates = pem::certificates(text).map_err(|error| TrustError::Pem {
             path: path.to_owned(),
@@ -203,9 +194,6 @@ impl TrustBundle {
     /// A file may also contain the CAs above the region's own one. Other CAs below these may not
     /// issue certificates for the region, unless the file contains them too. A root that is in the
     /// files of several regions, above their CAs, may issue certificates for none of them.
-    ///
-    /// # Errors
-    /// Returns a [`TrustError`] that names the file.
     pub fn with_region_cas(
         mut self,
         files: &BTreeMap<String, PathBuf>,
@@ -257,9 +245,6 @@ impl TrustBundle {
     /// the bundle too.
     ///
     /// Add the lists after all CAs, so that the signer of each list is known.
-    ///
-    /// # Errors
-    /// Returns a [`TrustError::Revocation`] that names the file.
     pub fn with_revoked(mut self, files: &[PathBuf]) -> Result<Self, TrustError> {
         for path in files {
             let wrong = |detail| TrustError::Revocation { path: path.clone(), detail };
@@ -279,9 +264,6 @@ impl TrustBundle {
     }
 
     /// Checks that at least one CA of the bundle is valid at `now`.
-    ///
-    /// # Errors
-    /// Returns [`TrustError::OutOfDate`] if none is.
     pub fn require_valid(&self, path: &Path, now: UnixTime) -> Result<(), TrustError> {
         if self.validities.iter().any(|validity| validity.contains(now)) {
             return Ok(());

@@ -64,9 +64,6 @@ pub enum KeyError {
 
 impl SigningKey {
     /// Reads a PEM file with a key in PKCS#1 or PKCS#8.
-    ///
-    /// # Errors
-    /// Returns a [`KeyError`] that names the file.
     pub fn from_file(path: &Path) -> Result<Self, KeyError> {
         let text =
             fs::read(path).map_err(|source| KeyError::Read { path: path.to_owned(), source })?;
@@ -74,9 +71,6 @@ impl SigningKey {
     }
 
     /// Parses the key in PEM text. `path` is only used in error messages.
-    ///
-    /// # Errors
-    /// Returns a [`KeyError`], but never [`KeyError::Read`].
     pub fn from_pem(text: &[u8], path: &Path) -> Result<Self, KeyError> {
         let path = || path.to_owned();
         let key = pem::private_key(text)
@@ -94,9 +88,6 @@ impl SigningKey {
 
     /// Signs the bytes of a request's JSON with RSASSA-PKCS1-v1_5 and SHA-256. The same bytes
     /// always result in the same signature, which is as long as the key's modulus.
-    ///
-    /// # Errors
-    /// Returns an error if the key fails its own check while signing.
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, SignError> {
         let mut signature = vec![0; self.0.public().modulus_len()];
         self.0

@@ -82,9 +82,6 @@ pub enum UpCommandError {
 }
 
 /// Starts a lab with processes of this program and leaves it running. Waits until `whole` succeeds.
-///
-/// # Errors
-/// Returns an error if the lab does not start, or if the command is interrupted.
 pub async fn up(
     options: &UpOptions,
     ready: Option<ReadyCheck>,
@@ -95,9 +92,6 @@ pub async fn up(
 }
 
 /// Starts a lab like [`up`], with processes of another program.
-///
-/// # Errors
-/// Returns the errors of [`up`].
 pub async fn up_with(
     program: &Path,
     options: &UpOptions,

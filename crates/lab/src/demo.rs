@@ -73,9 +73,6 @@ pub enum DemoError {
 
 /// Runs the demonstration with this `antiphon` binary, then stops all processes. Deletes the files
 /// unless a step failed.
-///
-/// # Errors
-/// Returns [`DemoError`] after all processes have ended.
 pub async fn run(program: &Path, ready: ReadyCheck) -> Result<(), DemoError> {
     let folder = std::env::temp_dir().join(format!("antiphon-demo-{}", std::process::id()));
     std::fs::create_dir_all(&folder).map_err(DemoError::Folder)?;

@@ -49,9 +49,6 @@ impl Lab {
     /// `lab.json`.
     ///
     /// If this function fails or is cancelled, all processes that it started end.
-    ///
-    /// # Errors
-    /// Returns [`UpError`] if a lab already runs in the folder, or if a process does not start.
     pub async fn up(options: &Options, progress: Arc<dyn Progress>) -> Result<Self, UpError> {
         start::up(options, progress).await
     }

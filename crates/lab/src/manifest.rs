@@ -117,9 +117,6 @@ impl Manifest {
     }
 
     /// Reads the file of a lab.
-    ///
-    /// # Errors
-    /// Returns an error if the file is missing, or if it is not the file of a lab.
     pub fn read(dir: &Path) -> Result<Self, ManifestError> {
         let path = Self::file(dir);
         let text =
@@ -128,9 +125,6 @@ impl Manifest {
     }
 
     /// Writes the file atomically, so that readers never see a part of it.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         let file = tempfile::NamedTempFile::new_in(dir)?;
         serde_json::to_writer_pretty(&file, self)?;

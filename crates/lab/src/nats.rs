@@ -75,9 +75,6 @@ pub enum NatsError {
 
 impl ClusterOptions {
     /// Returns the settings for one server without TLS.
-    ///
-    /// # Errors
-    /// Returns an error if nats-server is not installed.
     pub fn plain(name: &str, folder: &Path) -> Result<Self, NatsNotFound> {
         Ok(Self {
             program: find()?,
@@ -97,7 +94,6 @@ impl ClusterOptions {
 impl Cluster {
     /// Starts the servers and waits until all accept connections.
     ///
-    /// # Errors
     /// Returns an error if a server does not start. If other programs took its ports, this function
     /// first tries again with other ports.
     pub async fn start(options: &ClusterOptions) -> Result<Self, NatsError> {

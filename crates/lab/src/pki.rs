@@ -58,17 +58,11 @@ pub struct TlsFiles {
 impl Pki {
     /// Creates a CA and writes `ca.pem` and `ca-key.pem` to `folder`. Creates the folder if it is
     /// missing.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be written, or if the system provides no randomness.
     pub fn create(folder: &Path) -> Result<Self, PkiError> {
         Self::create_named(folder, CA_NAME)
     }
 
     /// Creates a CA like [`Pki::create`], with this common name.
-    ///
-    /// # Errors
-    /// Returns the errors of [`Pki::create`].
     pub fn create_named(folder: &Path, name: &str) -> Result<Self, PkiError> {
         fs::create_dir_all(folder).map_err(|source| PkiError::write(folder, source))?;
         let key = key::generate()?;
@@ -94,9 +88,6 @@ impl Pki {
     }
 
     /// Replaces the CA's certificate by one with the same name and key that expires after this time.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn renew_ca(&self, lifetime: Duration) -> Result<(), PkiError> {
         let named = |source| PkiError::Certificate { name: "ca".to_owned(), source };
         let certificate = ca_params(&self.name, lifetime).self_signed(self.issuer.key());
@@ -134,7 +125,6 @@ impl Pki {
     /// `NAME-key.pem`. Uses all processors. Calls `done` after each certificate with the number of
     /// finished ones.
     ///
-    /// # Errors
     /// Returns the first error. Files that were already written remain.
     pub fn issue(
         &self,

@@ -25,9 +25,6 @@ pub const ATTEMPTS: usize = 5;
 static TRIED: AtomicU32 = AtomicU32::new(0);
 
 /// Returns a port on which no program listens at this moment.
-///
-/// # Errors
-/// Returns an error if no port of the range is free.
 pub fn free() -> Result<u16, NoPort> {
     (0..COUNT).map(|_| next()).find(|port| is_free(*port)).ok_or(NoPort)
 }

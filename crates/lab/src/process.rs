@@ -135,9 +135,6 @@ impl Process {
     }
 
     /// Starts the process. Does nothing if it is running.
-    ///
-    /// # Errors
-    /// Returns [`ProcessError::Log`] or [`ProcessError::Start`].
     pub fn start(&mut self) -> Result<(), ProcessError> {
         if self.is_running() {
             return Ok(());
@@ -161,9 +158,6 @@ impl Process {
 
     /// Waits until `probe` returns a value, for at most `limit`. In errors, `missing` follows the
     /// name of the process, as in "does not accept connections".
-    ///
-    /// # Errors
-    /// Returns [`ProcessError::Ended`] or [`ProcessError::Late`].
     pub async fn ready<T>(
         &mut self,
         limit: Duration,

@@ -15,9 +15,6 @@ pub struct ProgramNotFound {
 }
 
 /// Finds the binary for a test: in `$ANTIPHON`, or where cargo builds it.
-///
-/// # Errors
-/// Returns an error if the file does not exist.
 pub fn find() -> Result<PathBuf, ProgramNotFound> {
     let named = env::var_os(VARIABLE).filter(|value| !value.is_empty()).map(PathBuf::from);
     let path = named.unwrap_or_else(|| beside(&env::current_exe().unwrap_or_default()));

@@ -74,9 +74,6 @@ struct Bytes {
 impl Relay {
     /// Listens on a free port and forwards connections to `target`, which may start listening
     /// later.
-    ///
-    /// # Errors
-    /// Returns an error if no port can be bound.
     pub async fn start(target: SocketAddr) -> io::Result<Self> {
         let listener = TcpListener::bind(ports::local(0)).await?;
         let address = listener.local_addr()?;

@@ -22,9 +22,6 @@ pub(crate) struct Running {
 }
 
 /// Returns the processes of the lab in `dir`, sorted by process id.
-///
-/// # Errors
-/// Returns an error if `dir` does not exist, or if the system has no `/proc`.
 pub(crate) fn find(dir: &Path) -> io::Result<Vec<Running>> {
     let dir = dir.canonicalize()?;
     let mut found = Vec::new();

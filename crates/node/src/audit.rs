@@ -23,9 +23,6 @@ struct Line<'a> {
 }
 
 /// Appends a call to the log.
-///
-/// # Errors
-/// Returns an error if the file cannot be written.
 pub(crate) fn append(log: &AuditLog, call: &Call, now: Duration) -> io::Result<()> {
     let line = Line {
         timestamp: humantime::format_rfc3339_seconds(UNIX_EPOCH + now).to_string(),

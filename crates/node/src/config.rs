@@ -311,9 +311,6 @@ impl AgentsConfig {
 impl NodeConfig {
     /// Reads a configuration. The format is Choria's if the file name ends in `.conf` or `.cfg`,
     /// otherwise TOML.
-    ///
-    /// # Errors
-    /// Returns all problems of the file, each with its key.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();
         match extension.as_str() {

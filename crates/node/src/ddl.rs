@@ -48,9 +48,6 @@ pub enum DdlError {
 
 impl Ddl {
     /// Parses a description.
-    ///
-    /// # Errors
-    /// Returns a [`DdlError`] if the description is invalid.
     pub fn parse(json: &str) -> Result<Self, DdlError> {
         #[derive(Deserialize)]
         struct WithOrigin {

@@ -56,9 +56,6 @@ impl Authorizer {
     }
 
     /// Decides about one call. Reads files, which may block.
-    ///
-    /// # Errors
-    /// Returns the reason for the log if the call is denied.
     pub(crate) fn decide(&self, call: &Call, profile: &Profile<'_>) -> Result<(), String> {
         match &self.authorization {
             Authorization::Off => Ok(()),

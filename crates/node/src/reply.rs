@@ -32,9 +32,6 @@ pub struct ReplySigner {
 ///
 /// If the request is federated, the reply repeats its header and its hops. Our own hop `[broker,
 /// identity, broker]` always comes last.
-///
-/// # Errors
-/// Returns an error in v1 if the agent's payload is not UTF-8.
 pub fn encode(
     request: &Accepted,
     payload: &[u8],

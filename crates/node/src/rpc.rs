@@ -123,9 +123,6 @@ struct Body {
 
 impl Call {
     /// Parses the body of a request.
-    ///
-    /// # Errors
-    /// Returns the answer for the caller if the body is invalid.
     pub fn read(request: Accepted) -> Result<Self, Answer> {
         let body: Body = serde_json::from_slice(&request.payload).map_err(|error| {
             let message = format_args!("Could not process request: {error}");

@@ -35,9 +35,6 @@ impl Security {
 
     /// Checks the credentials, the caller's name and the signature of a request. In v2, returns the
     /// rights that the caller's token grants. May block to read a file that changed.
-    ///
-    /// # Errors
-    /// Returns the check that failed, with a detail for the log.
     pub(crate) fn check(
         &self,
         request: &Request,

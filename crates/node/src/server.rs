@@ -106,9 +106,6 @@ pub struct Server {
 impl Server {
     /// Starts a node with its own broker connection for each configuration. Must be called within a
     /// Tokio runtime. The connections are opened, and reopened, in the background.
-    ///
-    /// # Errors
-    /// Returns an error for the first file that cannot be used.
     pub async fn start(configs: Vec<NodeConfig>, clock: Clock) -> Result<Self, StartError> {
         let mut starter = Starter::new(clock);
         for config in configs {
@@ -118,10 +115,6 @@ impl Server {
     }
 
     /// Starts many nodes that differ only in their names. Several of them share a connection.
-    ///
-    /// # Errors
-    /// Returns an error in the same cases as [`Self::start`], or if the configuration cannot be
-    /// used for many nodes.
     pub async fn emulate(
         config: &NodeConfig,
         emulation: Emulation,
@@ -147,7 +140,6 @@ impl Server {
 
     /// Waits until all nodes have stopped.
     ///
-    /// # Errors
     /// Returns an error if a node stopped unexpectedly. All other nodes are stopped in that case.
     pub async fn join(mut self) -> Result<(), UnexpectedStop> {
         let mut result = Ok(());

@@ -53,9 +53,6 @@ impl Status {
     }
 
     /// Writes the file in one step, so that readers never see half of it.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         let mut beside = path.as_os_str().to_owned();
         beside.push(".new");

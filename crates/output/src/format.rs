@@ -34,7 +34,6 @@ impl Format {
 
     /// Writes a document to standard output, with its keys in alphabetical order.
     ///
-    /// # Errors
     /// Fails if standard output cannot be written. A closed pipe is not an error.
     pub fn show(self, document: &impl Serialize) -> io::Result<()> {
         print(&self.write(&sorted(document), 2))
@@ -43,7 +42,6 @@ impl Format {
     /// Writes a document as [`show`](Self::show) does, as a part of a stream: JSON on one line, and
     /// YAML after a line with `---`.
     ///
-    /// # Errors
     /// Fails if standard output cannot be written. A closed pipe is not an error.
     pub fn show_next(self, document: &impl Serialize) -> io::Result<()> {
         let document = &sorted(document);

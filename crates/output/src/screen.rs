@@ -40,7 +40,6 @@ impl Screen {
     /// Writes tables to standard output, separated by empty lines. If a table has no rows, its
     /// message goes to standard error.
     ///
-    /// # Errors
     /// Fails if standard output cannot be written. A closed pipe is not an error.
     pub fn show_tables(self, tables: &[Table]) -> io::Result<()> {
         let (empty, full): (Vec<_>, Vec<_>) =
@@ -53,17 +52,11 @@ impl Screen {
 }
 
 /// Clears the terminal and moves the cursor to its top.
-///
-/// # Errors
-/// Fails if standard output cannot be written.
 pub fn clear() -> io::Result<()> {
     print("\u{1b}[2J\u{1b}[H")
 }
 
 /// Writes to standard output. A closed pipe, as after `| head`, is not an error.
-///
-/// # Errors
-/// Fails if standard output cannot be written.
 pub fn print(text: &str) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {

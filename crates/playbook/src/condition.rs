@@ -55,9 +55,6 @@ const OPERATORS: [(&str, Operator); 8] = [
 impl Condition {
     /// Parses `path operator value`. The first operator divides the text, so the value may contain
     /// others.
-    ///
-    /// # Errors
-    /// Returns a message if a part is missing or a regular expression is invalid.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let malformed = || {
             format!(
@@ -85,9 +82,6 @@ impl Condition {
     }
 
     /// Checks the condition against data.
-    ///
-    /// # Errors
-    /// Returns the reason why the condition is not met, or why it cannot be evaluated.
     pub fn check(&self, data: &Value, values: &Values) -> Result<(), String> {
         let wanted = expand_text(&self.value, values);
         let Some(found) = find(data, &self.path) else {
@@ -101,9 +95,6 @@ impl Condition {
     }
 
     /// Checks that the condition can be evaluated with these values.
-    ///
-    /// # Errors
-    /// Returns a message if the values lead to an invalid regular expression.
     pub fn valid(&self, values: &Values) -> Result<(), String> {
         match self.operator {
             Operator::Matches => pattern(&expand_text(&self.value, values)).map(drop),

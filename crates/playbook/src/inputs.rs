@@ -65,9 +65,6 @@ pub enum Origin {
 impl Playbook {
     /// Returns the values of all inputs: those that were given as `name=value`, and defaults for
     /// the others.
-    ///
-    /// # Errors
-    /// Returns a message for each input that is missing, unknown or invalid.
     pub fn bind(
         &self,
         given: &BTreeMap<String, String>,

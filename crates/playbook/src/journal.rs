@@ -76,7 +76,6 @@ impl Replayed {
 
 /// Formats a record as a line, including the newline.
 ///
-/// # Errors
 /// Returns an error if the record cannot be serialized. This does not happen with the records of
 /// this crate.
 pub fn line(record: &Record) -> Result<String, serde_json::Error> {
@@ -88,9 +87,6 @@ pub fn line(record: &Record) -> Result<String, serde_json::Error> {
 
 /// Parses a journal. A last line without a newline is ignored, because the process was killed while
 /// writing it.
-///
-/// # Errors
-/// Returns [`JournalError::Damaged`] if a line is not a valid record.
 pub fn read(text: &str) -> Result<Vec<Record>, JournalError> {
     let whole = text.rfind('\n').and_then(|end| text.get(..end)).unwrap_or_default();
     let lines = whole.lines().enumerate().filter(|(_, line)| !line.is_empty());
@@ -106,7 +102,6 @@ pub fn read(text: &str) -> Result<Vec<Record>, JournalError> {
 
 /// Restores a run by replaying its journal.
 ///
-/// # Errors
 /// Returns [`JournalError::Diverged`] if the run makes other requests than the journal contains.
 pub fn replay(
     playbook: Playbook,

@@ -218,9 +218,6 @@ pub enum Confirm {
 
 impl Playbook {
     /// Parses a playbook.
-    ///
-    /// # Errors
-    /// Returns all mistakes in the file.
     pub fn parse(text: &str) -> Result<Self, Problems> {
         read::playbook(text)
     }

@@ -69,7 +69,6 @@ impl Wave {
 
 /// Divides nodes into the waves of a rollout.
 ///
-/// # Errors
 /// Returns a message if a named region has none of the nodes, if some of the nodes are in no wave,
 /// or if no node has the fact that divides the regions.
 pub fn waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Result<Vec<Wave>, String> {

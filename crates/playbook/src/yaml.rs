@@ -97,7 +97,6 @@ pub(crate) fn describe(node: &Node) -> String {
 /// Converts a scalar according to the core schema of YAML 1.2. Only a `plain` text, which has no
 /// quotes, can be a boolean, a number or null.
 ///
-/// # Errors
 /// Returns a message for a number that would be changed, such as `1.10` or `007`. The author
 /// probably meant a string.
 pub(crate) fn scalar(text: &str, plain: bool) -> Result<Value, String> {

@@ -35,9 +35,6 @@ pub fn encode_end(end: &EndToEnd) -> Bytes {
 }
 
 /// Decodes an end-to-end part. The payload is a slice of `bytes`.
-///
-/// # Errors
-/// Returns an error that names the missing, too long or invalid field.
 pub fn decode_end(bytes: Bytes) -> Result<EndToEnd, FieldError> {
     let message = v1::EndToEnd::decode(bytes).map_err(|error| {
         FieldError::new("end", Problem::Undecodable { reason: error.to_string() })

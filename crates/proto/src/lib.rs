@@ -57,7 +57,6 @@ pub use statement::{CHAIN_MAX, Statement, StatementBody};
     unreachable_pub,
     clippy::all,
     clippy::allow_attributes_without_reason,
-    clippy::missing_errors_doc,
     clippy::large_futures,
     reason = "generated"
 )]
@@ -71,7 +70,6 @@ pub mod v1 {
     unreachable_pub,
     clippy::all,
     clippy::allow_attributes_without_reason,
-    clippy::missing_errors_doc,
     clippy::large_futures,
     reason = "generated"
 )]

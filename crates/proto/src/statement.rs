@@ -66,9 +66,6 @@ impl Statement {
     }
 
     /// Decodes [`v1::Sealed::statement`]. Does not verify the signature.
-    ///
-    /// # Errors
-    /// Returns an error that names the missing, too long or invalid field.
     pub fn decode(bytes: Bytes) -> Result<Self, FieldError> {
         let statement = v1::Statement::decode(bytes).map_err(|error| undecodable(&error))?;
         let newer = || FieldError::new("statement.body", Problem::Newer);
@@ -96,10 +93,6 @@ impl Statement {
 
 impl v1::Sealed {
     /// Decodes the signed envelope of a statement.
-    ///
-    /// # Errors
-    /// Returns an error if the bytes are not a `Sealed`, or if its chain is empty or longer than
-    /// [`CHAIN_MAX`].
     pub fn read(bytes: Bytes) -> Result<Self, FieldError> {
         let sealed = Self::decode(bytes).map_err(|error| undecodable(&error))?;
         let chain = list("chain", sealed.chain, CHAIN_MAX)?;

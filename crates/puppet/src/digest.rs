@@ -29,9 +29,6 @@ impl Sha256 {
     }
 
     /// Returns a file's size in bytes and its digest.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read.
     pub fn of_file(path: &Path) -> io::Result<(u64, String)> {
         let mut file = File::open(path)?;
         let mut digest = Self::default();

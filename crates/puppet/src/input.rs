@@ -125,7 +125,6 @@ impl Task {
 
     /// Checks inputs and adds defaults, because nodes do neither. Null counts as a missing input.
     ///
-    /// # Errors
     /// Returns an error if an input is unknown, missing or of the wrong type, if the task does not
     /// support noop mode, or if it acts on remote targets.
     pub fn inputs(&self, given: Map<String, Value>, noop: Noop) -> Result<Inputs, InputError> {

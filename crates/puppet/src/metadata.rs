@@ -82,9 +82,6 @@ impl Parameter {
 impl Metadata {
     /// Parses the metadata in a module. If an object has a key twice, the last one counts, as in
     /// Puppet: published modules have such keys.
-    ///
-    /// # Errors
-    /// Returns an error if the text is not JSON, or if a value has another type than expected.
     pub(crate) fn parse(text: &str) -> Result<Self, serde_json::Error> {
         let value: Value = serde_json::from_str(text)?;
         serde_json::from_value(value).map_err(|error| {

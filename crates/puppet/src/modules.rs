@@ -67,9 +67,6 @@ impl Modules {
     }
 
     /// Returns the names of all tasks, sorted and without private ones.
-    ///
-    /// # Errors
-    /// Returns an error if a folder cannot be read.
     pub fn tasks(&self) -> Result<Vec<TaskName>, ModuleError> {
         let mut names = Vec::new();
         for folder in &self.0 {
@@ -98,10 +95,6 @@ impl Modules {
 
     /// Returns a task with its files. Each file has the address under which a Puppet Server with
     /// these modules would serve it.
-    ///
-    /// # Errors
-    /// Returns a [`ModuleError`] if the task does not exist or is invalid, or if a file cannot be
-    /// read.
     pub fn task(&self, name: &TaskName, environment: &str) -> Result<Task, ModuleError> {
         let not_found = || ModuleError::NotFound { task: name.clone(), searched: self.searched() };
         let module = self.module(name.module()).ok_or_else(not_found)?;

@@ -28,9 +28,6 @@ pub struct NameError {
 
 impl TaskName {
     /// Creates the name of a module's task.
-    ///
-    /// # Errors
-    /// Returns an error if a part is not a valid name.
     pub fn new(module: &str, task: &str) -> Result<Self, NameError> {
         if !is_word(module) || !is_word(task) {
             return Err(NameError { text: format!("{module}::{task}") });

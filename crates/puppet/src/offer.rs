@@ -36,7 +36,6 @@ impl Task {
     ///
     /// Only the names and digests in the list count. The result has the addresses of `self`.
     ///
-    /// # Errors
     /// Returns an error if a file does not belong to the task, or if the node cannot run any
     /// program in the list.
     pub fn accept(&self, offered: &[TaskFile], features: Features) -> Result<Program, OfferError> {

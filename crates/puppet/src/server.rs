@@ -123,9 +123,6 @@ pub enum ServerError {
 impl Server {
     /// Creates a client for the server at `https://host[:port]`. The port defaults to 8140. Reads
     /// the files of `tls`.
-    ///
-    /// # Errors
-    /// Returns an error if the address is invalid or a file cannot be used.
     pub fn new(url: &str, tls: &TlsFiles) -> Result<Self, ServerError> {
         let wrong = |problem| ServerError::Url { url: url.to_owned(), problem };
         let uri: Uri = url.parse().map_err(|_| wrong("expected https://host:port"))?;
@@ -159,9 +156,6 @@ impl Server {
     }
 
     /// Returns the names of all tasks of an environment, sorted and without private ones.
-    ///
-    /// # Errors
-    /// Returns a [`ServerError`] if the request fails or the answer is invalid.
     pub async fn tasks(&self, environment: &str) -> Result<Vec<TaskName>, ServerError> {
         let path = format!("/puppet/v3/tasks?environment={}", encoded(environment));
         let answer = self.json(&path).await?;
@@ -175,9 +169,6 @@ impl Server {
     }
 
     /// Returns a task with its files.
-    ///
-    /// # Errors
-    /// Returns a [`ServerError`] if the request fails or the answer is invalid.
     pub async fn task(&self, name: &TaskName, environment: &str) -> Result<Task, ServerError> {
         let (module, task) = (name.module(), name.task());
         let path = format!("/puppet/v3/tasks/{module}/{task}?environment={}", encoded(environment));
@@ -187,7 +178,6 @@ impl Server {
 
     /// Writes the content of a file to `into`, and checks its size and digest.
     ///
-    /// # Errors
     /// Returns a [`ServerError`] if the download fails, or if the content is not the expected one.
     /// In both cases, part of the content may have been written.
     pub async fn download(

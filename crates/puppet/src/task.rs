@@ -55,9 +55,6 @@ pub struct ProgramError {
 
 impl Task {
     /// Parses a Puppet Server's description of a task.
-    ///
-    /// # Errors
-    /// Returns an error if the description does not have the expected form.
     pub fn read(name: &TaskName, answer: &Value) -> Result<Self, serde_json::Error> {
         let part = |key: &str| answer.get(key).filter(|part| !part.is_null()).cloned();
         Ok(Self {
@@ -78,9 +75,6 @@ impl Task {
     }
 
     /// Returns the program for nodes of a system that have Puppet's agent.
-    ///
-    /// # Errors
-    /// Returns a [`ProgramError`] if the task has no program for them.
     pub fn program(&self, system: System) -> Result<Program, ProgramError> {
         self.program_for(Features { system, puppet_agent: true })
     }
@@ -88,9 +82,6 @@ impl Task {
     /// Returns the program for nodes with these features: the first one whose requirements they
     /// meet, with its own files and those of the whole task. A task without `implementations` has
     /// one program for all nodes.
-    ///
-    /// # Errors
-    /// Returns a [`ProgramError`] if the task has no program for them.
     pub fn program_for(&self, features: Features) -> Result<Program, ProgramError> {
         let (program, chosen) = self.choose(features, |_| true)?;
         let files = match chosen {

@@ -47,9 +47,6 @@ impl Settings {
     ///
     /// Ignores a key with an empty value, as Choria does: the value of an earlier file stays in
     /// effect.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read.
     pub fn read(&mut self, path: &Path, prefix: &str) -> Result<(), ReadError> {
         let text = read_text(path).map_err(|source| ReadError { path: path.to_owned(), source })?;
         self.files.push(path.to_owned());
@@ -75,7 +72,6 @@ impl Settings {
 
     /// Reads every `plugin.d/NAME.cfg` beside `path` and puts `plugin.NAME.` before the keys.
     ///
-    /// # Errors
     /// Returns an error if a file exists but cannot be read.
     pub fn read_plugins(&mut self, path: &Path) -> Result<(), ReadError> {
         let folder = path.parent().unwrap_or(Path::new("")).join("plugin.d");
@@ -97,7 +93,6 @@ impl Settings {
     /// Reads `choria.conf` in `folder` and in every folder above it. The nearest file overrides the
     /// others. Skips `except`, the main file, which may have the same name.
     ///
-    /// # Errors
     /// Returns an error if a file exists but cannot be read.
     pub fn read_projects(&mut self, folder: &Path, except: &Path) -> Result<(), ReadError> {
         let mut files: Vec<_> =

@@ -571,19 +571,11 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 
 impl Scenario {
     /// Parses a scenario. `file` is the name of the file, for error messages.
-    ///
-    /// # Errors
-    /// Returns an error with file, line and key if the text is not valid TOML, a key is unknown, or
-    /// a value has the wrong type.
     pub fn parse(file: &str, text: &str) -> Result<Self, ScenarioError> {
         toml::from_str(text).map_err(|error| ScenarioError::syntax(file, text, &error))
     }
 
     /// Checks a scenario, and plans its changes and checks.
-    ///
-    /// # Errors
-    /// Returns an error with file, line and key if a name is unknown, a step has no change or
-    /// several, or a time is not before the end of the run.
     pub fn plan(&self, file: &str, text: &str) -> Result<Plan, ScenarioError> {
         Plan::new(self).map_err(|fault| ScenarioError::fault(file, text, fault))
     }

@@ -319,9 +319,6 @@ impl Issued {
     }
 
     /// Reads the files at the given time.
-    ///
-    /// # Errors
-    /// Fails if the credentials are not valid then.
     pub fn load(&self, now: UnixTime) -> Result<Credentials, CredentialsError> {
         let [certificate, key, ca] =
             ["certificate.pem", "key.pem", "ca.pem"].map(|file| self.path(file));

@@ -23,7 +23,6 @@ const DOCUMENTS: [&[u8]; 3] = [b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"{\\rtf"];
 
 /// Reads a text file.
 ///
-/// # Errors
 /// Returns an error if the file cannot be read, or if it is a document of an office program. Invalid
 /// bytes are not an error: they are reported in [`Text::damaged`].
 pub fn read_text(path: &Path) -> io::Result<Text> {
@@ -37,7 +36,6 @@ pub fn read_text(path: &Path) -> io::Result<Text> {
 
 /// Reads a text file in which every character matters, such as a configuration file.
 ///
-/// # Errors
 /// Returns an error if the file cannot be read, or if a line has bytes that are not text in UTF-8 or
 /// UTF-16. The message names the first such line.
 pub fn read_sound_text(path: &Path) -> io::Result<String> {
@@ -72,9 +70,6 @@ impl Text {
     }
 
     /// Returns the content if all of it could be decoded.
-    ///
-    /// # Errors
-    /// Returns a description of the problem, which names the first damaged line.
     pub fn sound(self) -> Result<String, String> {
         match self.damaged.first() {
             None => Ok(self.content),

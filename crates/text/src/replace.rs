@@ -7,7 +7,6 @@ use std::path::Path;
 /// Writes `content` beside a file, and then renames it. Follows a symbolic link, and keeps the mode
 /// of a file that exists.
 ///
-/// # Errors
 /// Returns the error of the system. The old content stays, unless only the folder cannot be synced.
 pub fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let path = match (fs::canonicalize(path), fs::read_link(path)) {

@@ -58,9 +58,6 @@ struct WithFormat<T> {
 
 impl Request {
     /// Parses a request.
-    ///
-    /// # Errors
-    /// Returns an error if the text is not a request, or has an invalid CA or name.
     pub fn parse(text: &str) -> Result<Self, ListError> {
         document::read(text, |text| {
             let request: Self = parse(text, REQUEST_FORMAT, "the request of a region")?;
@@ -95,9 +92,6 @@ impl ListFile {
     }
 
     /// Parses a file, and verifies all its signatures.
-    ///
-    /// # Errors
-    /// Returns an error if the text is not such a file, or has an invalid entry.
     pub fn parse(text: &str) -> Result<Self, ListError> {
         document::read(text, |text| {
             let ListDocument { fabric, signers, entries, base } =

@@ -22,9 +22,6 @@ pub struct Revocable {
 
 impl Revocable {
     /// Returns the key of each certificate in a PEM text, without the CAs above these certificates.
-    ///
-    /// # Errors
-    /// Returns an error if the text has no certificate, or a damaged one.
     pub fn certificates(pem: &[u8], of: &Description) -> Result<Vec<Self>, ListError> {
         const END: &str = "-----END CERTIFICATE-----\n";
         // Its error does not name a file, which the caller does.
@@ -55,7 +52,6 @@ impl Revocable {
 
     /// Returns the certificates in the CRLs of a text (PEM or DER).
     ///
-    /// # Errors
     /// Returns an error if a CA that the description does not contain has signed a list with
     /// certificates, or if the text has no list of the region's CAs.
     #[expect(

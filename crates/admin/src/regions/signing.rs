@@ -23,9 +23,6 @@ pub fn public_key(key: &Seed) -> OperatorKey {
 }
 
 /// Checks a new entry, and fixes its text. It has no signature yet.
-///
-/// # Errors
-/// Returns an error if a CA or a name is invalid, or if the entry is too large.
 pub fn seal(entry: Entry) -> Result<SignedEntry, ListError> {
     if let Content::Member(description) = &entry.content {
         check_description(description)?;
@@ -42,9 +39,6 @@ pub fn sign(entry: &mut SignedEntry, key: &Seed) {
 
 /// Parses an entry, and verifies all its signatures. Whether their keys may sign is for
 /// [`RegionList::merge`](super::RegionList::merge) to decide.
-///
-/// # Errors
-/// Returns an error if the entry is invalid, or one of its signatures.
 pub fn open(sealed: SealedEntry) -> Result<SignedEntry, ListError> {
     at_most("bytes in an entry", sealed.text.len(), ENTRY_BYTES_MAX)?;
     at_most("signatures of an entry", sealed.signatures.len(), SIGNATURES_MAX)?;

@@ -60,9 +60,6 @@ pub struct Submitted {
 
 impl RegionsView {
     /// Returns the entries and the gateway's signers. Verifies all signatures.
-    ///
-    /// # Errors
-    /// Returns an error if an entry is invalid.
     pub fn file(&self, fabric: &RegionId) -> Result<ListFile, ListError> {
         Ok(ListFile {
             fabric: fabric.clone(),

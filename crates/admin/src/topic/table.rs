@@ -78,9 +78,6 @@ macro_rules! topics {
             }
 
             /// Parses a query on this topic.
-            ///
-            /// # Errors
-            /// Fails if the body is not the JSON of this topic's query.
             pub fn read(self, body: &[u8]) -> serde_json::Result<AnyQuestion> {
                 match self { $(Self::$topic => table::read(body).map(AnyQuestion::$topic),)* }
             }

@@ -1,9 +1,6 @@
 //! The `.creds` text of NATS: a JWT and a seed, each between a BEGIN and an END line.
 
 /// Returns the JWT and the seed of a `.creds` text.
-///
-/// # Errors
-/// Returns a message that names the missing part.
 pub(super) fn split(text: &str) -> Result<(&str, &str), &'static str> {
     let jwt = section(text, "USER JWT").ok_or("holds no NATS user JWT")?;
     let seed = section(text, "NKEY SEED").ok_or("holds no user nkey seed")?;

@@ -14,9 +14,6 @@ pub(super) struct SigningKey(Ed25519KeyPair);
 
 impl SigningKey {
     /// Parses `SU…`: base32 of two prefix bytes, 32 bytes of seed and a CRC-16.
-    ///
-    /// # Errors
-    /// Returns a message that describes the problem.
     pub(super) fn from_nkey(text: &str) -> Result<Self, &'static str> {
         let bytes =
             BASE32_NOPAD.decode(text.as_bytes()).map_err(|_| "holds a seed that is not base32")?;
@@ -37,9 +34,6 @@ impl SigningKey {
     }
 
     /// Parses 64 hex digits.
-    ///
-    /// # Errors
-    /// Returns a message that describes the problem.
     pub(super) fn from_hex(text: &str) -> Result<Self, &'static str> {
         let seed = HEXLOWER_PERMISSIVE.decode(text.as_bytes());
         Self::from_seed(&seed.map_err(|_| "holds a seed that is not hex")?)

@@ -22,9 +22,6 @@ pub enum Secret {
 
 impl Secret {
     /// Returns the text, without surrounding white space.
-    ///
-    /// # Errors
-    /// Returns an error if the file is unreadable, too large or empty.
     pub fn read(&self) -> Result<String, AuthError> {
         let path = match self {
             Self::Text(text) => return Ok(text.trim().to_owned()),

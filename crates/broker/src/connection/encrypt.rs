@@ -33,7 +33,6 @@ const REST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Starts TLS as a client.
 ///
-/// # Errors
 /// Returns the error that the server sent in plain text, if there is one; its sender is not
 /// authenticated. Otherwise returns the reason why TLS failed.
 pub(super) async fn encrypt(

@@ -31,9 +31,6 @@ pub(crate) struct Incoming {
 
 impl Incoming {
     /// Returns the next operation, or `None` if more bytes are needed.
-    ///
-    /// # Errors
-    /// Returns an error if the bytes are not NATS protocol.
     pub(crate) fn next_op(&mut self) -> Result<Option<ServerOp>, ProtocolError> {
         if let Some(op) = self.early.pop_front() {
             return Ok(Some(op));

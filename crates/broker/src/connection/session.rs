@@ -215,7 +215,6 @@ impl Session {
     /// Carries out a command. While another connection takes over, only publications and barriers
     /// are legal.
     ///
-    /// # Errors
     /// Returns [`Ended::Closed`] for the command to close, if nothing can be written.
     pub(crate) fn execute(
         &mut self,
@@ -308,9 +307,6 @@ impl Session {
     }
 
     /// Handles any other operation of the server.
-    ///
-    /// # Errors
-    /// Returns the reason if the connection must end.
     pub(crate) fn on_op(&mut self, op: ServerOp, state: &mut AdapterState) -> Result<(), Ended> {
         match op {
             ServerOp::Ping if self.out.remaining() > BACKLOG_BYTES_MAX => {
@@ -512,7 +508,6 @@ impl Session {
     /// Checks that the server is alive and sends a PING. Also retries denied subscriptions when it
     /// is time.
     ///
-    /// # Errors
     /// Returns an error after too many ticks without any data from the server.
     pub(crate) fn on_tick(
         &mut self,

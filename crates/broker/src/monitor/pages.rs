@@ -21,26 +21,17 @@ pub struct MonitorError(String);
 
 impl MonitorPages {
     /// Connects to a monitoring port. `tls` is used for a URL with `https`.
-    ///
-    /// # Errors
-    /// Returns an error if the server does not answer, or if its answer is not HTTP.
     pub async fn connect(url: &MonitorUrl, tls: Option<&TlsOptions>) -> Result<Self, MonitorError> {
         Client::connect(url, tls).await.map(Self).map_err(MonitorError)
     }
 
     /// Returns the server's settings and counters, and its routes.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost.
     pub async fn server(&mut self) -> Result<(Varz, Routez), MonitorError> {
         let varz = self.0.get("/varz").await.map_err(MonitorError)?;
         Ok((varz, self.0.get("/routez").await.map_err(MonitorError)?))
     }
 
     /// Returns the clusters that are connected by NATS gateways, in either direction.
-    ///
-    /// # Errors
-    /// Returns an error if the server has no such page, or if the connection is lost.
     pub async fn gateways(&mut self) -> Result<BTreeSet<String>, MonitorError> {
         let page: Gatewayz = self.0.get("/gatewayz").await.map_err(MonitorError)?;
         Ok(page.outbound_gateways.into_keys().chain(page.inbound_gateways.into_keys()).collect())
@@ -48,9 +39,6 @@ impl MonitorPages {
 
     /// Returns the servers, by name or address, that are connected as leaf nodes and may have nodes
     /// of Choria.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost.
     pub async fn leaf_nodes(&mut self) -> Result<Vec<String>, MonitorError> {
         let leaves = read_leaves(&mut self.0).await.map_err(MonitorError)?;
         let leaves = leaves.into_iter().filter(Leaf::may_have_nodes);
@@ -59,9 +47,6 @@ impl MonitorPages {
     }
 
     /// Returns the hundred connections for which the most data waits.
-    ///
-    /// # Errors
-    /// Returns an error if the connection is lost.
     pub async fn most_pending(&mut self) -> Result<Vec<Connection>, MonitorError> {
         let page: Connz =
             self.0.get("/connz?sort=pending&limit=100").await.map_err(MonitorError)?;
@@ -71,7 +56,6 @@ impl MonitorPages {
     /// Calls `on` once for each connection, with its account. Connections that begin or end in the meantime may be
     /// missed.
     ///
-    /// # Errors
     /// Returns an error if the connection is lost, or if the server's connections change too fast.
     pub async fn connections(
         &mut self,

@@ -101,9 +101,6 @@ impl<'a> Question<'a> {
 
     /// Returns true if a connection that subscribed has closed within this time, by its server's
     /// clock. Asks all servers at once.
-    ///
-    /// # Errors
-    /// Returns the reason why a server could not be asked.
     pub async fn has_left(&self, within: Duration) -> Result<bool, String> {
         let servers = self.monitors.servers.iter();
         let asking = servers.map(|server| self.in_time(server, self.ask_closed(server, within)));

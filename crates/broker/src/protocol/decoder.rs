@@ -119,7 +119,6 @@ impl Decoder {
     /// Takes the next operation from the front of `buffer`. Returns `None` if more bytes are
     /// needed.
     ///
-    /// # Errors
     /// Returns an error if the bytes are not NATS protocol. The decoder cannot be used afterwards.
     pub fn decode(&mut self, buffer: &mut BytesMut) -> Result<Option<ServerOp>, ProtocolError> {
         if self.pending.is_some() {

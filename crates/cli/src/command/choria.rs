@@ -120,9 +120,6 @@ async fn missing_nodes(admin: AdminArgs, pinged: PingedNodes) -> Option<String> 
 
 /// Runs the command. The client library prints its own errors, in the terms that users of Choria
 /// know.
-///
-/// # Errors
-/// Fails if the Tokio runtime cannot be started.
 pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failure> {
     let mut environment = Environment::of_process();
     let context = Contexts::chosen().ok().flatten();

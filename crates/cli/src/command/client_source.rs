@@ -20,9 +20,6 @@ pub(super) struct ClientSource<'a> {
 
 impl ClientSource<'_> {
     /// Loads the client's configuration. In a lab, this is the client in `region`.
-    ///
-    /// # Errors
-    /// Fails if there is no configuration, or if it is invalid.
     pub(super) fn load(&self, region: &str) -> Result<Profile, ConfigError> {
         let source = match (self.lab, self.file) {
             (_, Some(file)) => Source::File(file.to_owned()),

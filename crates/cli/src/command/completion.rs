@@ -13,9 +13,6 @@ pub struct Args {
 }
 
 /// Prints the script that completes the command in a shell.
-///
-/// # Errors
-/// Fails if standard output cannot be written.
 pub fn run(args: &Args, mut command: clap::Command) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut command, "antiphon", &mut script);

@@ -31,7 +31,6 @@ pub enum Command {
 
 /// Runs the subcommand.
 ///
-/// # Errors
 /// Fails if standard output cannot be written, or if values for a new configuration are missing. An
 /// invalid file is not an error: all files are checked, and then the result is [`Exit::Usage`].
 pub fn run(command: Command) -> Result<Exit, Failure> {

@@ -77,10 +77,6 @@ fn name(text: &str) -> Result<String, String> {
 }
 
 /// Runs the subcommand.
-///
-/// # Errors
-/// Fails if the file of contexts cannot be read or written, if there is no such context, or if a
-/// path to save does not exist.
 pub fn run(command: Command) -> Result<Exit, Failure> {
     let file = Contexts::file().map_err(Failure::usage)?;
     let mut contexts = Contexts::read(&file).map_err(Failure::usage)?;

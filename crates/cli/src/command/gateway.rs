@@ -24,9 +24,6 @@ pub enum Command {
 }
 
 /// Runs the subcommand. A running gateway logs its own errors.
-///
-/// # Errors
-/// Fails if the gateway that is to reload does not answer.
 pub fn run(command: Command) -> Result<ExitCode, Failure> {
     match command {
         Command::Run { config, observe } => {

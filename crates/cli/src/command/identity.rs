@@ -99,9 +99,6 @@ fn name(text: &str) -> Result<(String, String), String> {
 }
 
 /// Runs the subcommand.
-///
-/// # Errors
-/// Fails if a file cannot be read, or if Vault issues no certificate.
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Show(args) => {

@@ -44,9 +44,6 @@ pub enum Command {
 }
 
 /// Runs the subcommand.
-///
-/// # Errors
-/// Fails if the lab cannot be started or stopped, or if there is no lab in the folder.
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Up(options) => up(&options),

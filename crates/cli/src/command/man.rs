@@ -14,9 +14,6 @@ pub struct Args {
 }
 
 /// Writes a manual page for the command and each of its subcommands.
-///
-/// # Errors
-/// Fails if the folder cannot be written.
 pub fn run(args: &Args, command: clap::Command) -> Result<Exit, Failure> {
     let folder = args.dir.display();
     let write = || {

@@ -33,9 +33,6 @@ pub enum Command {
 }
 
 /// Runs the subcommand. Running nodes log their own errors.
-///
-/// # Errors
-/// Fails if the Tokio runtime cannot be started, or if standard output cannot be written.
 pub fn run(command: Command) -> Result<ExitCode, Failure> {
     match command {
         Command::Run { config, emulate, connections } => {

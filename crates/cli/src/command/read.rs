@@ -99,9 +99,6 @@ impl ReportFormat {
 }
 
 /// Queries the gateway and shows the answer, once or repeatedly.
-///
-/// # Errors
-/// Fails if no gateway answers, or if the requested item does not exist.
 pub fn run(resource: &Resource, args: &ReadArgs) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         match args.watch.period() {
@@ -168,9 +165,6 @@ pub(super) fn print_unanswered(view: &View) -> bool {
 
 /// Returns the tables for one gateway. For all gateways, returns a summary, or the same tables with
 /// an additional column for the gateway.
-///
-/// # Errors
-/// Fails if a filter or the sort order names an unknown column.
 pub fn tables(resource: &Resource, view: &View, pick: &PickArgs) -> Result<Vec<Table>, Failure> {
     let mut tables = match view.scope {
         Scope::One => view
@@ -201,9 +195,6 @@ fn side_by_side(resource: &Resource, view: &View) -> Vec<Table> {
 }
 
 /// Returns the document for one gateway, or a document that contains those of all gateways.
-///
-/// # Errors
-/// Fails if a filter or the sort order names an unknown key.
 pub fn whole_document(
     resource: &Resource,
     view: &View,

@@ -51,7 +51,6 @@ pub enum Command {
 
 /// Runs the subcommand.
 ///
-/// # Errors
 /// Fails if a file or an option is invalid, or if the connected gateway does not answer or refuses
 /// the change. Other gateways that do not confirm a change only determine the exit code.
 pub fn run(command: Command) -> Result<Exit, Failure> {

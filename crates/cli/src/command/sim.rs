@@ -28,9 +28,6 @@ pub enum Command {
 }
 
 /// Runs the subcommand.
-///
-/// # Errors
-/// Fails if a file is not a scenario, or if a report cannot be written.
 pub fn run(command: Command) -> Result<ExitCode, Failure> {
     match command {
         Command::Run(args) => run::run(&args).map(Into::into),

@@ -31,9 +31,6 @@ pub struct Args {
 
 /// Shows the version and commit of this program, and the versions of all gateways if one can be
 /// queried.
-///
-/// # Errors
-/// Fails if the user named a gateway and it does not answer.
 pub fn run(args: &Args, commit: Option<&str>) -> Result<Exit, Failure> {
     let asked = runtime()?.block_on(async { args.admin.connect().await?.report().await });
     let (report, failure) = match asked {

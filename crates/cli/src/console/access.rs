@@ -60,9 +60,6 @@ pub(super) enum Verdict {
 
 impl Access {
     /// Creates the access check with a random token.
-    ///
-    /// # Errors
-    /// Fails if the system provides no random bytes.
     pub(super) fn new(address: SocketAddr) -> Result<Self, getrandom::Error> {
         Ok(Self { address, token: new_token()?, once: Arc::default() })
     }
@@ -73,9 +70,6 @@ impl Access {
     }
 
     /// Returns an address to start a browser with. It can be opened once, within `timeout`.
-    ///
-    /// # Errors
-    /// Fails if the system provides no random bytes.
     pub(super) fn one_time_address(&self, timeout: Duration) -> Result<String, getrandom::Error> {
         let token = new_token()?;
         let address = self.address_with(&token);

@@ -28,9 +28,6 @@ pub(super) struct File {
 
 impl File {
     /// Reads an archive.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read or is not an archive.
     pub(super) fn read(path: &Path) -> Result<Self, Failure> {
         let mut archive = Box::new(Archive::read(path).map_err(Failure::usage)?);
         let reports = std::mem::take(&mut archive.reports).into_iter();
@@ -46,9 +43,6 @@ impl File {
     }
 
     /// Returns the reports in the archive.
-    ///
-    /// # Errors
-    /// Fails if the archive lacks the report of the gateway that was asked.
     pub(super) fn view(&self) -> Result<View, Failure> {
         let Archive { asked, reports, silent, .. } = &*self.archive;
         let own = self.archive.report(asked).cloned();
@@ -60,9 +54,6 @@ impl File {
 
     /// Runs the simulation to the moment of the archive, and passes the gateways' reports to `show`
     /// on the way.
-    ///
-    /// # Errors
-    /// Fails if this release cannot run the simulation.
     pub(super) fn simulate(&self, mut show: impl FnMut(View)) -> anyhow::Result<()> {
         let whole =
             self.archive.simulated.as_ref().map_or(Duration::ZERO, |simulated| simulated.at);
@@ -86,10 +77,6 @@ impl File {
     }
 
     /// Asks the simulation a question.
-    ///
-    /// # Errors
-    /// Returns a text for people if the archive is not from a simulation, the simulation has not
-    /// reached the moment yet, or the question is invalid.
     pub(super) fn ask<T>(
         &self,
         ask: impl FnOnce(&SimulatedFabric) -> anyhow::Result<T>,

@@ -67,10 +67,6 @@ pub(super) struct Poller {
 
 impl Poller {
     /// Reads the source for the first time.
-    ///
-    /// # Errors
-    /// Fails if no gateway answers, or if an archive lacks the report of the gateway that was
-    /// asked.
     pub(super) async fn new(source: Source) -> Result<Self, Failure> {
         let (first, commands) = match &source {
             Source::Live(live) => {

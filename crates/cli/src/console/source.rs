@@ -49,10 +49,6 @@ pub(super) type Requests = Vec<Answer<RequestsView>>;
 
 impl Source {
     /// Reads the file, or finds the addresses of the gateways.
-    ///
-    /// # Errors
-    /// Fails if the file is not an archive, or if no gateway was named and there is not exactly
-    /// one.
     pub(super) fn new(admin: &AdminArgs, archive: Option<&Path>) -> Result<Self, Failure> {
         if let Some(file) = archive {
             return Ok(Self::File(File::read(file)?));

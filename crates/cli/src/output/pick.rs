@@ -123,9 +123,6 @@ impl PickArgs {
     }
 
     /// Filters and sorts the tables that have the given columns.
-    ///
-    /// # Errors
-    /// Fails if no table has such a column.
     pub fn tables(&self, tables: &mut [Table]) -> Result<(), Failure> {
         for filter in self.filters() {
             each_with(tables, &filter.column, |table, index| {
@@ -148,9 +145,6 @@ impl PickArgs {
     }
 
     /// Filters and sorts the entries of a document.
-    ///
-    /// # Errors
-    /// Fails if no entry has such a key.
     pub fn fields(&self, fields: &mut Map<String, Value>) -> Result<(), Failure> {
         for filter in self.filters() {
             document::filter(fields, &filter).map_err(|keys| unknown(&filter.column, keys))?;

@@ -30,7 +30,6 @@ enum Down {
 impl Outage {
     /// Reads which regions and links the steps of the scenario take down.
     ///
-    /// # Errors
     /// Fails at the first step that does something else. The failure of a single gateway is not
     /// supported, because another one takes over its work.
     pub fn read(scenario: &Scenario) -> Result<Vec<Self>, String> {

@@ -29,9 +29,6 @@ use crate::{
 const CERTIFICATES: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Returns the reports of a scenario's gateways at the given time, or at the end of the simulation.
-///
-/// # Errors
-/// Fails if no gateway runs at that time.
 pub fn archive(
     subject: &Subject,
     plan: &Plan,
@@ -104,9 +101,6 @@ pub struct SimulatedFabric {
 
 impl SimulatedFabric {
     /// Simulates again until the moment of the archive.
-    ///
-    /// # Errors
-    /// Fails if the archive does not come from a simulation, or if this release cannot run it.
     pub fn of(archive: &Archive) -> anyhow::Result<Self> {
         let (plan, Simulated { seed, at, .. }) = plan(archive)?;
         Ok(Self { world: world_at(&plan, *seed, gateway, *at) })
@@ -114,9 +108,6 @@ impl SimulatedFabric {
 
     /// Simulates again until the moment of the archive, and calls `show` with the reports at
     /// regular intervals.
-    ///
-    /// # Errors
-    /// Fails like [`of`](Self::of).
     pub(crate) fn watch(
         archive: &Archive,
         every: Duration,
@@ -141,9 +132,6 @@ impl SimulatedFabric {
 
     /// Returns what a gateway would do with a message. If the question names a region, a gateway of
     /// that region answers. Gateways of the regions that get a request explain their own rules.
-    ///
-    /// # Errors
-    /// Fails if a name is unknown, or if the gateway is not running.
     pub fn explain(
         &self,
         of: &GatewayId,
@@ -166,9 +154,6 @@ impl SimulatedFabric {
     }
 
     /// Returns the requests that a gateway remembers.
-    ///
-    /// # Errors
-    /// Fails if no gateway of this name is running.
     pub fn requests(
         &self,
         of: &GatewayId,

@@ -89,7 +89,6 @@ impl AdminArgs {
 
     /// Returns the address of the gateway. The command line takes precedence over the environment.
     ///
-    /// # Errors
     /// Fails if no gateway was named and there is not exactly one on this host, or if the lab has
     /// no gateway of that name.
     pub fn address(&self) -> Result<Address, Failure> {
@@ -127,9 +126,6 @@ impl AdminArgs {
     }
 
     /// Connects to the gateway.
-    ///
-    /// # Errors
-    /// Fails like [`address`](Self::address), or if the gateway does not answer.
     pub async fn connect(&self) -> Result<AdminConnection, Failure> {
         self.connect_to(&self.address()?).await
     }
@@ -162,9 +158,6 @@ impl AdminArgs {
     }
 
     /// Connects to the gateway at the given address.
-    ///
-    /// # Errors
-    /// Fails if the gateway does not answer.
     pub async fn connect_to(&self, address: &Address) -> Result<AdminConnection, Failure> {
         let tls = self.tls.files();
         let connecting = Box::pin(Client::connect(address, tls.as_ref()));
@@ -183,18 +176,12 @@ impl AdminConnection {
     }
 
     /// Returns the report of the gateway.
-    ///
-    /// # Errors
-    /// Fails if the gateway does not answer, or if its answer is invalid.
     pub async fn report(&mut self) -> Result<Report, Failure> {
         in_time(&self.address, self.client.snapshot()).await
     }
 
     /// Asks any gateway through this one. If that gateway does not answer, the inner `Err` contains
     /// the reason.
-    ///
-    /// # Errors
-    /// Fails if this gateway does not answer, or if the answer of the other one is invalid.
     pub async fn ask<Q: Question>(
         &self,
         target: &Target,
@@ -221,9 +208,6 @@ impl AdminConnection {
 
     /// Traces the route to a region from any gateway, including this one. If that is not possible,
     /// the inner `Err` contains the reason.
-    ///
-    /// # Errors
-    /// Fails if this gateway does not answer, or if the answer is invalid.
     pub async fn trace(
         &self,
         target: &Target,
@@ -234,9 +218,6 @@ impl AdminConnection {
     }
 
     /// Returns the requests that the gateway remembers.
-    ///
-    /// # Errors
-    /// Fails like [`report`](Self::report).
     pub async fn requests(
         &mut self,
         wanted: &RequestsQuery,
@@ -245,54 +226,36 @@ impl AdminConnection {
     }
 
     /// Returns what the gateway would do with a message.
-    ///
-    /// # Errors
-    /// Fails like [`report`](Self::report), or if no gateway has advertised a name in the question.
     pub async fn explain(&mut self, asked: &ExplainQuery) -> Result<Answer<Explanation>, Failure> {
         in_time(&self.address, self.client.explain(asked)).await
     }
 
     /// Starts to drain the gateway, within the given time or the configured one. Returns the time
     /// that applies.
-    ///
-    /// # Errors
-    /// Fails if the gateway does not answer.
     pub async fn drain(&mut self, grace: Option<Duration>) -> Result<Duration, Failure> {
         in_time(&self.address, self.client.drain(grace, who())).await
     }
 
     /// Gives an operator's order in the name of the gateway's region. Returns all orders that the
     /// gateway knows afterwards.
-    ///
-    /// # Errors
-    /// Fails if the order is invalid or rejected, or if the gateway does not answer.
     pub async fn order(&mut self, order: OrderGiven) -> Result<Answer<Vec<OrderView>>, Failure> {
         let order = OrderGiven { by: who(), ..order };
         in_time(&self.address, self.client.order(&order)).await
     }
 
     /// Cancels the drain of the gateway.
-    ///
-    /// # Errors
-    /// Fails if the gateway is not draining, has already left, or does not answer.
     pub async fn undrain(&mut self) -> Result<(), Failure> {
         in_time(&self.address, self.client.undrain(who())).await
     }
 
     /// Changes the log filter until the gateway exits. Without a filter, changes nothing. Returns
     /// the current and the previous filter.
-    ///
-    /// # Errors
-    /// Fails if the filter is invalid, or if the gateway does not answer.
     pub async fn log(&mut self, filter: Option<String>) -> Result<(String, String), Failure> {
         in_time(&self.address, self.client.log(filter, who())).await
     }
 
     /// Applies a policy, or only tries it. Without a text and its name, the gateway reads the
     /// configured file.
-    ///
-    /// # Errors
-    /// Fails if the gateway does not answer.
     pub async fn apply_policy(
         &mut self,
         text: Option<(String, String)>,
@@ -302,9 +265,6 @@ impl AdminConnection {
     }
 
     /// Gives entries of the list of regions to the gateway, which passes them on, or only tries them.
-    ///
-    /// # Errors
-    /// Fails if the gateway does not answer, or if the operator may not change it.
     pub async fn submit_regions(
         &mut self,
         entries: &ListFile,

@@ -110,9 +110,6 @@ impl Archive {
     }
 
     /// Reads an archive from a file.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be read, or if it is not an archive with a known schema.
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let name = || path.display().to_string();
         let bytes = contents(path, BYTES_MAX).with_context(name)?;
@@ -130,9 +127,6 @@ impl Archive {
     }
 
     /// Replaces the file atomically, and returns its size in bytes.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written.
     pub fn write(&self, path: &Path) -> io::Result<u64> {
         let mut beside = path.as_os_str().to_owned();
         beside.push(".part");

@@ -27,9 +27,6 @@ impl NodeChanges {
 
     /// Returns the new changes, by gateway, and the gateways that did not answer. `report` is that
     /// of the connected gateway.
-    ///
-    /// # Errors
-    /// Fails if a query panicked.
     pub(crate) async fn next(
         &mut self,
         asked: &AdminConnection,

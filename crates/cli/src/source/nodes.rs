@@ -143,9 +143,6 @@ impl RegionNodes {
 
 /// Asks one gateway of each region for its nodes, or only one of this region. Regions without nodes
 /// are left out. A node that has moved is listed only in its new region.
-///
-/// # Errors
-/// Fails if a query panicked.
 pub async fn query(
     asked: &AdminConnection,
     core: &Snapshot,
@@ -277,7 +274,6 @@ struct Pages {
 impl Pages {
     /// Adds a page. Returns the name after which the next one begins, or `None` after the last page.
     ///
-    /// # Errors
     /// Fails if the list would never end.
     fn add(&mut self, page: NodesView) -> Result<Option<String>, &'static str> {
         let last = page.nodes.last().filter(|_| page.more).map(|node| node.name.clone());

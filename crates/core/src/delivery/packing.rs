@@ -70,7 +70,6 @@ pub fn pack(plain: &[u8], packed: &mut Vec<u8>) {
 
 /// Unpacks `packed` and appends the result to `plain`. Appends at most `bytes_max` bytes.
 ///
-/// # Errors
 /// Returns an error if [`pack`] did not create `packed`, or if the result is too long. `plain` then
 /// contains a part of the result.
 pub fn unpack(packed: &[u8], plain: &mut Vec<u8>, bytes_max: usize) -> Result<(), UnpackError> {

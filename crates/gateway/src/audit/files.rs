@@ -109,7 +109,6 @@ impl Files {
 
     /// Writes the lines that wait.
     ///
-    /// # Errors
     /// Returns an error if a file cannot be written. The lines that it lacks still wait.
     pub(super) fn write(&mut self, limits: Limits, today: Today) -> io::Result<()> {
         while let Some(lines) = self.waiting.pop_front() {

@@ -31,7 +31,6 @@ const LIST_MAX: usize = 20;
 
 /// Reads a page of the log of a gateway with this current file.
 ///
-/// # Errors
 /// Returns an error if a file cannot be read, or was deleted after the previous page.
 pub(crate) fn page(file: &Path, gateway: &GatewayId, query: &AuditQuery) -> io::Result<AuditPage> {
     let overflow = folder::overflow(file);

@@ -167,9 +167,6 @@ impl NamingRules {
     }
 
     /// Returns the rules by which certificates identify members of `fabric`.
-    ///
-    /// # Errors
-    /// Returns an error if the rules contradict each other.
     pub fn to_names(&self, fabric: &RegionId) -> Result<Arc<Names>, antiphon_identity::NamesError> {
         let regions: BTreeMap<String, Vec<String>> =
             self.names.iter().map(|(region, names)| (region.to_string(), names.clone())).collect();

@@ -15,34 +15,22 @@ use super::{PolicySource, Teams, files::Files, selectors::CallerIds};
 use crate::credentials::callers::{CallerTrust, Callers, CallersError};
 
 /// Reads a policy file.
-///
-/// # Errors
-/// Returns all problems, each with file, key and, where known, line.
 pub fn policy(path: &Path) -> Result<Policy, Problems> {
     policy_for(path, Teams::One)
 }
 
 /// Reads a policy file with the defaults that apply to these teams.
-///
-/// # Errors
-/// Returns the same problems as [`policy`].
 pub fn policy_for(path: &Path, teams: Teams) -> Result<Policy, Problems> {
     Ok(read_policy(path, &read_text(path)?, &CallerIds::Any, teams)?.with_known(&[])?.policy)
 }
 
 /// Reads the text of a policy. Problems are reported with `file` as its name.
-///
-/// # Errors
-/// Returns the same problems as [`policy`]. A pattern that no request can match is one of them.
 pub fn policy_text(file: &Path, text: &str) -> Result<Policy, Problems> {
     Ok(read_policy(file, text, &CallerIds::Any, Teams::One)?.with_known(&[])?.policy)
 }
 
 /// Reads a policy file that is to replace the file `old`. Returns warnings about patterns that no
 /// request can match, if `old` also contains them or does not exist: earlier releases accepted them.
-///
-/// # Errors
-/// Returns the same problems as [`policy`], without these patterns.
 pub fn policy_replacing(path: &Path, old: &Path) -> Result<Vec<Problem>, Problems> {
     let read = |path: &Path| read_policy(path, &read_text(path)?, &CallerIds::Any, Teams::One);
     let new = read(path)?;
@@ -130,7 +118,6 @@ impl PolicySource {
     /// configuration must contain the CAs or keys that prove them. A pattern that no request can
     /// match is only accepted if the configured file contained it when the gateway started.
     ///
-    /// # Errors
     /// Returns all problems, each with file, key and, where known, line. An empty file is an error,
     /// because it may be a file that is just being written, and an empty policy would allow
     /// everything.
@@ -146,7 +133,6 @@ impl PolicySource {
     /// Reads the text of a policy like [`PolicySource::read`]. Problems are reported with `file` as
     /// its name.
     ///
-    /// # Errors
     /// Returns the same problems as [`PolicySource::read`], but accepts an empty text.
     pub fn read_text(&self, file: &Path, text: &str) -> Result<ReadPolicy, Problems> {
         let ids = caller_ids(self.callers.as_deref());

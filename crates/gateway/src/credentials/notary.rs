@@ -161,9 +161,6 @@ impl Notary {
 
     /// Signs an advert. Adds the whole certificate chain, because gateways that receive it from
     /// others may not know our intermediate CAs.
-    ///
-    /// # Errors
-    /// Returns an error if the key cannot sign.
     pub fn sign_advert(&self, draft: AdvertDraft) -> Result<Advert, SignError> {
         let sealed = self.seal(StatementBody::Advert(draft.clone()), ChainPart::Whole)?;
         Ok(Advert { draft, sealed })
@@ -183,25 +180,16 @@ impl Notary {
     }
 
     /// Signs a beacon. Adds only the leaf certificate.
-    ///
-    /// # Errors
-    /// Returns an error if the key cannot sign.
     pub fn sign_beacon(&self, beacon: Beacon) -> Result<Bytes, SignError> {
         self.seal(StatementBody::Beacon(beacon), ChainPart::Leaf)
     }
 
     /// Signs our endpoint record. Adds the whole certificate chain, as for an advert.
-    ///
-    /// # Errors
-    /// Returns an error if the key cannot sign.
     pub fn sign_endpoint(&self, record: Member) -> Result<Bytes, SignError> {
         self.seal(StatementBody::Endpoint(record), ChainPart::Whole)
     }
 
     /// Verifies an advert. Returns it decoded, together with its original bytes.
-    ///
-    /// # Errors
-    /// Returns the reason if the advert is rejected.
     pub fn open_advert(&self, sealed: Bytes) -> Result<Advert, StatementError> {
         let current = self.current();
         let StatementBody::Advert(draft) = self.open_with(&current, sealed.clone())? else {
@@ -228,9 +216,6 @@ impl Notary {
     }
 
     /// Verifies a beacon. The core checks its age.
-    ///
-    /// # Errors
-    /// Returns the reason if the beacon is rejected.
     pub fn open_beacon(&self, sealed: Bytes) -> Result<Beacon, StatementError> {
         match self.open(sealed)? {
             StatementBody::Beacon(beacon) => Ok(beacon),
@@ -241,9 +226,6 @@ impl Notary {
     }
 
     /// Verifies an endpoint record.
-    ///
-    /// # Errors
-    /// Returns the reason if the record is rejected.
     pub fn open_endpoint(&self, sealed: Bytes) -> Result<Member, StatementError> {
         match self.open(sealed)? {
             StatementBody::Endpoint(member) => Ok(member),

@@ -6,9 +6,6 @@ use antiphon_identity::{Credentials, IdentityError, Names, Purpose, UnixTime};
 
 /// Checks that other gateways will accept the certificate as ours. A PKI may have issued it for
 /// another region or for only one side of a connection, and the fabric may not trust its CA.
-///
-/// # Errors
-/// Returns the reason why they would reject it.
 pub fn is_ours(
     own: &Credentials,
     names: &Arc<Names>,
@@ -23,9 +20,6 @@ pub fn is_ours(
 }
 
 /// Checks that a certificate names this gateway and its region.
-///
-/// # Errors
-/// Returns an error that contains the names in the certificate.
 pub(crate) fn names_us(
     own: &Credentials,
     names: &Names,

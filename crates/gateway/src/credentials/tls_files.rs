@@ -34,9 +34,6 @@ impl TlsFiles {
     }
 
     /// Returns the credentials in the files.
-    ///
-    /// # Errors
-    /// Returns the reason if they have to be loaded now and cannot be used.
     pub(crate) fn credentials(&self) -> Result<LoadedCredentials, CredentialsError> {
         match &self.loaded {
             Some(loaded) => Ok(LoadedCredentials::clone(loaded)),
@@ -69,9 +66,6 @@ impl Eq for TlsFiles {}
 
 impl LoadedCredentials {
     /// Reads the files.
-    ///
-    /// # Errors
-    /// Returns the reason if the credentials cannot be used.
     pub(crate) fn load(files: &CredentialFiles) -> Result<Self, CredentialsError> {
         // Taken before the files are loaded. A change in between is then noticed at the next check.
         let digests = FileDigests::of(files.paths());

@@ -119,9 +119,6 @@ impl Vouching {
     /// Returns the caller of a request and the name that our nodes will see. Signs nothing. `from`
     /// is the verified region where the request entered the fabric. `now` is the time since
     /// 1970-01-01 UTC.
-    ///
-    /// # Errors
-    /// Returns the reason if the request is rejected.
     pub fn prove(
         &self,
         from: &RegionId,
@@ -135,9 +132,6 @@ impl Vouching {
 
     /// Returns the message with the same request, signed by us. Verifies the caller again, so that
     /// no request is signed without a proven caller. Takes about a millisecond in protocol v1.
-    ///
-    /// # Errors
-    /// Returns the reason if the request is rejected.
     pub fn vouch(
         &self,
         from: &RegionId,

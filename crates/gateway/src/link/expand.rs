@@ -59,10 +59,6 @@ impl Expander {
     }
 
     /// Returns the frames of a batch. Each is decoded when the iterator reaches it.
-    ///
-    /// # Errors
-    /// Returns an error if compression was not agreed on, or if the batch is too large or
-    /// malformed.
     pub fn frames(&mut self, batch: Batch) -> Result<Frames, ExpandError> {
         let mark = batch.window();
         if matches!(mark, WindowMark::Begins | WindowMark::Ends) {

@@ -136,7 +136,6 @@ pub trait Notary: Send + Sync {
     /// Verifies the signed bytes of an advert, and returns it decoded. Returns `None` if only newer
     /// gateways know this kind of advert. Such an advert is neither used nor rejected.
     ///
-    /// # Errors
     /// Returns the reason as a stable word: `untrusted`, `expired`, `not-its-own`, `malformed` and
     /// others.
     fn verify_advert(&self, sealed: Bytes) -> Result<Option<Advert>, String>;

@@ -55,9 +55,6 @@ pub(crate) fn filter() -> Option<String> {
 }
 
 /// Replaces the filter. Operators' changes are still logged, whatever the filter is.
-///
-/// # Errors
-/// Returns an error if the filter is invalid, or if the log was not set up by this module.
 pub(crate) fn set_filter(text: &str) -> Result<(), LogError> {
     let filter = audited(text.parse()?);
     HANDLE.get().ok_or(LogError::Foreign)?.reload(filter).map_err(|_| LogError::Foreign)

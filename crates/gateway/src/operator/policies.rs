@@ -37,9 +37,6 @@ impl Policies {
     }
 
     /// Reads the configured policy file again, and the CAs of callers.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
     pub async fn reload(&self, purpose: Purpose, by: &str) -> Result<PolicyOutcome, ShellGone> {
         let settings = self.lock().await;
         // Without a file, no policy was refused, so the report must not show a fault.
@@ -56,9 +53,6 @@ impl Policies {
     }
 
     /// Reads a policy from a text; `name` is its file name, for messages.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
     pub async fn apply(
         &self,
         (name, text): (String, String),

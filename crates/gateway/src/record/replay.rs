@@ -76,9 +76,6 @@ pub enum ReplayError {
 
 impl<R: BufRead> Replay<R> {
     /// Reads the first line, and creates the state machine.
-    ///
-    /// # Errors
-    /// Returns an error if the recording cannot be read or has another format.
     pub fn new(input: R) -> Result<Self, ReplayError> {
         let mut lines = input.split(b'\n');
         let first = lines.next().ok_or(ReplayError::NoBeginning)??;
@@ -116,7 +113,6 @@ impl<R: BufRead> Replay<R> {
 
     /// Replays the next event. Returns `None` after the last one. Ignores an incomplete last line.
     ///
-    /// # Errors
     /// Returns an error if a line is invalid, unless it is the last.
     pub fn step(&mut self) -> Result<Option<Step>, ReplayError> {
         let Some(line) = self.lines.next() else { return Ok(None) };

@@ -27,7 +27,6 @@ pub(crate) type OrderResult = Result<Answer<Vec<OrderView>>, OrderError>;
 impl ShellHandle {
     /// Gives an order. Returns all orders that are known afterwards.
     ///
-    /// # Errors
     /// Returns an error if the shell has ended. The inner error is the reason why the order was
     /// rejected.
     pub(crate) async fn order(&self, order: OrderGiven) -> Result<OrderResult, ShellGone> {

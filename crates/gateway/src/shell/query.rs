@@ -76,9 +76,6 @@ impl ShellHandle {
     }
 
     /// Returns the current state of the gateway.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
     pub async fn report(&self) -> Result<Box<Report>, ShellGone> {
         let (answer, report) = oneshot::channel();
         self.queries.send(Query::Report(answer)).await.map_err(|_| ShellGone)?;
@@ -129,9 +126,6 @@ impl ShellHandle {
     }
 
     /// Starts a drain.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
     pub async fn drain(&self, grace: Option<Duration>) -> Result<(), ShellGone> {
         self.queries.send(Query::Drain { grace }).await.map_err(|_| ShellGone)
     }

@@ -47,9 +47,6 @@ impl Reloads {
     }
 
     /// Reads the configuration and the policy again, and applies them unless this is a dry run.
-    ///
-    /// # Errors
-    /// Returns an error if the shell has ended.
     pub async fn reload(&self, query: ReloadQuery) -> Result<ReloadOutcome, ShellGone> {
         let (sender, outcome) = oneshot::channel();
         self.0.send((query, sender)).await.map_err(|_| ShellGone)?;

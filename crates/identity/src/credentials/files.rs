@@ -50,9 +50,6 @@ impl CredentialFiles {
     }
 
     /// Loads the files. They must be valid at the current system time.
-    ///
-    /// # Errors
-    /// Returns a [`CredentialsError`] that names the file.
     pub fn load(&self) -> Result<Credentials, CredentialsError> {
         Credentials::load(self, UnixTime::now())
     }
@@ -68,7 +65,6 @@ impl KeyAccess {
     /// Checks the permissions of a key file. Ignores a missing file, because loading the key
     /// reports it.
     ///
-    /// # Errors
     /// Returns [`CredentialsError::KeyExposed`] if other users have access to the file.
     pub fn check(self, key: &Path) -> Result<(), CredentialsError> {
         let Ok(metadata) = fs::metadata(key) else { return Ok(()) };

@@ -38,9 +38,6 @@ impl StatementVerifier {
     /// The first certificate must chain to the bundle at `now`, through the given intermediates or
     /// through CAs that are in the bundle. It must permit client or server authentication, or have
     /// no restriction. It must identify a region, and its key must have signed the statement.
-    ///
-    /// # Errors
-    /// Returns the reason if the statement is rejected.
     pub fn verify(
         &self,
         statement: &Statement<'_>,

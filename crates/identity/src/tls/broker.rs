@@ -50,9 +50,6 @@ impl BrokerTls {
     /// Returns the configuration for a connection to a broker. `own` is presented if it is set. The
     /// broker's certificate is verified with `trust`. Without `trust`, the broker is not
     /// authenticated, and the connection is protected only against passive eavesdropping.
-    ///
-    /// # Errors
-    /// Returns an error if none of the configured curves is supported.
     pub fn client_config(
         &self,
         trust: Option<&TrustBundle>,
@@ -63,9 +60,6 @@ impl BrokerTls {
 
     /// Returns the configuration like [`BrokerTls::client_config`], with a rule for a broker whose
     /// certificate has no alternative names.
-    ///
-    /// # Errors
-    /// Returns an error if none of the configured curves is supported.
     pub fn client_config_with(
         &self,
         trust: Option<&TrustBundle>,

@@ -31,9 +31,6 @@ impl TrustBundle {
     /// Returns the identity of the holder of `leaf`. Checks its chain as [`verify`](Self::verify)
     /// does, and that the CA that issued it may issue certificates for its region.
     /// Also returns the period in which the result is valid.
-    ///
-    /// # Errors
-    /// Returns the reason if the certificate is rejected.
     pub fn verify_member(
         &self,
         names: &Names,
@@ -95,9 +92,6 @@ impl TrustBundle {
     ///
     /// Certificates of X.509 version 1, and those signed with SHA-1 or with RSA keys of less than
     /// 2048 bits, are always rejected. Returns the period in which the result is valid.
-    ///
-    /// # Errors
-    /// Returns the reason if the certificate is rejected.
     pub fn verify(
         &self,
         leaf: &CertificateDer<'_>,

@@ -25,9 +25,6 @@ pub struct Denied {
 }
 
 /// Returns the SHA-256 digest of the public key in the first certificate of a PEM text.
-///
-/// # Errors
-/// Returns an error if the text does not begin with a certificate that can be parsed.
 pub fn key_of(text: &[u8]) -> Result<Fingerprint, IdentityError> {
     let malformed = |error: pem::PemError| IdentityError::Malformed { detail: error.to_string() };
     let chain = pem::certificates(text).map_err(malformed)?;
@@ -93,7 +90,6 @@ impl TrustBundle {
     /// Returns the serial numbers in revocation lists (PEM or DER), in hexadecimal, by the CA of
     /// this bundle that signed them. Empty lists of other CAs are ignored.
     ///
-    /// # Errors
     /// Returns an error if the text cannot be read, if no CA of the bundle has signed a list, or if
     /// another CA has revoked a certificate.
     pub fn serials_in(

@@ -27,9 +27,6 @@ enum Claim {
 impl TrustBundle {
     /// Returns the region and gateway that a certificate identifies, as [`Names::identify`] does, but
     /// also by patterns and by the list of regions. Does not verify the certificate.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`Names::identify`].
     pub fn identify(
         &self,
         names: &Names,
@@ -65,9 +62,6 @@ impl TrustBundle {
 
     /// Returns the identity of the peer after a finished handshake. `chain` is the result of
     /// `rustls::CommonState::peer_certificates`.
-    ///
-    /// # Errors
-    /// Returns the errors of [`identify`](Self::identify), and [`IdentityError::NoCertificate`].
     pub fn identify_peer(
         &self,
         names: &Names,

@@ -31,18 +31,12 @@ pub struct PatternError {
 
 impl CallerLists {
     /// Creates lists from patterns.
-    ///
-    /// # Errors
-    /// Returns an error for the first invalid pattern.
     pub fn new<P: AsRef<str>>(allowed: &[P], privileged: &[P]) -> Result<Self, PatternError> {
         let (allowed, privileged) = (compile(allowed)?, compile(privileged)?);
         Ok(Self { allowed, privileged, services: Vec::new() })
     }
 
     /// Creates lists from the configuration. `None` means Choria's default.
-    ///
-    /// # Errors
-    /// Returns an error for the first invalid pattern.
     pub fn configured(
         allowed: Option<&[String]>,
         privileged: Option<&[String]>,
@@ -59,9 +53,6 @@ impl CallerLists {
     /// ones. A certificate belongs to a signing service if it matches one of these patterns or of
     /// Choria's defaults. The holder of such a key could make requests in the name of any caller,
     /// and a service makes no requests of its own.
-    ///
-    /// # Errors
-    /// Returns an error for the first invalid pattern.
     pub fn reject_signing_services<P: AsRef<str>>(
         mut self,
         services: &[P],

@@ -179,9 +179,6 @@ impl Verifier {
     /// Choria's own nodes compare only the name. They also accept `x=alice.mcollective` and
     /// `choria=alice.mcollective/x.ops` from the holder of Alice's certificate, so that Alice can
     /// avoid or match rules for other callers.
-    ///
-    /// # Errors
-    /// Returns the reason if the request is rejected.
     pub fn verify(
         &self,
         request: &SecureRequest<'_>,

@@ -92,18 +92,12 @@ impl Issuer {
     }
 
     /// Makes a user's token.
-    ///
-    /// # Errors
-    /// Returns [`IssueError::Random`] if the system has no randomness.
     pub fn client(&self, token: &ClientToken<'_>, now: UnixTime) -> Result<String, IssueError> {
         let standard = self.standard(CLIENT_PURPOSE, token.public_key, token.validity, now)?;
         Ok(self.sign(&client_claims(token, standard)))
     }
 
     /// Makes a node's token.
-    ///
-    /// # Errors
-    /// Returns [`IssueError::Random`] if the system has no randomness.
     pub fn server(&self, token: &ServerToken<'_>, now: UnixTime) -> Result<String, IssueError> {
         let standard = self.standard(SERVER_PURPOSE, token.public_key, token.validity, now)?;
         Ok(self.sign(&ServerClaims {
@@ -118,9 +112,6 @@ impl Issuer {
 
     /// Authorises the holder of `seed` to make tokens for the organisation. Returns the holder's
     /// own token, and the new issuer. `token.public_key` is replaced by the public key of `seed`.
-    ///
-    /// # Errors
-    /// Returns an error if this is a chain issuer itself, or if the system has no randomness.
     pub fn chain_issuer(
         &self,
         token: &ClientToken<'_>,

@@ -51,9 +51,6 @@ pub enum KeyError {
 
 impl Seed {
     /// Generates a new key.
-    ///
-    /// # Errors
-    /// Returns an error if the system has no randomness.
     pub fn generate() -> Result<Self, SignError> {
         let mut bytes = [0; 32];
         let filled = SystemRandom::new().fill(&mut bytes);
@@ -68,17 +65,11 @@ impl Seed {
     }
 
     /// Parses 64 hex characters of either case.
-    ///
-    /// # Errors
-    /// Returns [`KeyError::Hex`] for any other text.
     pub fn from_hex(text: &str) -> Result<Self, KeyError> {
         decode(text).map(Self).ok_or(KeyError::Hex { what: "seed" })
     }
 
     /// Reads a file with 64 hex characters. White space around them is ignored.
-    ///
-    /// # Errors
-    /// Returns a [`KeyError`] that names the file.
     pub fn from_file(path: &Path) -> Result<Self, KeyError> {
         read("seed", path).map(Self)
     }
@@ -126,17 +117,11 @@ impl PublicKey {
     }
 
     /// Parses 64 hex characters of either case.
-    ///
-    /// # Errors
-    /// Returns [`KeyError::Hex`] for any other text.
     pub fn from_hex(text: &str) -> Result<Self, KeyError> {
         decode(text).map(Self).ok_or(KeyError::Hex { what: "public key" })
     }
 
     /// Reads a file with 64 hex characters. White space around them is ignored.
-    ///
-    /// # Errors
-    /// Returns a [`KeyError`] that names the file.
     pub fn from_file(path: &Path) -> Result<Self, KeyError> {
         read("public key", path).map(Self)
     }

@@ -97,9 +97,6 @@ impl TokenError {
 
 impl Token {
     /// Parses a token of at most 64 KiB. White space around it is ignored.
-    ///
-    /// # Errors
-    /// Returns [`TokenError::Malformed`] if the text is not a token.
     pub fn parse(text: &str) -> Result<Self, TokenError> {
         let text = text.trim();
         if text.len() > TOKEN_BYTES_MAX {
@@ -134,9 +131,6 @@ impl Token {
 
     /// Verifies that `issuer` signed the token, directly or through a chain issuer that it has
     /// authorised, and that the token is valid at `now`. Returns the claims.
-    ///
-    /// # Errors
-    /// Returns the reason if the token is rejected.
     pub fn verify(&self, issuer: &PublicKey, now: UnixTime) -> Result<&Claims, TokenError> {
         if self.algorithm != "EdDSA" {
             let algorithm = self.algorithm.clone();
@@ -214,9 +208,6 @@ impl Claims {
     }
 
     /// Returns the holder's key.
-    ///
-    /// # Errors
-    /// Returns [`TokenError::NoPublicKey`] if the key is missing or invalid.
     pub fn public_key(&self) -> Result<PublicKey, TokenError> {
         let key: Result<PublicKey, keys::KeyError> =
             PublicKey::from_hex(&self.standard().public_key);

@@ -137,7 +137,6 @@ impl Issuers {
     /// Verifies that the issuer of the token's organisation or a trusted signer made the token.
     /// Returns the claims, and the key that verified them.
     ///
-    /// # Errors
     /// Returns the reason if the token is rejected. If several keys were tried, returns the most
     /// specific one.
     pub fn verify<'t>(
@@ -182,9 +181,6 @@ impl Verifier {
     /// of the delegator.
     ///
     /// The age of the request is not checked here.
-    ///
-    /// # Errors
-    /// Returns the reason if the request is rejected.
     pub fn verify(
         &self,
         request: &SecureRequest<'_>,

@@ -41,9 +41,6 @@ const REHEARSAL_TTL: Duration = Duration::from_secs(60);
 
 impl Enroller {
     /// Creates an enroller. Reads the CAs for Vault, but does not connect.
-    ///
-    /// # Errors
-    /// Returns [`VaultError::Trust`] if the CAs cannot be read.
     pub fn new(config: VaultConfig) -> Result<Self, VaultError> {
         let client = Client::new(&config)?;
         Ok(Self { config, client, secrets: Secrets::default(), session: None })
@@ -53,7 +50,6 @@ impl Enroller {
     /// there is no CA file yet. The result must be usable and pass `check` before any file is
     /// replaced.
     ///
-    /// # Errors
     /// Returns the reason if there is no new certificate. The files are then unchanged.
     pub async fn enrol(
         &mut self,
@@ -74,9 +70,6 @@ impl Enroller {
     /// Tests the configuration without changing any file. Generates a key, has a certificate signed
     /// for it that is valid for one minute, and discards both. A wrapped secret id is only looked
     /// up, and stays wrapped.
-    ///
-    /// # Errors
-    /// Returns the reason if no certificate would be signed.
     pub async fn rehearse(mut self) -> Result<Rehearsal, VaultError> {
         if let Some(source) = self.config.secret_id.as_ref().filter(|source| source.wrapped) {
             Secrets::look_at_wrapping(&self.client, source).await?;
@@ -110,7 +103,6 @@ impl Enroller {
 
     /// Renews the log-in, so that a secret id that can be used only once is sufficient.
     ///
-    /// # Errors
     /// Returns an error if Vault does not answer as expected. It is not an error if Vault refuses
     /// the renewal: the next certificate then requires a new log-in.
     pub async fn keep(&mut self) -> Result<(), VaultError> {

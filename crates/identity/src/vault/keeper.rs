@@ -60,9 +60,6 @@ pub struct Keeper {
 
 impl Keeper {
     /// Creates a keeper. Reads the CAs for Vault, but does not connect.
-    ///
-    /// # Errors
-    /// Returns [`VaultError::Trust`] if the CAs cannot be read.
     pub fn new(
         config: VaultConfig,
         files: CredentialFiles,

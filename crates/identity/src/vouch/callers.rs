@@ -58,9 +58,6 @@ impl CallerGroup {
     /// `now` is the time since 1970-01-01 UTC. Also rejects requests that nodes would reject with
     /// any signature, because they violate the schema or are too old, also for a time to live of
     /// [`ttl_max`](Self::ttl_max).
-    ///
-    /// # Errors
-    /// Returns the reason if the request is rejected.
     pub fn prove(&self, request: &Request, now: Duration) -> Result<Proved, RequestError> {
         request.check_schema()?;
         let mut head = request.head.clone();
@@ -76,7 +73,6 @@ impl CallerGroup {
 
     /// Returns the caller id that our nodes receive.
     ///
-    /// # Errors
     /// Returns [`RequestError::Name`] if the result is not a caller id, and [`RequestError::OwnCallerId`] if it
     /// belongs to a caller of our own region.
     pub fn name(&self, caller_id: &str) -> Result<CallerId, RequestError> {

@@ -91,9 +91,6 @@ pub enum KeyError {
 impl PrivilegedCertificate {
     /// Checks that nodes accept everything that this certificate signs. The nodes trust the CAs in
     /// `credentials`, and treat the names in `nodes` as privileged.
-    ///
-    /// # Errors
-    /// Returns the reason if nodes would reject it.
     pub fn new(
         credentials: Credentials,
         nodes: &CallerLists,
@@ -144,9 +141,6 @@ impl PrivilegedCertificate {
 impl Delegator {
     /// Checks that the token belongs to a user and has `authentication_delegator`, that the seed
     /// belongs to its key, and that it is valid now. The nodes check its issuer.
-    ///
-    /// # Errors
-    /// Returns the reason if the token cannot be used.
     pub fn new(token: &str, seed: Seed, now: UnixTime) -> Result<Self, KeyError> {
         let token = Token::parse(token)?;
         if !client(&token)?.permissions.as_ref().is_some_and(|has| has.authentication_delegator) {
@@ -187,9 +181,6 @@ impl Delegator {
 
 impl CallerToken {
     /// Checks that the token belongs to a user, has a fleet permission, and is valid now.
-    ///
-    /// # Errors
-    /// Returns the reason if the token cannot be used.
     pub fn new(token: &str, now: UnixTime) -> Result<Self, KeyError> {
         let token = Token::parse(token)?;
         let permissions = client(&token)?.permissions.clone().unwrap_or_default();
@@ -214,7 +205,6 @@ impl Keys {
     ///
     /// `now` is the time since 1970-01-01 UTC.
     ///
-    /// # Errors
     /// Returns the reason if the request is rejected. Nothing is signed then.
     pub fn vouch(
         &self,

@@ -72,9 +72,6 @@ impl NameTemplate {
     }
 
     /// Returns the name of a caller.
-    ///
-    /// # Errors
-    /// Returns an error if the result is too long for a caller id.
     pub fn apply(&self, caller_id: &str) -> Result<CallerId, IdError> {
         CallerId::try_from(self.fill(caller_id))
     }

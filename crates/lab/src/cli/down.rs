@@ -58,9 +58,6 @@ pub enum DownError {
 /// Ends all processes of the lab in `dir`, the brokers last. This includes processes that a user
 /// started with the lab's configuration files. Also deletes the sockets. Other files and logs
 /// remain. Calling this function again is harmless.
-///
-/// # Errors
-/// Returns [`DownError`].
 pub async fn down(dir: &Path) -> Result<Down, DownError> {
     let all = find(dir)?;
     end(dir, |running| !running.is_broker()).await?;

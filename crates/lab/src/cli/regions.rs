@@ -36,10 +36,6 @@ pub struct RemoveOptions {
 }
 
 /// Starts one more region and leaves it running. Returns its name.
-///
-/// # Errors
-/// Returns an error if a gateway of the lab is not running, if the region does not start, or if the
-/// command is interrupted.
 pub async fn add(
     options: &AddOptions,
     ready: Option<ReadyCheck>,
@@ -62,10 +58,6 @@ pub async fn add(
 }
 
 /// Removes a region from the fabric, and then ends its processes.
-///
-/// # Errors
-/// Returns an error if the lab has no such region or no other one, or if a gateway does not confirm
-/// the removal.
 pub async fn remove(options: &RemoveOptions) -> Result<Down, UpCommandError> {
     let program = env::current_exe().map_err(UpCommandError::Program)?;
     Manifest::read(&options.dir).map_err(UpError::from)?;

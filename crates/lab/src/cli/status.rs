@@ -57,9 +57,6 @@ pub enum StatusError {
 }
 
 /// Returns the state of the processes of the lab in `dir`.
-///
-/// # Errors
-/// Returns [`StatusError`].
 pub fn status(dir: &Path) -> Result<Status, StatusError> {
     let manifest = Manifest::read(dir)?;
     let list = |source| StatusError::List { dir: dir.to_owned(), source };

@@ -139,18 +139,12 @@ impl fmt::Debug for Region {
 
 impl Gateway {
     /// Starts the gateway again and waits until it is ready. Does not start it if it is running.
-    ///
-    /// # Errors
-    /// Returns an error if the gateway does not start.
     pub async fn start(&mut self) -> Result<(), ProcessError> {
         self.process.start()?;
         self.ready().await
     }
 
     /// Waits until `/readyz` answers with status 200.
-    ///
-    /// # Errors
-    /// Returns an error if the process ends, or if it is not ready within a minute.
     pub async fn ready(&mut self) -> Result<(), ProcessError> {
         let address = self.http;
         let ready = async || {
@@ -214,9 +208,6 @@ impl Gateway {
 
 impl Nodes {
     /// Waits until all nodes are connected. Each node creates its status file when it connects.
-    ///
-    /// # Errors
-    /// Returns an error if the process ends, or if it is not ready within a minute.
     pub async fn ready(&mut self) -> Result<(), ProcessError> {
         let files = &self.status_files;
         let connected = async || files.iter().all(|file| file.exists()).then_some(());

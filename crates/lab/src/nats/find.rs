@@ -30,9 +30,6 @@ pub enum NatsNotFound {
 
 /// Finds nats-server: in `$NATS_SERVER`, then on the `PATH`, then in the project's cache folder
 /// (`antiphon/nats-server` in `$XDG_CACHE_HOME`, by default `~/.cache`).
-///
-/// # Errors
-/// Returns an error if the binary is in none of these places, or if `$NATS_SERVER` is not a file.
 pub fn find() -> Result<PathBuf, NatsNotFound> {
     find_in(|name| env::var_os(name).filter(|value| !value.is_empty()))
 }

@@ -44,9 +44,6 @@ impl Server {
     }
 
     /// Starts the server again with the same ports. Does nothing if it is running.
-    ///
-    /// # Errors
-    /// Returns an error if the server does not start.
     pub async fn start(&mut self) -> Result<(), ProcessError> {
         if self.process.is_running() {
             return Ok(());

@@ -41,9 +41,6 @@ pub struct ServerCredentials {
 impl Tokens {
     /// Creates an issuer, and writes `issuer.seed` and `issuer.public` to `folder`, with 64
     /// hexadecimal digits each.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be written, or if the system provides no randomness.
     pub fn create(folder: &Path) -> Result<Self, PkiError> {
         let seed = Seed::generate()?;
         write_secret(&folder.join("issuer.seed"), &seed.reveal_hex())?;
@@ -78,9 +75,6 @@ impl Tokens {
 
     /// Creates `NAME.jwt` and `NAME.seed` for a user who may call all agents and signs their own
     /// requests. The caller id is `up=NAME`.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be written, or if the system provides no randomness.
     pub fn user(&self, name: &str) -> Result<UserCredentials, PkiError> {
         let permissions = ClientPermissions { fleet_management: true, ..Default::default() };
         self.client(name, &["*"], &permissions)
@@ -88,9 +82,6 @@ impl Tokens {
 
     /// Creates the same files for a user who may sign requests for other callers, but may not call
     /// any agent.
-    ///
-    /// # Errors
-    /// Returns the errors of [`Tokens::user`].
     pub fn delegator(&self, name: &str) -> Result<UserCredentials, PkiError> {
         let permissions =
             ClientPermissions { authentication_delegator: true, ..Default::default() };
@@ -119,9 +110,6 @@ impl Tokens {
     }
 
     /// Creates `IDENTITY.jwt` and `IDENTITY.seed` for a node in these collectives.
-    ///
-    /// # Errors
-    /// Returns an error if a file cannot be written, or if the system provides no randomness.
     pub fn server(
         &self,
         identity: &str,

@@ -62,7 +62,6 @@ pub enum EnvironmentsError {
 impl Environments {
     /// Checks a list of environments.
     ///
-    /// # Errors
     /// Returns an error if no caller could run a task with the list, or with one of its entries.
     pub fn new(names: impl IntoIterator<Item = String>) -> Result<Self, EnvironmentsError> {
         let names: Vec<String> = names.into_iter().collect();

@@ -45,9 +45,6 @@ pub(super) enum Kind {
 
 impl Condition {
     /// Parses a field of a line.
-    ///
-    /// # Errors
-    /// Returns a description of the problem if the field is invalid.
     pub(super) fn parse(field: &str, kind: Kind) -> Result<Self, String> {
         if field.trim() == "*" {
             return Ok(Self::Always);

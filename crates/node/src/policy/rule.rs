@@ -20,9 +20,6 @@ pub(super) struct Rule {
 
 impl Rule {
     /// Parses a line.
-    ///
-    /// # Errors
-    /// Returns a description of the problem if the line is invalid.
     pub(super) fn parse(line: &str) -> Result<Self, String> {
         let verdicts = [("allow", true), ("deny", false)];
         let verdict = verdicts.iter().find_map(|(word, allow)| {

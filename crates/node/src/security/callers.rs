@@ -22,9 +22,6 @@ pub struct Callers {
 
 impl Callers {
     /// Reads the CA certificates in the PEM file `ca`. `lists` restricts the names of callers.
-    ///
-    /// # Errors
-    /// Returns an error if the file cannot be read or contains no CA certificate.
     pub fn load(ca: &Path, other_cas: OtherCas, lists: CallerLists) -> Result<Self, TrustError> {
         let seen = stamp(ca);
         let verifier = verifier(ca, other_cas, &lists)?;

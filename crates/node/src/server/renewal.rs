@@ -33,9 +33,6 @@ pub(super) struct Renewal {
 impl Renewal {
     /// Reads the files for the first time. The returned options always hold the latest
     /// certificates.
-    ///
-    /// # Errors
-    /// Returns a description of the problem if a file cannot be used.
     pub(super) fn new(
         files: &TlsFiles,
         legacy_certificates: bool,

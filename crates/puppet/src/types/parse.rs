@@ -31,9 +31,6 @@ struct Parser {
 }
 
 /// Parses a type.
-///
-/// # Errors
-/// Returns a description of the problem if the text is not a type.
 pub(super) fn parse(text: &str) -> Result<Type, String> {
     let mut parser = Parser { tokens: tokens(text)?.into(), depth: 0 };
     let parsed = match parser.tokens.pop_front() {

@@ -21,9 +21,6 @@ pub(super) enum Token {
 }
 
 /// Splits a text into tokens.
-///
-/// # Errors
-/// Returns a description of the first part that is not a token.
 pub(super) fn tokens(text: &str) -> Result<Vec<Token>, String> {
     let mut tokens = Vec::new();
     let mut rest = text.trim_start();

@@ -57,7 +57,6 @@ impl Scenario {
     /// links repeatedly. `drain` and `pause` affect gateways, and `broker` stops the broker of a
     /// region.
     ///
-    /// # Errors
     /// Returns [`WhatIfError`] for the first invalid step. In this case, no step is added.
     pub fn what_if(&mut self, text: &str) -> Result<(), WhatIfError> {
         let parse = |part: &str| self.one_what_if(part.trim());

@@ -28,9 +28,6 @@ pub struct Args {
 }
 
 /// Makes the gateway leave the fabric without losing messages, and then exit.
-///
-/// # Errors
-/// Fails if the gateway does not answer.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(drain(args))
 }

@@ -141,9 +141,6 @@ impl What {
 /// Halts the requests of a collective, of a caller, or between two regions. The halt takes effect
 /// at once, in every region whose policy follows our halts. Without anything to halt, shows the
 /// current halts.
-///
-/// # Errors
-/// Fails if the halt is invalid or rejected, or if the gateway does not answer.
 pub fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
     if let Some(List::List(args)) = &args.list {
         return read::run(&Resource::Halts, args);
@@ -176,9 +173,6 @@ fn require_callers(stop: &Stop) -> Result<(), Failure> {
 }
 
 /// Lifts halts.
-///
-/// # Errors
-/// Fails if there is no such halt, or if the gateway does not answer.
 pub fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     if let Some(stop) = args.what.stop()? {
         return give(&args.admin, vec![order(stop, false, &args.reason, None)], args.wait.wait);

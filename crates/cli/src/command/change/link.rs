@@ -38,9 +38,6 @@ pub enum Command {
 }
 
 /// Runs the subcommand.
-///
-/// # Errors
-/// Fails if the region is unknown, or if the gateway rejects the order or does not answer.
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Down { region, terms, admin } => {

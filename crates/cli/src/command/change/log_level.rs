@@ -19,9 +19,6 @@ pub struct Args {
 
 /// Shows or changes the log filter of a gateway. After a restart, the configured filter applies
 /// again.
-///
-/// # Errors
-/// Fails if the filter is invalid, or if the gateway does not answer.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let mut asked = args.admin.connect().await?;

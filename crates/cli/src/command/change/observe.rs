@@ -44,9 +44,6 @@ struct ChangeArgs {
 }
 
 /// Shows what was observed, or changes what the region's gateways forward.
-///
-/// # Errors
-/// Fails if the region does not export the collective, or if the gateway does not answer.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let (is_stop, args) = match &args.change {
         None => return read::run(&Resource::Observe, &args.read),

@@ -66,9 +66,6 @@ pub struct ApplyArgs {
 }
 
 /// Runs the subcommand.
-///
-/// # Errors
-/// Fails if the gateway does not answer, or if the file cannot be read.
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Show(args) => read::run(&Resource::Policy, &args),

@@ -39,9 +39,6 @@ pub struct Args {
 }
 
 /// Reloads one gateway or those of a region. A gateway that fails does not stop the others.
-///
-/// # Errors
-/// Fails if the connected gateway does not answer.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let mut asked = args.admin.connect().await?;

@@ -12,9 +12,6 @@ pub struct Args {
 
 /// Cancels a drain, so that the gateway takes messages again. This is possible until the gateway
 /// announces to its peers that it leaves.
-///
-/// # Errors
-/// Fails if the gateway is not draining, has already left, or does not answer.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let mut asked = args.admin.connect().await?;

@@ -119,7 +119,6 @@ fn name(text: &str) -> Result<(RegionId, String), String> {
 
 /// Writes the configuration file, but only if a gateway would start with it.
 ///
-/// # Errors
 /// Fails if a value is missing and there is no terminal to ask on, if the file exists, or if it
 /// cannot be written or installed.
 pub(super) fn run(mut args: Args) -> Result<Exit, Failure> {

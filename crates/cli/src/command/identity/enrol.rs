@@ -110,7 +110,6 @@ struct Plan {
 
 /// Requests a certificate from Vault, and shows it.
 ///
-/// # Errors
 /// Fails if Vault issues no certificate. The error says what to do, and an unreachable Vault has
 /// its own exit code.
 pub(super) fn run(args: &Args) -> Result<Exit, Failure> {

@@ -29,9 +29,6 @@ pub struct Args {
 }
 
 /// Queries every gateway, and writes the reports to one file.
-///
-/// # Errors
-/// Fails if the first gateway does not answer, or if the file cannot be written.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let archive = runtime()?.block_on(gather(args))?;
     let file = args.file.display();

@@ -70,9 +70,6 @@ pub struct Args {
 }
 
 /// Shows events from the audit logs of all gateways, the newest first.
-///
-/// # Errors
-/// Fails if no gateway answers, or if the region is unknown.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(args.show())
 }

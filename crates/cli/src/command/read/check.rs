@@ -98,9 +98,6 @@ enum Output {
 }
 
 /// Runs the checks and shows the results.
-///
-/// # Errors
-/// Fails if no gateway answers, or if a file is invalid.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     if let Some(code) = &args.explain {
         return explain(code);
@@ -135,9 +132,6 @@ fn explain(code: &str) -> Result<Exit, Failure> {
 }
 
 /// Checks a running fabric, without pinging nodes.
-///
-/// # Errors
-/// Fails if no gateway answers.
 pub(crate) async fn examine(admin: &AdminArgs) -> Result<Checked, Failure> {
     let (mut evidence, gateway) = ask::ask(admin).await?;
     let tls = monitor_tls(&evidence, &ClientSource { lab: admin.lab(), file: None });
@@ -148,9 +142,6 @@ pub(crate) async fn examine(admin: &AdminArgs) -> Result<Checked, Failure> {
 }
 
 /// Checks the reports in an archive.
-///
-/// # Errors
-/// Fails if the file is not an archive.
 pub(crate) async fn examine_archive(file: PathBuf) -> Result<Checked, Failure> {
     run_blocking(move || {
         Ok(judge(archive::evidence(Archive::read(&file).map_err(Failure::usage)?)))

@@ -45,9 +45,6 @@ pub struct Args {
 }
 
 /// Shows the events of the last hour, and then new ones until interrupted.
-///
-/// # Errors
-/// Fails if the gateway does not answer, or if it does not know the region.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(args.follow())
 }

@@ -105,9 +105,6 @@ fn supposition(text: &str) -> Result<Wanted, String> {
 }
 
 /// Asks the gateway what it would do with a message, and shows the answer.
-///
-/// # Errors
-/// Fails if no gateway answers, or if a name is unknown.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let asked = args.asked()?;
     let answer = match &args.archive {
@@ -136,9 +133,6 @@ fn explain_then(file: &Path, asked: &ExplainQuery) -> anyhow::Result<Answer<Expl
 
 /// Asks the gateways that know the rules: one of the region where the message is published, and one
 /// of each region that gets it.
-///
-/// # Errors
-/// Fails if no gateway answers, or if a name is unknown.
 pub(crate) async fn ask(
     gateway: &mut AdminConnection,
     asked: &ExplainQuery,

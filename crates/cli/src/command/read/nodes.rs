@@ -49,9 +49,6 @@ pub struct Args {
 }
 
 /// Shows the nodes of all regions, or only the missing ones.
-///
-/// # Errors
-/// Fails if no gateway answers, or if there is no such region.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(Box::pin(args.show()))
 }

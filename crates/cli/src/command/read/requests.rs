@@ -51,9 +51,6 @@ pub struct Args {
 
 /// Shows the recent requests. Tables have one row for each request, merged from the records of all
 /// gateways. JSON has the records of the queried gateway.
-///
-/// # Errors
-/// Fails if no gateway answers, or if it remembers no such request.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         match args.output.of_document() {

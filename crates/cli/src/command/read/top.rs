@@ -51,9 +51,6 @@ enum Input {
 }
 
 /// Shows the fabric until the user quits.
-///
-/// # Errors
-/// Fails if there is no terminal, or if the gateway does not answer the first query.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     if !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal() {
         let instead = "use antiphon links --watch instead";

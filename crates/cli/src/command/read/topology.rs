@@ -47,9 +47,6 @@ pub enum Output {
 
 /// Draws the topology that the gateway knows. With `--all-gateways`, also draws links that only
 /// other gateways know to be down.
-///
-/// # Errors
-/// Fails if no gateway answers.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let view = runtime()?.block_on(args.source.view(Extra::None))?;
     show(&view, args.output)?;

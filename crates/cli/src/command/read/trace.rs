@@ -54,10 +54,6 @@ pub struct Args {
 
 /// Sends probes along the route of messages. Nodes do not receive them, unless `--deliver` asks for
 /// a ping.
-///
-/// # Errors
-/// Fails if no gateway answers, if the region or node is unknown, or if there is no client for the
-/// ping.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let (report, traces, delivery) = runtime()?.block_on(args.trace())?;
     let delivery = delivery.as_ref();

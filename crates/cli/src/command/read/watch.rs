@@ -32,9 +32,6 @@ impl WatchArgs {
 
 /// Calls `show` repeatedly until interrupted. Continues if a gateway does not answer, because it
 /// may come back, but not after a usage error.
-///
-/// # Errors
-/// Fails if the command line is invalid, or if standard output cannot be written.
 pub(super) async fn forever<F: Future<Output = Result<Exit, Failure>>>(
     period: Duration,
     output: ReportFormat,

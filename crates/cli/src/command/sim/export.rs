@@ -16,9 +16,6 @@ pub struct Args {
 }
 
 /// Prints the topology of a running fabric as a scenario that can be run without changes.
-///
-/// # Errors
-/// Fails if no gateway answers, or if the archive cannot be read.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let view = runtime()?.block_on(args.source.view(Extra::None))?;
     print(&export::export(view.asked_first()))?;

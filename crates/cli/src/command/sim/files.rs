@@ -20,9 +20,6 @@ pub(super) struct File {
 }
 
 /// Reads the given files, and every `*.toml` of the given folders in the order of their names.
-///
-/// # Errors
-/// Fails if a file cannot be read, or if it is not a scenario. The error names file, line and key.
 pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<File>, Failure> {
     let mut files = Vec::new();
     for path in paths {
@@ -34,9 +31,6 @@ pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<File>, Failure> {
 }
 
 /// Reads one file.
-///
-/// # Errors
-/// Fails like [`read`].
 pub(super) fn file(path: &Path) -> anyhow::Result<File> {
     let name = path.display().to_string();
     let text = read_sound_text(path).with_context(|| name.clone())?;

@@ -75,9 +75,6 @@ fn slow(text: &str) -> Result<(Option<String>, Duration), String> {
 }
 
 /// Runs a playbook in a simulated fabric.
-///
-/// # Errors
-/// Fails if the topology is not a scenario, or if it lacks a region that the arguments name.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
     let regions = args.regions().map_err(Failure::usage)?;
     let environment = Environment::of_process();

@@ -44,9 +44,6 @@ fn reason(label: &str) -> Result<DropReason, String> {
 
 /// Replays a recording with the gateway machine of this release, and shows its decisions. If any of
 /// them differ from the recording, the exit code is 2.
-///
-/// # Errors
-/// Fails if the file is not a recording.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let pick = TurnFilter { request: args.request.clone(), reason: args.reason, all: args.all };
     let replayed = replay(&args.file, &pick).map_err(Failure::usage)?;

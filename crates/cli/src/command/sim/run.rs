@@ -60,9 +60,6 @@ pub struct Args {
 }
 
 /// Runs every scenario with each of its seeds.
-///
-/// # Errors
-/// Fails if a file is not a scenario, or if a page cannot be written.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let mut cases = Vec::new();
     for file in files::read(&args.paths)? {

@@ -48,10 +48,6 @@ pub struct Args {
 }
 
 /// Simulates a random world for each seed.
-///
-/// # Errors
-/// Fails if there are too few gateways for a link, or if the folder for scenarios cannot be
-/// written.
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     if args.gateways.is_some_and(|range| range.from < GATEWAYS_MIN) {
         return Err(Failure::usage(anyhow!("--gateways: expected at least {GATEWAYS_MIN}")));

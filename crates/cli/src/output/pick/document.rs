@@ -11,9 +11,6 @@ use super::{Filter, normal};
 const UNITS: [&str; 4] = ["_ms", "_us", "_bytes", "_per_second"];
 
 /// Removes the entries that do not match. Entries without such a key stay.
-///
-/// # Errors
-/// Returns the existing keys if no entry has such a key.
 pub(super) fn filter(fields: &mut Map<String, Value>, filter: &Filter) -> Result<(), Vec<String>> {
     let mut seen = Seen::default();
     fields.values_mut().for_each(|value| retain(value, filter, &mut seen));
@@ -21,9 +18,6 @@ pub(super) fn filter(fields: &mut Map<String, Value>, filter: &Filter) -> Result
 }
 
 /// Sorts the lists of a document by a key of their entries.
-///
-/// # Errors
-/// Returns the existing keys if no entry has such a key.
 pub(super) fn sort(
     fields: &mut Map<String, Value>,
     key: &str,

@@ -69,7 +69,6 @@ impl Gateway {
     /// the same way, only a gateway of a region that gets the message can explain whether that
     /// region accepts it.
     ///
-    /// # Errors
     /// Returns an error for a name that no gateway has advertised, and for a text that is invalid
     /// in its place.
     pub fn explain(&self, asked: &ExplainQuery, now: Now) -> Result<Explanation, ExplainError> {

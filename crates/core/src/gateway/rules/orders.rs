@@ -89,9 +89,6 @@ impl OrderState {
 
 impl Gateway {
     /// Checks whether an operator's order can be accepted here. Changes nothing.
-    ///
-    /// # Errors
-    /// Returns the reason if the order cannot be accepted.
     pub fn may_order(&self, given: &OrderGiven) -> Result<(), OrderError> {
         let (stop, me) = (&given.stop, &self.me.region);
         match stop {

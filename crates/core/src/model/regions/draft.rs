@@ -48,9 +48,6 @@ pub enum DraftError {
 impl RegionList {
     /// Returns the entry that makes a change, for operators to sign. `now` is the time since
     /// 1970-01-01 UTC.
-    ///
-    /// # Errors
-    /// Returns the reason if the change does not fit the state of the region.
     pub fn draft(
         &self,
         region: &RegionId,

@@ -57,7 +57,6 @@ impl Current {
     /// Appends whole lines. Without lines, sets the time of the file, which shows until when the
     /// process was alive.
     ///
-    /// # Errors
     /// Returns an error if the lines cannot be written. The file then contains none of them.
     pub(super) fn append(&mut self, lines: &[u8], at: Duration, author: &Author) -> io::Result<()> {
         let open = self.open()?;

@@ -37,9 +37,6 @@ impl fmt::Display for VouchProblems {
 
 impl Vouching {
     /// Loads the files. All of them must be valid now.
-    ///
-    /// # Errors
-    /// Returns all problems of the files.
     pub fn load(settings: Vouch) -> Result<Self, VouchProblems> {
         // Taken before the files are loaded. A change in between is then noticed at the next check.
         let digests = FileDigests::of(settings.paths());

@@ -19,9 +19,6 @@ pub struct RegionTemplate(String);
 
 impl RegionTemplate {
     /// Returns the template for one region.
-    ///
-    /// # Errors
-    /// Returns an error if the result is not a template, because it is too long.
     pub fn of(&self, region: &str) -> Result<NameTemplate, TemplateError> {
         self.0.replace(REGION, region).parse()
     }

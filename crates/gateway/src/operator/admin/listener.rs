@@ -76,10 +76,6 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl AdminListener {
     /// Starts to listen.
-    ///
-    /// # Errors
-    /// Returns an error if the address is in use or cannot be used, or if the certificate is
-    /// invalid.
     pub async fn open(
         admin: &config::Admin,
         certificates: &OwnCertificates,

@@ -37,7 +37,6 @@ impl Operators {
 
     /// Replaces all rights, also on connections that are open.
     ///
-    /// # Errors
     /// Returns an error if the mode of the socket cannot be changed. The rights apply nevertheless.
     pub(crate) fn replace(&self, admin: &Admin) -> io::Result<()> {
         let mut rights = self.0.write().unwrap_or_else(PoisonError::into_inner);

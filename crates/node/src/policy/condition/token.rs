@@ -30,9 +30,6 @@ impl fmt::Display for Token {
 }
 
 /// Splits an expression into tokens.
-///
-/// # Errors
-/// Returns an error if a quote is not closed.
 pub(super) fn tokens(text: &str) -> Result<Vec<Token>, String> {
     let mut scanner = Scanner { rest: text.trim() };
     let mut tokens = Vec::new();

@@ -74,9 +74,6 @@ pub(super) struct VouchFiles {
 
 impl Answers {
     /// Takes the values from flags and from the certificate, and asks for the missing ones.
-    ///
-    /// # Errors
-    /// Fails if a value is missing and the user cannot be asked.
     pub(super) fn gather(args: Args) -> Result<Self, Failure> {
         let mut prompt = Prompt::at_terminal();
         let folder = args.file.parent().unwrap_or(Path::new("")).to_owned();

@@ -49,7 +49,6 @@ enum Role {
 /// Copies the files that the configuration names to the service's folder, writes it there,
 /// and starts the service. A service that runs already is restarted.
 ///
-/// # Errors
 /// Fails if the package is not installed, if the user is not root, if a file with another content
 /// exists and `force` is not set, or if the service does not start.
 pub(super) fn install(mut answers: Answers, force: bool) -> Result<(), Failure> {

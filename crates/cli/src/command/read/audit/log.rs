@@ -54,7 +54,6 @@ impl Log {
     /// Adds the next page. Its lines count as lines of this gateway, whatever they contain. Returns
     /// the overflow, if this is the first page of a log that has one.
     ///
-    /// # Errors
     /// Fails if the log would never end, or if its region has used up its quota.
     pub(super) fn add(
         &mut self,

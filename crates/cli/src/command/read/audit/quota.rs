@@ -28,7 +28,6 @@ impl Quota {
 
     /// Counts a page that a gateway of the region sent.
     ///
-    /// # Errors
     /// Fails if the gateways of the region have together sent more than the limit.
     pub(super) fn charge(
         &mut self,

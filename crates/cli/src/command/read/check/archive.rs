@@ -9,9 +9,6 @@ use crate::{
 };
 
 /// Reads a file that `antiphon archive` wrote. The gateway that was queried for it comes first.
-///
-/// # Errors
-/// Fails if the file cannot be read, or if it is not an archive.
 pub(super) fn read(file: &Path) -> Result<Evidence, Failure> {
     Archive::read(file).map(evidence).map_err(Failure::usage)
 }

@@ -31,9 +31,6 @@ const SLOWER: Duration = Duration::from_millis(500);
 
 /// Queries the given gateway and, through it, all others. In a lab, queries each gateway directly.
 /// Also returns a gateway that answered, for further queries.
-///
-/// # Errors
-/// Fails if no gateway was given, or if none answers.
 pub(super) async fn ask(admin: &AdminArgs) -> Result<(Evidence, admin::AdminConnection), Failure> {
     let mut evidence = Evidence::default();
     match admin.lab() {

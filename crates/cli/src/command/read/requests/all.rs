@@ -68,9 +68,6 @@ impl Records {
 }
 
 /// Queries every gateway in parallel.
-///
-/// # Errors
-/// Fails if the connected gateway does not answer.
 pub(crate) async fn query_all(
     asked: &mut AdminConnection,
     wanted: &RequestsQuery,

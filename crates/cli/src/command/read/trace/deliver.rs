@@ -18,9 +18,6 @@ use crate::{
 };
 
 /// Pings one node, and waits for its answer until the client's discovery timeout expires.
-///
-/// # Errors
-/// Fails if there is no client configuration, or if the collective's name is invalid.
 pub(super) async fn deliver(
     who: &ClientSource<'_>,
     region: &str,
