@@ -33,7 +33,9 @@ fn root() -> PathBuf {
 fn pages(root: &Path) -> Vec<Page> {
     let mut paths =
         vec![root.join("README.md"), root.join("ARCHITECTURE.md"), root.join("CHANGELOG.md")];
-    ["docs", "deploy", "simulations"].iter().for_each(|one| find(&root.join(one), &mut paths));
+    for folder in ["docs", "bench", "deploy", "simulations"] {
+        find(&root.join(folder), &mut paths);
+    }
     let read = |path: PathBuf| Page { text: fs::read_to_string(&path).unwrap(), path };
     paths.into_iter().map(read).collect()
 }

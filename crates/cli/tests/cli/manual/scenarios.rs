@@ -1,4 +1,4 @@
-//! Test that `docs/scenarios.md` lists exactly the keys of scenario files.
+//! Test that `simulations/scenarios.md` lists exactly the keys of scenario files.
 
 use std::{collections::BTreeSet, fs};
 
@@ -34,7 +34,7 @@ fn documented(section: &str) -> BTreeSet<String> {
 
 #[test]
 fn every_key_of_a_scenario_is_documented() {
-    let page = fs::read_to_string(root().join("docs/scenarios.md")).unwrap();
+    let page = fs::read_to_string(root().join("simulations/scenarios.md")).unwrap();
     for (heading, text) in TABLES {
         let (_, rest) = page.split_once(&format!("\n## {heading}\n")).unwrap();
         let section = rest.split("\n## ").next().unwrap();
