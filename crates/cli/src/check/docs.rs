@@ -1,6 +1,6 @@
 //! Generator of `docs/checks.md`.
 
-use super::{Advice, CATEGORIES, Category, Check, all};
+use super::{Advice, CATEGORIES, Category, Check};
 
 const HEAD: &str = "\
 # Checks
@@ -32,27 +32,16 @@ Faults come first, the most severe at the top. Among equals, causes come before 
 one, and check again.
 
 For the checks of brokers' servers, such as BROK-012, gateways read the monitoring ports of other regions. They are
-unknown where a gateway runs 0.1.0, or has no `[broker] monitors`. With `--all-monitors`, your machine reads the ports
+unknown where a gateway has no `[broker] monitors`. With `--all-monitors`, your machine reads the ports
 itself, at any address that the gateways of these regions name: use it only if you trust them.
-
-## All checks
-
-| code | expected state |
-|---|---|
 ";
 
 /// Returns the whole page.
 #[must_use]
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
-    page.extend(all().map(row));
     page.extend(CATEGORIES.iter().map(section));
     page
-}
-
-fn row(check: &Check) -> String {
-    let Check { code, title, .. } = check;
-    format!("| [{code}](#{}) | {} |\n", code.to_lowercase(), escaped(title))
 }
 
 fn section(category: &Category) -> String {
