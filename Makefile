@@ -208,7 +208,7 @@ test-regions: ## test: Follow docs/regions.md under load: change regions, gatewa
 
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
-test-choria: build ## test: Test events, buckets and a new region with Choria's own server and tools, which it builds with Go
+test-choria: build ## test: Follow docs/choria.md, and test events and buckets, with Choria's own programs, which it builds with Go
 	$(WITH_NATS) && go build -C tests/choria -o "$(CURDIR)/target/choria" . \
 	  && RATE=20 CHORIA="$(CURDIR)/target/choria" $(CARGO) test --locked --workspace --test workspace -- --ignored real::choria:: --nocapture
 

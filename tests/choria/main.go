@@ -1,5 +1,7 @@
-// Some of Choria's commands, for the tests in tests/real/choria.rs:
+// Some of Choria's commands, for the tests in tests/real/choria.rs and below:
 //
+//	choria CONFIG ping
+//	choria CONFIG broker run
 //	choria CONFIG tool event
 //	choria CONFIG scout watch
 //	choria CONFIG server run
@@ -17,14 +19,17 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/choria-io/go-choria/aagent/watchers/execwatcher"
 	"github.com/choria-io/go-choria/aagent/watchers/timerwatcher"
+	"github.com/choria-io/go-choria/broker/network"
 	"github.com/choria-io/go-choria/choria"
 	"github.com/choria-io/go-choria/config"
 	"github.com/choria-io/go-choria/lifecycle"
 	"github.com/choria-io/go-choria/plugin"
 	"github.com/choria-io/go-choria/providers/agent/mcorpc/golang/discovery"
+	"github.com/choria-io/go-choria/providers/discovery/broadcast"
 	scout "github.com/choria-io/go-choria/scout/cmd"
 	"github.com/choria-io/go-choria/server"
 )
@@ -39,11 +44,11 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) != 3 {
+	if len(args) < 2 {
 		return errors.New("expected the path of a configuration and a command, such as: client.conf tool event")
 	}
 	command := strings.Join(args[1:], " ")
-	cfg, err := config.NewSystemConfig(args[0], command == "server run")
+	cfg, err := config.NewSystemConfig(args[0], strings.HasSuffix(command, " run"))
 	if err != nil {
 		return err
 	}
@@ -53,6 +58,10 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	switch command {
+	case "ping":
+		return ping(ctx, fw)
+	case "broker run":
+		return broker(ctx, fw)
 	case "tool event":
 		return lifecycle.View(ctx, &lifecycle.ViewOptions{Choria: fw})
 	case "scout watch":
@@ -64,6 +73,29 @@ func run(ctx context.Context, args []string) error {
 	default:
 		return fmt.Errorf("unknown command %q", command)
 	}
+}
+
+// Prints the name of each node that answers a discovery ping.
+func ping(ctx context.Context, fw *choria.Framework) error {
+	timeout := time.Duration(fw.Config.DiscoveryTimeout) * time.Second
+	nodes, err := broadcast.New(fw).Discover(ctx, broadcast.Timeout(timeout))
+	for _, node := range nodes {
+		fmt.Println(node)
+	}
+	return err
+}
+
+// Runs Choria's network broker, with its monitoring port, until the process is told to stop.
+func broker(ctx context.Context, fw *choria.Framework) error {
+	instance, err := network.NewServer(fw, choria.BuildInfo(), false)
+	if err != nil {
+		return err
+	}
+	var wg sync.WaitGroup
+	wg.Add(1)
+	go instance.Start(ctx, &wg)
+	wg.Wait()
+	return nil
 }
 
 func watch(ctx context.Context, fw *choria.Framework) error {
