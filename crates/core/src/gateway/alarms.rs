@@ -1,8 +1,11 @@
 //! Alarms for the operator: each is raised once, and cleared when its cause is gone.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use crate::{Action, Alarm, Gateway};
+use crate::{Action, Alarm};
 
 /// Limit on active alarms. Some contain names that peers or nodes chose.
 const ALARMS_MAX: usize = 256;
@@ -31,44 +34,61 @@ impl Alarms {
         self.active.keys()
     }
 
-    /// Adds an alarm. Returns false if it is active already, or if there are too many.
-    fn add(&mut self, alarm: &Alarm) -> bool {
+    /// Raises an alarm. Returns `None` if it is active already, or if there are too many.
+    pub(crate) fn raise(&mut self, alarm: Alarm) -> Option<Action> {
         // The store of orders has a limit of its own, and many halts must not hide other alarms.
         let counts =
             |alarm: &&Alarm| !matches!(alarm, Alarm::Halted { .. } | Alarm::LinkOrderedDown { .. });
-        let has_room = || !counts(&alarm) || self.active.keys().filter(counts).count() < ALARMS_MAX;
-        let is_new = !self.active.contains_key(alarm) && has_room();
-        if is_new {
-            self.active.insert(alarm.clone(), None);
+        let has_room =
+            || !counts(&&alarm) || self.active.keys().filter(counts).count() < ALARMS_MAX;
+        if self.active.contains_key(&alarm) || !has_room() {
+            return None;
         }
-        is_new
+        self.active.insert(alarm.clone(), None);
+        Some(Action::Alarm { alarm, raised: true })
     }
 
-    /// Makes an active alarm expire [`TRANSIENT`] from now.
-    fn make_transient(&mut self, alarm: &Alarm, now: Duration) {
-        if let Some(until) = self.active.get_mut(alarm) {
-            *until = Some(now + TRANSIENT);
+    /// Raises an alarm that clears itself [`TRANSIENT`] from now, even if it is active already.
+    pub(crate) fn raise_transient(&mut self, alarm: Alarm, now: Duration) -> Option<Action> {
+        let raised = self.raise(alarm.clone());
+        *self.active.get_mut(&alarm)? = Some(now + TRANSIENT);
+        self.review_due();
+        raised
+    }
+
+    /// Clears an alarm. Returns `None` if it is not active.
+    pub(crate) fn clear(&mut self, alarm: Alarm) -> Option<Action> {
+        if self.active.remove(&alarm)?.is_some() {
             self.review_due();
         }
+        Some(Action::Alarm { alarm, raised: false })
     }
 
-    /// Removes an alarm. Returns false if it is not active.
-    fn remove(&mut self, alarm: &Alarm) -> bool {
-        let until = self.active.remove(alarm);
-        if until.flatten().is_some() {
-            self.review_due();
-        }
-        until.is_some()
+    pub(crate) fn clear_if(&mut self, is_over: impl Fn(&Alarm) -> bool) -> Vec<Action> {
+        let over: Vec<Alarm> = self.iter().filter(|alarm| is_over(alarm)).cloned().collect();
+        over.into_iter().filter_map(|alarm| self.clear(alarm)).collect()
     }
 
-    /// Returns the transient alarms whose cause has not been seen again in time.
-    fn expired(&self, now: Duration) -> Vec<Alarm> {
+    /// Raises these alarms, and clears all others of their kind.
+    pub(crate) fn replace(
+        &mut self,
+        is_of_kind: impl Fn(&Alarm) -> bool,
+        alarms: BTreeSet<Alarm>,
+    ) -> Vec<Action> {
+        let mut actions = self.clear_if(|alarm| is_of_kind(alarm) && !alarms.contains(alarm));
+        actions.extend(alarms.into_iter().filter_map(|alarm| self.raise(alarm)));
+        actions
+    }
+
+    /// Clears the transient alarms whose cause has not been seen again in time.
+    pub(crate) fn expire(&mut self, now: Duration) -> Vec<Action> {
         if self.due.is_none_or(|due| now < due) {
             return Vec::new();
         }
-        let is_over = |until: &Option<Duration>| until.is_some_and(|until| until <= now);
-        let over = self.active.iter().filter(|(_, until)| is_over(until));
-        over.map(|(alarm, _)| alarm.clone()).collect()
+        let over = self.active.extract_if(.., |_, until| until.is_some_and(|until| until <= now));
+        let cleared = over.map(|(alarm, _)| Action::Alarm { alarm, raised: false }).collect();
+        self.review_due();
+        cleared
     }
 
     fn review_due(&mut self) {
@@ -76,35 +96,34 @@ impl Alarms {
     }
 }
 
-impl Gateway {
-    pub(crate) fn raise_alarm(&mut self, alarm: Alarm) {
-        if self.alarms.add(&alarm) {
-            self.actions.push(Action::Alarm { alarm, raised: true });
-        }
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn split(gateway: &str) -> Alarm {
+        Alarm::TwoClusters { gateway: gateway.parse().unwrap() }
     }
 
-    /// Raises an alarm that clears itself after [`TRANSIENT`]. If it is active already, it stays
-    /// active for longer.
-    pub(crate) fn raise_transient_alarm(&mut self, alarm: Alarm) {
-        self.raise_alarm(alarm.clone());
-        self.alarms.make_transient(&alarm, self.now.mono);
+    #[test]
+    fn transient_alarm_lasts_from_its_latest_cause() {
+        let mut alarms = Alarms::default();
+        assert!(alarms.raise_transient(split("eu-2"), Duration::ZERO).is_some());
+        assert!(alarms.raise_transient(split("eu-2"), TRANSIENT / 2).is_none());
+        assert!(alarms.expire(TRANSIENT).is_empty());
+        assert_eq!(
+            alarms.expire(TRANSIENT * 3 / 2),
+            [Action::Alarm { alarm: split("eu-2"), raised: false }]
+        );
+        assert_eq!(alarms.next_deadline(), None);
     }
 
-    pub(crate) fn clear_alarm(&mut self, alarm: Alarm) {
-        if self.alarms.remove(&alarm) {
-            self.actions.push(Action::Alarm { alarm, raised: false });
-        }
-    }
-
-    /// Clears every alarm for which `is_over` returns true.
-    pub(crate) fn clear_alarms(&mut self, is_over: impl Fn(&Alarm) -> bool) {
-        let over: Vec<Alarm> = self.alarms.iter().filter(|alarm| is_over(alarm)).cloned().collect();
-        over.into_iter().for_each(|alarm| self.clear_alarm(alarm));
-    }
-
-    pub(crate) fn expire_alarms(&mut self) {
-        for alarm in self.alarms.expired(self.now.mono) {
-            self.clear_alarm(alarm);
-        }
+    #[test]
+    fn replacing_alarms_reports_only_the_difference() {
+        let mut alarms = Alarms::default();
+        alarms.replace(|_| true, ["a", "b", "other"].map(split).into());
+        let actions =
+            alarms.replace(|alarm| *alarm != split("other"), ["b", "c"].map(split).into());
+        let report = |(name, raised)| Action::Alarm { alarm: split(name), raised };
+        assert_eq!(actions, [("a", false), ("c", true)].map(report));
     }
 }

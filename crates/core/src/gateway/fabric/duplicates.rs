@@ -221,10 +221,12 @@ impl Gateway {
         for (region, before, after) in changes {
             if let Some(identity) = before {
                 let region = region.clone();
-                self.clear_alarm(Alarm::IdentityInTwoRegions { identity, region });
+                self.actions
+                    .extend(self.alarms.clear(Alarm::IdentityInTwoRegions { identity, region }));
             }
             if let Some(identity) = after {
-                self.raise_alarm(Alarm::IdentityInTwoRegions { identity, region });
+                self.actions
+                    .extend(self.alarms.raise(Alarm::IdentityInTwoRegions { identity, region }));
             }
         }
         let duplicates = &self.hints.duplicates;
@@ -239,7 +241,8 @@ impl Gateway {
     ) {
         for (region, duplicate) in over {
             if let Some(identity) = duplicate.raised {
-                self.clear_alarm(Alarm::IdentityInTwoRegions { identity, region });
+                self.actions
+                    .extend(self.alarms.clear(Alarm::IdentityInTwoRegions { identity, region }));
             }
         }
     }

@@ -411,8 +411,8 @@ impl Gateway {
         let alarm = Alarm::PeerMisbehaves { gateway: gateway.clone(), what: breach.0.to_owned() };
         // Only the latest alarm for each peer is kept.
         let is_its = |known: &Alarm| matches!(known, Alarm::PeerMisbehaves { gateway: its, .. } if *its == gateway);
-        self.clear_alarms(|known| *known != alarm && is_its(known));
-        self.raise_transient_alarm(alarm);
+        self.actions.extend(self.alarms.clear_if(|known| *known != alarm && is_its(known)));
+        self.actions.extend(self.alarms.raise_transient(alarm, self.now.mono));
     }
 }
 

@@ -154,7 +154,10 @@ impl Gateway {
         let owner = owner.filter(|owner| self.name_fit(gateway, owner) <= fits);
         for region in [Some(user), owner].into_iter().flatten() {
             let (gateway, region) = (gateway.clone(), Some(region.clone()));
-            self.raise_transient_alarm(Alarm::DuplicateGateway { gateway, region });
+            self.actions.extend(
+                self.alarms
+                    .raise_transient(Alarm::DuplicateGateway { gateway, region }, self.now.mono),
+            );
         }
     }
 

@@ -111,7 +111,12 @@ impl Gateway {
             && stamps.rival.replace(key) == Some(key)
         {
             let gateway = self.me.gateway.clone();
-            self.raise_transient_alarm(Alarm::DuplicateGateway { gateway, region: None });
+            self.actions.extend(
+                self.alarms.raise_transient(
+                    Alarm::DuplicateGateway { gateway, region: None },
+                    self.now.mono,
+                ),
+            );
         }
         self.advertise_again();
         self.advertise();

@@ -241,14 +241,7 @@ impl Gateway {
         let alarms: BTreeSet<Alarm> =
             strangers.filter(|beacon| beacon.region != *ours).map(of_beacon).collect();
         self.local.beacons.joined = joined;
-        let is_over = |alarm: &Alarm| {
-            matches!(alarm, Alarm::NativelyJoined { .. } | Alarm::MisplacedGateway { .. })
-                && !alarms.contains(alarm)
-        };
-        self.clear_alarms(is_over);
-        for alarm in alarms {
-            self.raise_alarm(alarm);
-        }
+        self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
     }
 
     /// Returns true if a sibling has a route to another region.
@@ -316,4 +309,8 @@ impl Gateway {
 /// Returns true if the gateway of a beacon takes messages and can send them to another region.
 fn forwards(beacon: &Beacon) -> bool {
     beacon.state.takes_frames() && beacon.joined && beacon.regions > 0
+}
+
+pub(crate) fn is_about_beacons(alarm: &Alarm) -> bool {
+    matches!(alarm, Alarm::NativelyJoined { .. } | Alarm::MisplacedGateway { .. })
 }

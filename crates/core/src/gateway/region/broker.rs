@@ -253,7 +253,8 @@ impl Gateway {
 
     /// Clears the alarms about denied permissions, because a new connection may have more of them.
     fn forget_denials(&mut self) {
-        self.clear_alarms(|alarm| matches!(alarm, Alarm::PermissionDenied { .. }));
+        self.actions
+            .extend(self.alarms.clear_if(|alarm| matches!(alarm, Alarm::PermissionDenied { .. })));
     }
 
     /// Publishes waiting frames, as far as the limits on unconfirmed messages allow.
@@ -300,7 +301,10 @@ impl Gateway {
     pub(crate) fn on_publish_refused(&mut self, subject: &str, reason: DropReason) {
         if reason == DropReason::PublishDenied {
             let (operation, subject) = ("publish".to_owned(), denied_family(subject));
-            self.raise_transient_alarm(Alarm::PermissionDenied { operation, subject });
+            self.actions.extend(
+                self.alarms
+                    .raise_transient(Alarm::PermissionDenied { operation, subject }, self.now.mono),
+            );
         }
         let (broker, hash) = (&mut self.local.broker, hash::quick(subject.as_bytes()));
         if broker.unconfirmed.iter().any(|run| run.subject == hash) {

@@ -68,12 +68,10 @@ impl Gateway {
         }
         let dues = missed.values().chain(heard.values()).map(|at| *at + expiry);
         task.due = dues.filter(|due| *due > self.now.mono).min();
-        let apart: BTreeSet<GatewayId> = missed
-            .iter()
-            .filter(|(_, since)| **since + expiry <= self.now.mono)
-            .map(|(gateway, _)| gateway.clone())
-            .collect();
-        self.report_split(apart);
+        let apart = missed.iter().filter(|(_, since)| silent(since));
+        let alarms = apart.map(|(gateway, _)| Alarm::TwoClusters { gateway: gateway.clone() });
+        let is_split = |alarm: &Alarm| matches!(alarm, Alarm::TwoClusters { .. });
+        self.actions.extend(self.alarms.replace(is_split, alarms.collect()));
     }
 
     /// Returns the siblings whose beacons should reach us: they have a working link to this gateway, and
@@ -89,24 +87,5 @@ impl Gateway {
             topology.is_some_and(|(_, topology)| topology.broker && topology.state.takes_frames())
         };
         linked.map(|(gateway, _)| gateway).filter(|gateway| speaks(gateway)).cloned().collect()
-    }
-
-    fn report_split(&mut self, apart: BTreeSet<GatewayId>) {
-        let is_over = |alarm: &Alarm| match alarm {
-            Alarm::TwoClusters { gateway } => !apart.contains(gateway),
-            Alarm::NativelyJoined { .. }
-            | Alarm::DuplicateGateway { .. }
-            | Alarm::IdentityInTwoRegions { .. }
-            | Alarm::MisplacedGateway { .. }
-            | Alarm::OriginUnsigned { .. }
-            | Alarm::PeerMisbehaves { .. }
-            | Alarm::Halted { .. }
-            | Alarm::LinkOrderedDown { .. }
-            | Alarm::PermissionDenied { .. } => false,
-        };
-        self.clear_alarms(is_over);
-        for gateway in apart {
-            self.raise_alarm(Alarm::TwoClusters { gateway });
-        }
     }
 }

@@ -278,13 +278,9 @@ impl Gateway {
 
     /// Applies a change of the orders in force to alarms, links and waiting frames.
     fn carry_out(&mut self, before: &ActiveOrders) {
+        let before = before.alarms(self.region());
         let after = self.rules.orders.in_force().alarms(self.region());
-        for alarm in before.alarms(self.region()).difference(&after) {
-            self.clear_alarm(alarm.clone());
-        }
-        for alarm in after {
-            self.raise_alarm(alarm);
-        }
+        self.actions.extend(self.alarms.replace(|alarm| before.contains(alarm), after));
         self.review_avoided_links();
     }
 
