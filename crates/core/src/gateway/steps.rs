@@ -33,10 +33,19 @@ const STEPS: &[Step] = &[
     // Remove what has expired.
     step(Gateway::expire_queues, Due(|it| it.traffic.queues.next_deadline())),
     step(Gateway::expire_unverified_frames, Due(|it| it.traffic.unverified.next_deadline())),
-    step(Gateway::expire_account, Due(|it| it.traffic.account.next_deadline())),
-    step(Gateway::expire_fallbacks, Due(|it| it.traffic.fallbacks.next_deadline())),
-    step(Gateway::expire_adverts, Due(|it| it.fabric.database.next_deadline())),
-    step(Gateway::expire_damping, Due(|it| it.fabric.damping.next_deadline())),
+    step(|it| it.traffic.account.expire(it.now.mono), Due(|it| it.traffic.account.next_deadline())),
+    step(
+        |it| it.traffic.fallbacks.expire(it.now.mono),
+        Due(|it| it.traffic.fallbacks.next_deadline()),
+    ),
+    step(
+        |it| it.fabric.stale.all |= it.fabric.database.expire(it.now.mono),
+        Due(|it| it.fabric.database.next_deadline()),
+    ),
+    step(
+        |it| it.fabric.stale.ours |= it.fabric.damping.expire(it.now.mono),
+        Due(|it| it.fabric.damping.next_deadline()),
+    ),
     step(Gateway::update_beacons, Due(Gateway::beacon_deadline)),
     step(Gateway::update_listening, Due(|it| it.local.joins.next_deadline())),
     step(Gateway::expire_verification, Due(|it| it.rules.verification.next_deadline())),
@@ -82,7 +91,7 @@ const STEPS: &[Step] = &[
     step(Gateway::note_ended_events, Changed(|it| it.traffic.account.has_ended_events())),
     step(Gateway::send_receipts, Due(|it| it.traffic.receipts.next_deadline())),
     step(Gateway::dial, When::Task(|it| &it.members.dialing)),
-    step(Gateway::write_due_audit, Due(|it| it.traffic.account.records().next_audit())),
+    step(|it| it.write_audit(it.now.mono), Due(|it| it.traffic.account.records().next_audit())),
     step(Gateway::advance_drain, Due(|it| it.drain.as_ref().and_then(Drain::next_deadline))),
 ];
 

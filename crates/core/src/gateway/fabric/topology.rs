@@ -85,16 +85,6 @@ impl Gateway {
         self.local.joining.wake();
     }
 
-    /// Forgets adverts that were not refreshed in time.
-    pub(crate) fn expire_adverts(&mut self) {
-        self.fabric.stale.all |= self.fabric.database.expire(self.now.mono);
-    }
-
-    /// Allows adjacencies that no longer flap to be used again.
-    pub(crate) fn expire_damping(&mut self) {
-        self.fabric.stale.ours |= self.fabric.damping.expire(self.now.mono);
-    }
-
     /// Updates the routes after changes in the topology.
     pub(crate) fn update_routes(&mut self) {
         let stale = &mut self.fabric.stale;

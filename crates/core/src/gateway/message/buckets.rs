@@ -9,7 +9,10 @@ use crate::{
     Action, BUCKETS_AGENT, Body, BucketMessage, BucketName, BucketSource, CopiedBuckets, Creator,
     DropReason, Frame, Gateway, GatewayId, GatewayState, Outcome, Receipt, RegionId, UnitKind,
     gateway::{
-        message::{create::Draft, drops::Undelivered},
+        message::{
+            create::{Draft, flow_of},
+            drops::Undelivered,
+        },
         rules::node_events::to_agent,
     },
     model::{
@@ -100,7 +103,7 @@ impl Gateway {
             kind: UnitKind::Event,
             collective: None,
             prefer: Some(to.gateway),
-            flow: self.flow(message.bucket.as_str()),
+            flow: flow_of(&self.me.gateway, message.bucket.as_str()),
             lifetime: LIFETIME.min(self.config.periods.lifetime_max),
             since: self.now.mono,
             record: None,

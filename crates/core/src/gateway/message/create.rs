@@ -66,7 +66,7 @@ impl Gateway {
             kind: UnitKind::Request,
             collective: Some(collective),
             prefer: None,
-            flow: self.flow(&body.reply_to),
+            flow: flow_of(&self.me.gateway, &body.reply_to),
             lifetime: ttl.min(self.config.periods.lifetime_max),
             since,
             record: Some(record),
@@ -109,10 +109,6 @@ impl Gateway {
         }
         self.forward(Queued::new(frame, since, expires));
         unit
-    }
-
-    pub(crate) fn flow(&self, reply_to: &str) -> u64 {
-        flow_of(&self.me.gateway, reply_to)
     }
 }
 

@@ -104,10 +104,6 @@ impl Gateway {
         })
     }
 
-    pub(crate) fn expire_fallbacks(&mut self) {
-        self.traffic.fallbacks.expire(self.now.mono);
-    }
-
     /// Makes the second attempt for all requests whose target was not where hints expected it.
     pub(crate) fn send_fallbacks(&mut self) {
         let mut gathered: Option<Gathered> = None;

@@ -226,12 +226,6 @@ impl Gateway {
         self.drop_discarded(discarded);
     }
 
-    /// Counts units without a receipt as in doubt, and forgets units that have been in doubt for
-    /// long.
-    pub(crate) fn expire_account(&mut self) {
-        self.traffic.account.expire(self.now.mono);
-    }
-
     /// Routes all queued frames again, because the topology has changed.
     pub(crate) fn reroute(&mut self) {
         for queued in self.traffic.queues.take_all() {

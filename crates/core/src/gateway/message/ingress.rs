@@ -13,6 +13,7 @@ use crate::{
     },
     gateway::{
         message::{
+            create::flow_of,
             decide::DecisionInput,
             drops::{LocalRequest, Undelivered},
             fallback::Decided,
@@ -183,7 +184,7 @@ impl Gateway {
         to: Destinations<'_>,
     ) -> Result<Option<RequestFacts>, DropReason> {
         self.note_entry(request.head);
-        let flow = FlowKey { creator: None, flow: self.flow(request.reply_to) };
+        let flow = FlowKey { creator: None, flow: flow_of(&self.me.gateway, request.reply_to) };
         let proof = self.recall_proof(request);
         let mut facts = RequestFacts { service, ..RequestFacts::head(proof, self.now) };
         let policy = self.policy();
@@ -210,7 +211,7 @@ impl Gateway {
 
     /// Returns the result of a recent verification of this client's request.
     pub(crate) fn recall_proof(&self, request: SignedRequest<'_>) -> CallerProof {
-        let flow = FlowKey { creator: None, flow: self.flow(request.reply_to) };
+        let flow = FlowKey { creator: None, flow: flow_of(&self.me.gateway, request.reply_to) };
         self.rules.verification.recall(&flow, request.payload, self.now.mono)
     }
 

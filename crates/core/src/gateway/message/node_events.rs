@@ -20,7 +20,7 @@ use crate::{
     gateway::{
         fabric::links::send,
         message::{
-            create::Draft,
+            create::{Draft, flow_of},
             drops::{LocalRequest, Undelivered},
         },
         operator::node_changes::NodeChanges,
@@ -130,7 +130,7 @@ impl Gateway {
                 kind: UnitKind::Event,
                 collective: None,
                 prefer: None,
-                flow: self.flow(EVENTS),
+                flow: flow_of(&self.me.gateway, EVENTS),
                 lifetime: self.config.periods.lifetime_max,
                 since: self.now.mono,
                 record: None,

@@ -123,10 +123,6 @@ impl Gateway {
         self.actions.extend(entries.into_iter().map(|entry| Action::Audit(Box::new(entry))));
     }
 
-    pub(crate) fn write_due_audit(&mut self) {
-        self.write_audit(self.now.mono);
-    }
-
     /// Returns this gateway's records of requests, the latest first.
     #[must_use]
     pub fn requests(&self, wanted: &RequestsQuery, now: Now) -> RequestsView {

@@ -10,7 +10,7 @@ use crate::{
         reply_batches::{BatchLimits, ReplyBatch},
     },
     gateway::message::{
-        create::Draft,
+        create::{Draft, flow_of},
         drops::Undelivered,
         read::{EchoedAddress, MessageRejection},
     },
@@ -102,7 +102,7 @@ impl Gateway {
             kind: UnitKind::Reply,
             collective,
             prefer: Some(address.gateway),
-            flow: self.flow(&address.reply_to),
+            flow: flow_of(&self.me.gateway, &address.reply_to),
             lifetime: self.config.periods.lifetime_max,
             since: batch.since,
             record: Some(self.traffic.record(&request, MessageOutcome::Answered, self.now)),

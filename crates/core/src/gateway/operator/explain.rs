@@ -27,6 +27,7 @@ use crate::{
     Verdict,
     gateway::{
         message::{
+            create::flow_of,
             decide::{DecisionInput, OperatorIntent},
             read::{IncomingRequest, SignedRequest, addressed},
         },
@@ -255,7 +256,7 @@ impl Gateway {
                 ..RequestFacts::head(proof, now)
             });
         }
-        let flow = FlowKey { creator: None, flow: self.flow(request.reply_to) };
+        let flow = FlowKey { creator: None, flow: flow_of(&self.me.gateway, request.reply_to) };
         let proof = self.rules.verification.recall(&flow, request.payload, now.mono);
         let mut facts = RequestFacts::head(proof, now);
         if self.gather_export_facts(policy, &mut facts, request, to.clone())? == CallerCheck::Needed
