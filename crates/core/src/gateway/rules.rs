@@ -30,7 +30,7 @@ impl Rules {
     /// Creates the rules of a gateway that starts now. It allows everything.
     pub(crate) fn new(config: &Config, now: Now) -> Self {
         Self {
-            policing: Policing::default(),
+            policing: Policing::new(config.region.clone()),
             orders: OrderState::new(config.region.clone(), now),
             verification: Verification::default(),
             membership: Membership::new(config),
@@ -45,6 +45,6 @@ impl Rules {
 
     /// Returns true if the policy or the list of regions shuts a region out.
     pub(crate) fn shuts_out(&self, region: &RegionId, ours: &RegionId) -> bool {
-        self.policing.policy.shuts_out(region, ours) || self.membership.shuts_out(region, ours)
+        self.policing.policy().shuts_out(region, ours) || self.membership.shuts_out(region, ours)
     }
 }

@@ -7,7 +7,10 @@ use std::{
 
 use crate::{
     AdvertContent, AdvertDraft, AdvertKind, Gateway, GatewayId, GatewayState, SUSPECT_COST,
-    Topology, fabric::routes::Graph, gateway::fabric::peer::Peer,
+    Topology,
+    fabric::routes::Graph,
+    gateway::fabric::peer::Peer,
+    model::policy::{Direction, Effect},
 };
 
 /// Extra cost of a flapping adjacency. Any other route is better, but this one is better than none.
@@ -161,7 +164,8 @@ impl Gateway {
             state: self.state,
             broker: self.local.broker.is_up() && self.exclusion().is_none(),
             transit: self.carries_transit(),
-            transit_ruled: self.rules_transit(),
+            transit_ruled: self.carries_transit()
+                && self.policy().may(Direction::Transit, Effect::Deny),
             origin_key: Some(self.config.origin_key),
             grouped_replies: true,
             adjacencies: self.peers.iter().filter_map(adjacency).collect(),

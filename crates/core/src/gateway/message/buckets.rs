@@ -151,6 +151,6 @@ impl Gateway {
         if !is_named || home == copy || self.observes_any() {
             return Err(DropReason::NotAccepted);
         }
-        self.check_without_caller(&to_agent(direction, home, copy, BUCKETS_AGENT))
+        self.rules.policing.check(&to_agent(direction, home, copy, BUCKETS_AGENT), 1, self.now.mono)
     }
 }

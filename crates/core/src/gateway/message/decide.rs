@@ -193,7 +193,7 @@ impl Gateway {
             return Ok(());
         }
         check_halts(asked.intent.orders, asked.head)?;
-        self.check_rate(asked)
+        self.rules.policing.check_rate(asked)
     }
 
     /// Checks whether the request may go to this region, which holds the collective. Also used for
@@ -222,7 +222,7 @@ impl Gateway {
         }
         check_region(asked, region)?;
         check_halted_pair(asked.intent.orders, self.region(), region)?;
-        self.check_export(asked, region)
+        asked.check_export(region)
     }
 
     /// Returns which regions advertise that they hear the broker of another region.

@@ -181,7 +181,7 @@ impl Gateway {
         }
         let proof = self.rules.verification.recall(&flow, &request.payload, self.now.mono);
         if !self.vouches_for(&end.creator.region) {
-            return Ok(match self.check_accept(end, &head, proof)? {
+            return Ok(match self.rules.policing.check_accept(end, &head, proof, self.now)? {
                 CallerCheck::Needed => Checked::Unverified(flow),
                 CallerCheck::NotNeeded => {
                     self.note_arrival(&end.creator.region, &head);
@@ -192,8 +192,13 @@ impl Gateway {
         match proof {
             // Sign only what the rules would accept if the caller is who the request claims.
             CallerProof::Unasked => {
-                self.would_accept(end, &head)?;
-                self.charge_verification(&end.creator.region, head.caller_name())?;
+                self.rules.policing.would_accept(end, &head, self.now)?;
+                self.rules.policing.charge_verification(
+                    &end.creator.region,
+                    head.caller_name(),
+                    self.config.vouch_rate,
+                    self.now.mono,
+                )?;
                 Ok(Checked::Unverified(flow))
             }
             CallerProof::Refused => Err(DropReason::CallerUnproved),
@@ -202,8 +207,12 @@ impl Gateway {
                 Err(DropReason::CallerUnproved)
             }
             CallerProof::Verified => {
-                self.note_proved(&end.creator.region, head.caller_name());
-                self.check_accept(end, &head, proof)?;
+                self.rules.policing.note_proved(
+                    &end.creator.region,
+                    head.caller_name(),
+                    self.now.mono,
+                );
+                self.rules.policing.check_accept(end, &head, proof, self.now)?;
                 let signed = self.rules.verification.signed(&flow, &request.payload, self.now.mono);
                 let signed = read_transport(signed.ok_or(DropReason::CallerUnproved)?)?;
                 // A halt may name the caller as our nodes know it.

@@ -181,7 +181,11 @@ impl Gateway {
         self.traffic.record(id, MessageOutcome::Reconsidered(&changed), self.now);
         let FirstAttempt::StayedLocal(refusal) = fallback.first else { return };
         if decision.accepted().next().is_some() {
-            self.charge_caller(&RequestFacts { at: self.now.mono, ..facts.clone() }, head, 1);
+            self.rules.policing.charge_caller(
+                &RequestFacts { at: self.now.mono, ..facts.clone() },
+                head,
+                1,
+            );
         } else if let Some(reason) = decision.refusal().or(refusal) {
             self.traffic.record(id, MessageOutcome::Rejected(reason), self.now);
             let subject = &fallback.target.describe(head.collective.as_str());

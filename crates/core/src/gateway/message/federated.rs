@@ -95,12 +95,12 @@ impl Gateway {
         let (accepted, rejected) = self.sort_targets(check, &request.targets);
         let messages = request.targets.len() as u64;
         let leaves = Some(&region).filter(|region| **region != self.me.region);
-        self.count_exports(&facts, head, leaves.into_iter(), messages);
+        self.rules.policing.count_exports(&facts, head, leaves.into_iter(), messages);
         if accepted.is_empty() {
             // `send_to_target` records the content of the request, but will not run.
             self.record_undecided(arrived.subject, head.id.as_str(), &request.payload);
         } else {
-            self.charge_caller(&facts, head, messages);
+            self.rules.policing.charge_caller(&facts, head, messages);
         }
         self.drop_targets(&request, &rejected);
         self.send_request_batch_of(&request.reply_to);

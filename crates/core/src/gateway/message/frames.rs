@@ -90,7 +90,7 @@ impl Gateway {
             && !self.carries_nothing()
             && !self.config.spokes.separates(&end.creator.region, &end.to)
         {
-            self.check_transit(end)
+            self.rules.policing.check_transit(end, self.now)
         } else {
             Err(DropReason::TransitRefused)
         };

@@ -155,7 +155,7 @@ impl Gateway {
             RequestMessage { from, target, payload, is_federated: false, proof: facts.proof };
         let outcome = MessageOutcome::Decided { head, message, candidates: &decision.candidates };
         let record = self.traffic.record(head.id.as_str(), outcome, self.now);
-        self.count_exports(&facts, head, decision.judged(), 1);
+        self.rules.policing.count_exports(&facts, head, decision.judged(), 1);
         let decided = Decided { request: &request, facts: &facts, decision: &decision, record };
         let is_forwarded = arrived.purpose != Purpose::Observe;
         let kept = is_forwarded.then(|| self.keep_fallback(decided)).flatten();
@@ -168,7 +168,7 @@ impl Gateway {
             self.record_observed(arrived.subject, id, Observed::Accepted(&regions));
         } else {
             // Only a request that really leaves the region uses up its caller's rate.
-            self.charge_caller(&facts, head, 1);
+            self.rules.policing.charge_caller(&facts, head, 1);
             self.batch_or_send(request, &regions, record, kept);
         }
         Ok(())
@@ -191,12 +191,12 @@ impl Gateway {
         let caller_check = match to {
             Destinations::Holders => {
                 let holders = self.holding(&request.head.collective);
-                self.gather_export_facts(policy, &mut facts, request, holders)?
+                facts.gather_for_export(policy, request, self.region(), holders)?
             }
             Destinations::Region(region) => {
                 // A federated client may name our own region, to which no export rule applies.
                 let leaves = Some(region).filter(|region| *region != self.region());
-                self.gather_export_facts(policy, &mut facts, request, leaves.into_iter())?
+                facts.gather_for_export(policy, request, self.region(), leaves.into_iter())?
             }
         };
         // A request that needs no verification must still not overtake one of the same client.

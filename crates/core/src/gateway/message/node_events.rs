@@ -208,8 +208,8 @@ impl Gateway {
     /// Checks whether our rules and the rate limit let an event go to a region, and charges it to
     /// the limit.
     fn check_event_leaves(&mut self, event: &NodeEvent, to: &RegionId) -> Result<(), DropReason> {
-        let from = self.me.region.clone();
-        self.check_event(Direction::Export, &from, to, &event.subject)?;
+        let asked = as_request(Direction::Export, &self.me.region, to, &event.subject);
+        self.rules.policing.check(&asked, 1, self.now.mono)?;
         let per_second = self.config.events.bytes_per_second;
         let rate = Rate { per_second, burst: per_second.saturating_mul(BURST_SECONDS) };
         // Registration data is repeated, and there may be much of it. It leaves half of the burst
@@ -252,7 +252,8 @@ impl Gateway {
         if !self.wants_event(subject, from) {
             return Err(DropReason::NotAccepted);
         }
-        self.check_event(Direction::Accept, from, &end.to, subject)?;
+        let asked = as_request(Direction::Accept, from, &end.to, subject);
+        self.rules.policing.check(&asked, 1, self.now.mono)?;
         check_event_content(event)?;
         self.check_event_node(from, event)
     }

@@ -259,14 +259,15 @@ impl Gateway {
         let flow = FlowKey { creator: None, flow: flow_of(&self.me.gateway, request.reply_to) };
         let proof = self.rules.verification.recall(&flow, request.payload, now.mono);
         let mut facts = RequestFacts::head(proof, now);
-        if self.gather_export_facts(policy, &mut facts, request, to.clone())? == CallerCheck::Needed
+        if facts.gather_for_export(policy, request, self.region(), to.clone())?
+            == CallerCheck::Needed
         {
             unproved(format!(
                 "it would be verified first: assumed to prove the caller {}",
                 request.head.caller
             ));
             facts.proof = CallerProof::Verified;
-            self.gather_export_facts(policy, &mut facts, request, to)?;
+            facts.gather_for_export(policy, request, self.region(), to)?;
         }
         Ok(facts)
     }
@@ -311,7 +312,7 @@ impl Gateway {
             let detail = match &rejection {
                 Some(Rejection::NotThere { .. }) => hint_detail(hint),
                 Some(rejection) => rejection.to_string(),
-                None if ours => self.export_reason(&asked, region),
+                None if ours => asked.export_reason(region),
                 None => "it holds the collective".to_owned(),
             };
             let way = rejection.is_none().then(|| self.path_to(&entry_point, &sample, region));

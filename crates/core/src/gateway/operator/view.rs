@@ -82,7 +82,7 @@ impl Gateway {
                 .collect(),
             alarms: self.alarms.iter().map(|alarm| AlarmView { alarm: alarm.clone() }).collect(),
             table_version: self.fabric.routes.version(),
-            policy: self.policy_view(now),
+            policy: self.rules.policing.view(now),
             orders: self.orders(),
             disagreements: self.disagreements(now.mono),
             is_uncompared: self.fabric.start.is_uncompared(),

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::{
     DropReason, Interest, Now, RegionId,
-    gateway::message::read::{read_transport, request_fault},
+    gateway::message::read::{SignedRequest, read_transport, request_fault},
     model::policy::{Action, CallerProof, Direction, Policy, PolicyRequest, Verdict},
 };
 
@@ -83,6 +83,26 @@ impl RequestFacts {
         }
         let wants_proof = policy.judge(&self.asked(check)) == Verdict::WantsProof;
         Ok(if wants_proof { CallerCheck::Needed } else { CallerCheck::NotNeeded })
+    }
+
+    /// Finds out what the export rules of a policy need to know about a request for these regions.
+    pub(crate) fn gather_for_export<'r>(
+        &mut self,
+        policy: &Policy,
+        SignedRequest { head, payload, .. }: SignedRequest<'_>,
+        from: &RegionId,
+        to: impl Iterator<Item = &'r RegionId>,
+    ) -> Result<CallerCheck, DropReason> {
+        if policy.export.rules.is_empty() {
+            return Ok(CallerCheck::NotNeeded);
+        }
+        for to in to {
+            let check = PolicyCheck { direction: Direction::Export, from, to, head };
+            if self.gather(policy, check, payload)? == CallerCheck::Needed {
+                return Ok(CallerCheck::Needed);
+            }
+        }
+        Ok(CallerCheck::NotNeeded)
     }
 }
 

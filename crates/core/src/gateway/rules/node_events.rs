@@ -1,45 +1,11 @@
-//! The policy in force, applied to events of nodes.
+//! Events of nodes and messages about buckets, as the rules of a policy see them.
 
 use antiphon_wire::EventSubject;
 
 use crate::{
-    DropReason, Gateway, RegionId,
-    model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
+    RegionId,
+    model::policy::{Action, CallerProof, Direction, PolicyRequest},
 };
-
-impl Gateway {
-    /// Checks whether the rules for one direction allow an event, and counts it in the hits of the
-    /// rule that decides.
-    pub(crate) fn check_event(
-        &mut self,
-        direction: Direction,
-        from: &RegionId,
-        to: &RegionId,
-        subject: &EventSubject,
-    ) -> Result<(), DropReason> {
-        self.check_without_caller(&as_request(direction, from, to, subject))
-    }
-
-    /// Checks and counts a message that has neither an action nor a caller.
-    pub(crate) fn check_without_caller(
-        &mut self,
-        asked: &PolicyRequest<'_>,
-    ) -> Result<(), DropReason> {
-        let policing = &mut self.rules.policing;
-        policing.count(asked, 1, self.now.mono);
-        match policing.policy.judge(asked) {
-            Verdict::Ruled(Effect::Allow, _) => Ok(()),
-            Verdict::Ruled(Effect::Deny, _)
-            | Verdict::WantsAction
-            | Verdict::WantsProof
-            | Verdict::Forged => Err(match asked.direction {
-                Direction::Export => DropReason::PolicyExport,
-                Direction::Accept => DropReason::PolicyAccept,
-                Direction::Transit => DropReason::PolicyTransit,
-            }),
-        }
-    }
-}
 
 /// Returns an event as the rules see it: as a request to an agent with the name of its kind, without
 /// an action or a caller.

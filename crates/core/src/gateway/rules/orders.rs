@@ -161,7 +161,7 @@ impl Gateway {
 
     pub(crate) fn on_orders_restored(&mut self, orders: Vec<OrderEntry>) {
         for entry in orders {
-            self.rules.orders.store.restore(entry, &self.rules.policing.policy);
+            self.rules.orders.store.restore(entry, self.rules.policing.policy());
         }
         self.rules.orders.stale = true;
         self.forget_orders_of_removed();
@@ -183,14 +183,14 @@ impl Gateway {
         let given = OrderGiven { by, reason: cut(given.reason), ..given };
         let unix = self.read_order_clock();
         let state = &mut self.rules.orders;
-        let unsigned = state.store.give(given, &self.rules.policing.policy, unix);
+        let unsigned = state.store.give(given, self.rules.policing.policy(), unix);
         (state.stale, state.paused_until) = (true, Duration::ZERO);
         self.actions.extend(unsigned.map(|entry| Action::SignOrder { entry: Box::new(entry) }));
     }
 
     pub(crate) fn on_order_signed(&mut self, entry: OrderEntry) {
         let key = entry.key();
-        self.rules.orders.store.restore(entry, &self.rules.policing.policy);
+        self.rules.orders.store.restore(entry, self.rules.policing.policy());
         (self.rules.orders.stale, self.rules.orders.paused_until) = (true, Duration::ZERO);
         self.send_orders(&key);
     }
@@ -216,7 +216,7 @@ impl Gateway {
         }
         let unix = self.read_order_clock();
         let (is_new, taken) =
-            self.rules.orders.store.take(entry, &self.rules.policing.policy, unix);
+            self.rules.orders.store.take(entry, self.rules.policing.policy(), unix);
         self.rules.orders.stale |= is_new;
         taken
     }
@@ -255,7 +255,7 @@ impl Gateway {
         let state = &mut self.rules.orders;
         let before = state.store.in_force().clone();
         state.store.set_spokes(&self.config.spokes);
-        let changed = state.store.review(&self.rules.policing.policy, unix);
+        let changed = state.store.review(self.rules.policing.policy(), unix);
         if is_linked {
             state.store.note_compared();
         }

@@ -58,7 +58,7 @@ impl Gateway {
 
     /// Charges the answers or the event in a frame to the rate of their region.
     pub(crate) fn charge_inflow(&mut self, end: &EndToEnd) -> Result<(), DropReason> {
-        let (limits, inflow) = (&self.rules.policing.policy.limits, &mut self.rules.inflow);
+        let (limits, inflow) = (&self.rules.policing.policy().limits, &mut self.rules.inflow);
         let (rate, buckets) = match &end.body {
             Body::Request(_) => return Ok(()),
             Body::Reply(_) => (limits.answers, &mut inflow.answers),

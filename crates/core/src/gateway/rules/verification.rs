@@ -289,7 +289,7 @@ impl Gateway {
     pub(crate) fn on_verified(&mut self, ticket: TicketId, result: VerifiedCaller) {
         let region = self.rules.verification.region_of(ticket).cloned();
         if let Some(region) = region.filter(|_| result.signed.is_some()) {
-            self.charge_signature(&region);
+            self.rules.policing.charge_signature(&region, self.config.vouch_rate, self.now.mono);
         }
         let mut taken = self.rules.verification.take(ticket, result, self.now.mono);
         while let Some((flow, taken)) = &mut taken

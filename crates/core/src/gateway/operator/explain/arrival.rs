@@ -6,11 +6,11 @@ use crate::{
     gateway::{
         message::read::IncomingRequest,
         rules::{
-            facts::RequestFacts,
+            facts::{PolicyCheck, RequestFacts},
             orders::{check_halted_pair, check_halts},
         },
     },
-    model::policy::CallerProof,
+    model::policy::{CallerProof, Direction},
 };
 
 impl Gateway {
@@ -43,14 +43,15 @@ impl Gateway {
             return refuse(rejection.reason(), rejection.to_string());
         }
         let mut facts = RequestFacts::head(CallerProof::Verified, asking.now);
+        let check = PolicyCheck { direction: Direction::Accept, from, to: self.region(), head };
         let learned = match asking.asked.payload {
-            Some(_) => self.gather_accept_facts(from, head, payload, &mut facts).map(drop),
+            Some(_) => facts.gather(self.policy(), check, payload).map(drop),
             None => {
                 facts.action = Some(asking.asked.action.clone());
                 Ok(())
             }
         };
-        let (verdict, mut detail) = self.judge_accept(from, head, &facts);
+        let (verdict, mut detail) = self.rules.policing.judge_accept(&facts.asked(check));
         if !self.accepts(&head.collective) && !self.is_bystander() {
             detail +=
                 "; now it only observes, and this is what follows after `antiphon observe off`";

@@ -131,7 +131,7 @@ impl Gateway {
         let (accepted, detail) = if self.shuts_out(from) {
             (Err(DropReason::ShutOut), format!("its policy shuts out {from}"))
         } else if self.wants_event(subject, from) {
-            self.judge_accepted(&as_request(Direction::Accept, from, ours, subject))
+            self.rules.policing.judge_accept(&as_request(Direction::Accept, from, ours, subject))
         } else {
             (Err(DropReason::NotAccepted), "it does not want such events".to_owned())
         };
