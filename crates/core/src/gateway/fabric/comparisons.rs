@@ -230,7 +230,8 @@ impl Gateway {
     /// out cannot cause such a fault.
     pub(crate) fn disagreements(&self, now: Duration) -> Vec<Disagreement> {
         let of_link = |(link, state): (&LinkId, &LinkComparisons)| {
-            let peer = self.peers.at(*link).filter(|peer| !self.shuts_out(&peer.hello.region))?;
+            let peer =
+                self.peers.at(*link).filter(|peer| !self.rules.shuts_out(&peer.hello.region))?;
             let list = state.list.differences(&self.rules.membership, now);
             let list = list.map(|(region, why)| (format!("a list entry of region {region}"), why));
             let orders = OrdersFor(self, peer);

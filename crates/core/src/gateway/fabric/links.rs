@@ -124,7 +124,7 @@ impl Gateway {
             peer.inbox = None;
             peer.draining = false;
         }
-        peer.disabled = self.rules.avoids_links_with(&hello.region, &self.me.region);
+        peer.disabled = self.rules.avoids_links_with(&hello.region);
         peer.hello = hello;
         peer.synchronised &= phase == Phase::Handover;
         peer.down_since = None;

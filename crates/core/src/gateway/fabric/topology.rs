@@ -10,7 +10,7 @@ use crate::{
     Topology,
     fabric::routes::Graph,
     gateway::fabric::peer::Peer,
-    model::policy::{Direction, Effect},
+    model::policy::{Carriers, Direction, Effect},
 };
 
 /// Extra cost of a flapping adjacency. Any other route is better, but this one is better than none.
@@ -171,7 +171,7 @@ impl Gateway {
             adjacencies: self.peers.iter().filter_map(adjacency).collect(),
             silent: silent.map(|(name, _)| name.clone()).collect(),
             native: self.native_regions(),
-            carriers: self.carriers(),
+            carriers: Carriers::of(self.policy()),
             presence: Some(self.presence()),
             hub: false,
         }

@@ -41,12 +41,12 @@ impl Gateway {
         if !is_able || self.observes_any() || self.copying(self.region()).any(precedes) {
             return BucketSource::Standby;
         }
-        if self.check_halts_between(home, self.region()).is_err() {
+        if self.rules.check_halts_between(home, self.region()).is_err() {
             return BucketSource::Halted;
         }
         let asked = to_agent(Direction::Accept, home, self.region(), BUCKETS_AGENT);
         let is_allowed = matches!(self.policy().judge(&asked), Verdict::Ruled(Effect::Allow, _));
-        if !is_allowed || self.shuts_out(home) {
+        if !is_allowed || self.rules.shuts_out(home) {
             return BucketSource::Denied;
         }
         let sending = || self.copying(home).filter(|(_, buckets, _)| buckets.send.contains(bucket));
@@ -94,7 +94,7 @@ impl Gateway {
         let table = self.fabric.routes.peek(self.region());
         let ours = self.me.region.clone();
         if table.is_none_or(|table| table.gateway(&to.gateway).is_none())
-            || self.check_halts_between(&ours, &to.region).is_err()
+            || self.rules.check_halts_between(&ours, &to.region).is_err()
             || self.check_bucket(&message, &ours, &to.region).is_err()
         {
             return;
@@ -116,7 +116,7 @@ impl Gateway {
     pub(crate) fn deliver_about_bucket(&mut self, frame: &Frame, message: &BucketMessage) {
         let (end, from) = (&frame.end, &frame.end.creator);
         // A halt may have been given while the frame waited.
-        let allowed = self.check_halts_of_frame(end);
+        let allowed = self.rules.check_halts_of_frame(end);
         if let Err(reason) =
             allowed.and_then(|()| self.check_bucket(message, &from.region, &end.to))
         {

@@ -7,7 +7,7 @@
 //! 1. [`Gateway::read_request`] checks the subject, the export, the size, the transport, the signed
 //!    head, whether subject and head agree, and the reply subject. A message that fails here is not
 //!    a valid request.
-//! 2. [`Gateway::decide`] applies [`Gateway::check_departure`] to the request as a whole. Then it makes a
+//! 2. [`Gateway::decide`] applies `Rules::check_departure` to the request as a whole. Then it makes a
 //!    [`Candidate`] for each region that has advertised an offer: [`Gateway::check_destination`] checks whether
 //!    the region may get the request, [`Gateway::keep_one_of_joined`] rejects regions that hear the
 //!    broker of another accepted region, [`Gateway::prune`] rejects regions that do not have the
@@ -28,11 +28,7 @@ use antiphon_wire::{Collective, RequestHead};
 use crate::{
     Candidate, DropReason, Gateway, Offer, RegionId, Rejection, Target, Topology, Verdict,
     fabric::routes::Table,
-    gateway::rules::{
-        facts::RequestFacts,
-        orders::{check_halted_pair, check_halts},
-        regions::check_region,
-    },
+    gateway::rules::{facts::RequestFacts, halts::check_halted_pair, regions::check_region},
     model::policy::Policy,
     rules::orders::ActiveOrders,
 };
@@ -149,7 +145,7 @@ impl Gateway {
     /// Decides where a request goes.
     pub(crate) fn decide(&self, asked: &DecisionInput<'_>) -> Decision {
         let mut candidates = self.holders(asked);
-        if let Err(rejection) = self.check_departure(asked) {
+        if let Err(rejection) = self.rules.check_departure(asked) {
             let is_for_own_node = self.is_for_own_node(asked, &candidates);
             return Decision { is_for_own_node, ..Decision::reject(rejection) };
         }
@@ -180,20 +176,6 @@ impl Gateway {
     /// seed has never answered, or a sibling has reported a route.
     fn expects_other_regions(&self) -> bool {
         self.members.dialer.has_silent_seed() || self.local.beacons.has_shown_routes(self.now.mono)
-    }
-
-    /// Checks whether the request may leave this region at all, whatever its destination.
-    ///
-    /// Checks that look only at the request belong here: halts of a caller or a collective, and
-    /// rate limits (checked, not spent). Whether a local service took the request is checked last,
-    /// in [`Gateway::choose_service`].
-    pub(crate) fn check_departure(&self, asked: &DecisionInput<'_>) -> Result<(), Rejection> {
-        // Only another region itself knows which halts it follows, and its rules.
-        if asked.origin != self.region() {
-            return Ok(());
-        }
-        check_halts(asked.intent.orders, asked.head)?;
-        self.rules.policing.check_rate(asked)
     }
 
     /// Checks whether the request may go to this region, which holds the collective. Also used for

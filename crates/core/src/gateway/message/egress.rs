@@ -59,8 +59,8 @@ impl Gateway {
         if queued.expires <= self.now.mono {
             return self.drop_message(Undelivered::Frame(frame), DropReason::Expired);
         }
-        let admitted = self.check_shut_out(&end.creator.region, &end.to);
-        if let Err(reason) = admitted.and_then(|()| self.charge_inflow(end)) {
+        let admitted = self.rules.check_shut_out(&end.creator.region, &end.to);
+        if let Err(reason) = admitted.and_then(|()| self.rules.charge_inflow(end, self.now.mono)) {
             return self.drop_message(Undelivered::Frame(frame), reason);
         }
         let request = match &end.body {
@@ -112,7 +112,7 @@ impl Gateway {
         let mark = self.local.broker.mark(&frame.end.creator);
         let publication = |payload| {
             let transport = read_transport(Bytes::clone(payload))?;
-            self.check_reply_node(&frame.end.creator.region, &transport)?;
+            self.rules.check_reply_node(&frame.end.creator.region, &transport)?;
             let edited = self.edit_reply(transport, reply.federated.as_deref());
             Ok((subject.clone(), self.check_size(edited, &mark)?))
         };
@@ -173,7 +173,7 @@ impl Gateway {
         if self.list_disputes().name(&end.creator) {
             return Err(DropReason::ShutOut);
         }
-        self.check_halts_at_exit(end, &head)?;
+        self.rules.check_halts_at_exit(end, &head)?;
         let creator = (end.creator.region.clone(), end.creator.gateway.clone());
         let flow = FlowKey { creator: Some(creator), flow: end.flow };
         if self.rules.verification.holds(&flow) {
@@ -217,7 +217,7 @@ impl Gateway {
                 let signed = read_transport(signed.ok_or(DropReason::CallerUnproved)?)?;
                 // A halt may name the caller as our nodes know it.
                 let seen = read_head(&signed)?;
-                self.check_halts_at_exit(end, &seen)?;
+                self.rules.check_halts_at_exit(end, &seen)?;
                 let outcome = MessageOutcome::Vouched {
                     region: &self.me.region,
                     caller: &head.caller,

@@ -26,7 +26,7 @@ use crate::{
             read::IncomingRequest,
         },
         region::lookups::{Listing, Waiter},
-        rules::{facts::RequestFacts, orders::check_halts},
+        rules::{facts::RequestFacts, halts::check_halts},
     },
 };
 
@@ -144,13 +144,13 @@ impl Gateway {
             origin: self.region(),
             target: &fallback.target,
             facts: &RequestFacts { at: self.now.mono, service, ..facts.clone() },
-            intent: self.intent(),
+            intent: self.rules.intent(),
             table: self.fabric.routes.peek(self.region()),
         };
         // A request that has left the region has paid its caller's rate already.
         let (departure, reached) = match &fallback.first {
             FirstAttempt::Sent(regions) => (check_halts(asked.intent.orders, head), &regions[..]),
-            FirstAttempt::StayedLocal(_) => (self.check_departure(&asked), &[][..]),
+            FirstAttempt::StayedLocal(_) => (self.rules.check_departure(&asked), &[][..]),
         };
         let joins = self.native_joins();
         let check = |region: &RegionId| {

@@ -91,7 +91,8 @@ impl Gateway {
             self.gather_facts_or_hold(request.signed(), arrived, Destinations::Region(&region));
         // Without facts, the request waits for its verification.
         let Some(facts) = facts.map_err(reject)? else { return Ok(()) };
-        let check = TargetCheck { head, facts: &facts, region: &region, intent: self.intent() };
+        let check =
+            TargetCheck { head, facts: &facts, region: &region, intent: self.rules.intent() };
         let (accepted, rejected) = self.sort_targets(check, &request.targets);
         let messages = request.targets.len() as u64;
         let leaves = Some(&region).filter(|region| **region != self.me.region);
@@ -190,7 +191,7 @@ impl Gateway {
         check_matches_subject(head, exported, &target).map_err(TargetRejection::Invalid)?;
         let origin = self.region();
         let asked = DecisionInput { head, origin, target: &target, facts, intent, table: None };
-        self.check_departure(&asked).map_err(TargetRejection::Decided)?;
+        self.rules.check_departure(&asked).map_err(TargetRejection::Decided)?;
         if region != self.region() {
             self.check_destination(&asked, region).map_err(TargetRejection::Decided)?;
         }

@@ -101,7 +101,7 @@ impl Gateway {
         let step = if visited {
             Step::Drop(DropReason::Visited)
         } else {
-            let ruled = ruled.and_then(|()| self.check_halts_of_frame(end));
+            let ruled = ruled.and_then(|()| self.rules.check_halts_of_frame(end));
             ruled.map_or_else(Step::Drop, |()| self.next_step(&queued.frame))
         };
         self.take_step(step, queued, Some(credit));
@@ -109,7 +109,7 @@ impl Gateway {
 
     /// Routes a frame that is new, or that has to be routed again.
     pub(crate) fn forward(&mut self, queued: Queued) {
-        let halted = self.check_halts_of_frame(&queued.frame.end);
+        let halted = self.rules.check_halts_of_frame(&queued.frame.end);
         let allowed = halted.and_then(|()| self.check_new_join(&queued));
         let step = allowed.map_or_else(Step::Drop, |()| self.next_step(&queued.frame));
         self.take_step(step, queued, None);

@@ -146,7 +146,7 @@ impl Gateway {
             origin: self.region(),
             target,
             facts: &facts,
-            intent: self.intent(),
+            intent: self.rules.intent(),
             table: self.fabric.routes.peek(self.region()),
         });
         // A request that goes nowhere is recorded too, because operators ask why.

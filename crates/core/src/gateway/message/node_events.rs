@@ -255,7 +255,7 @@ impl Gateway {
         let asked = as_request(Direction::Accept, from, &end.to, subject);
         self.rules.policing.check(&asked, 1, self.now.mono)?;
         check_event_content(event)?;
-        self.check_event_node(from, event)
+        self.rules.check_event_node(from, event)
     }
 
     /// Returns true if our region wants an event of another one.

@@ -274,7 +274,7 @@ impl Gateway {
 
     /// Returns the assumed policy and orders, or else those in force.
     fn intent_in<'a>(&'a self, asking: Asking<'a>) -> OperatorIntent<'a> {
-        asking.assumptions.assumed_intent().unwrap_or(self.intent())
+        asking.assumptions.assumed_intent().unwrap_or(self.rules.intent())
     }
 
     fn exports(&self, region: &RegionId, collective: &Collective) -> bool {

@@ -152,11 +152,8 @@ impl Gateway {
     /// depends on the two regions.
     fn check_passage(&self, probe: &Probe) -> Result<(), DropReason> {
         let (origin, to) = (&probe.origin, &probe.to);
-        self.check_shut_out(origin, to)?;
-        let halt = self.rules.orders.in_force().stops_pair(origin, to);
-        if halt.is_some() && self.halts_apply_between(origin, to) {
-            return Err(DropReason::Halted);
-        }
+        self.rules.check_shut_out(origin, to)?;
+        self.rules.check_halts_between(origin, to)?;
         if [origin, to].contains(&self.region()) {
             return Ok(());
         }

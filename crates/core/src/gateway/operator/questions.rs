@@ -104,7 +104,7 @@ impl Gateway {
         if self.questions.open.len() >= OPEN_MAX {
             return self.actions.push(ended(ticket, Err(AskFailure::Busy)));
         }
-        if let Some(region) = self.region_of(&to).filter(|region| self.shuts_out(region)) {
+        if let Some(region) = self.region_of(&to).filter(|region| self.rules.shuts_out(region)) {
             let why = format!("not asked, because this gateway shuts out region {region}");
             return self.actions.push(ended(ticket, Err(AskFailure::Refused(why))));
         }
@@ -157,7 +157,7 @@ impl Gateway {
 
     /// Returns true if the region of a gateway may learn the names of our nodes.
     pub(crate) fn shows_nodes_to(&self, gateway: &GatewayId) -> bool {
-        let region = self.region_of(gateway).filter(|region| !self.shuts_out(region));
+        let region = self.region_of(gateway).filter(|region| !self.rules.shuts_out(region));
         region.is_some_and(|region| self.answers(NODES_TOPIC, &Sender::Region(region.clone())))
     }
 

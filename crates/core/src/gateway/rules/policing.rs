@@ -14,7 +14,7 @@ use crate::{
     Rejection,
     gateway::{
         message::{
-            decide::{DecisionInput, OperatorIntent},
+            decide::DecisionInput,
             read::{read_head, read_transport},
         },
         rules::{
@@ -373,11 +373,6 @@ impl Gateway {
     #[must_use]
     pub fn policy(&self) -> &Policy {
         self.rules.policing.policy()
-    }
-
-    /// Returns the policy and the orders in force.
-    pub(crate) fn intent(&self) -> OperatorIntent<'_> {
-        OperatorIntent { policy: self.policy(), orders: self.rules.orders.in_force() }
     }
 
     /// Returns true if our region vouches for callers of another one.

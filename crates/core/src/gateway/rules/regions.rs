@@ -1,12 +1,13 @@
 //! The policy in force, applied to whole regions: those that are shut out, the rates of their answers
 //! and events, and the nodes for which they may speak.
 
+use std::time::Duration;
+
 use antiphon_wire::{EventKind, Registration, Transport, lifecycle_identity};
 
 use crate::{
     Body, Control, DropReason, EndToEnd, Gateway, NodeEvent, RegionId, Rejection, Target,
-    gateway::{fabric::relay::Sender, message::decide::DecisionInput},
-    model::policy::Carriers,
+    gateway::{fabric::relay::Sender, message::decide::DecisionInput, rules::Rules},
     rules::rates::Buckets,
 };
 
@@ -20,53 +21,27 @@ pub(crate) struct Inflow {
     events: Buckets,
 }
 
-impl Gateway {
-    /// Returns true if our policy or the list of regions shuts this region out.
-    pub(crate) fn shuts_out(&self, region: &RegionId) -> bool {
-        self.rules.shuts_out(region, self.region())
-    }
-
+impl Rules {
     /// Checks that neither end of a message is shut out.
     pub(crate) fn check_shut_out(&self, from: &RegionId, to: &RegionId) -> Result<(), DropReason> {
         if self.shuts_out(from) || self.shuts_out(to) { Err(DropReason::ShutOut) } else { Ok(()) }
     }
 
-    /// Returns true if a control message comes from a region that is shut out. A question is then
-    /// refused, so that its operator does not wait for a timeout.
-    pub(crate) fn turns_away(&mut self, message: &Control, sender: &Sender) -> bool {
-        let is_shut_out = matches!(sender, Sender::Region(region) if self.shuts_out(region));
-        if is_shut_out && let Control::Question(question) = message {
-            let why = format!("region {} has shut out the region that asks", self.region());
-            self.refuse_question(question.asked.clone(), &why);
-        }
-        is_shut_out
-    }
-
-    /// Takes the links with some regions out of use, or into use again, and routes all frames again.
-    pub(crate) fn review_avoided_links(&mut self) {
-        for peer in self.peers.values_mut() {
-            peer.disabled = self.rules.avoids_links_with(&peer.hello.region, &self.me.region);
-        }
-        self.fabric.stale.ours = true;
-        self.reroute();
-    }
-
-    /// Returns the regions that may carry messages from and to ours.
-    pub(crate) fn carriers(&self) -> Carriers {
-        Carriers::of(self.policy())
-    }
-
     /// Charges the answers or the event in a frame to the rate of their region.
-    pub(crate) fn charge_inflow(&mut self, end: &EndToEnd) -> Result<(), DropReason> {
-        let (limits, inflow) = (&self.rules.policing.policy().limits, &mut self.rules.inflow);
+    pub(crate) fn charge_inflow(
+        &mut self,
+        end: &EndToEnd,
+        now: Duration,
+    ) -> Result<(), DropReason> {
+        let (limits, inflow) = (&self.policing.policy().limits, &mut self.inflow);
         let (rate, buckets) = match &end.body {
             Body::Request(_) => return Ok(()),
             Body::Reply(_) => (limits.answers, &mut inflow.answers),
             Body::NodeEvent(_) | Body::Bucket(_) => (limits.events, &mut inflow.events),
         };
         let from = &end.creator.region;
-        let Some(rate) = rate.filter(|_| *from != self.me.region) else { return Ok(()) };
-        if !buckets.has(from.as_str(), rate, self.now.mono) {
+        let Some(rate) = rate.filter(|_| *from != self.ours) else { return Ok(()) };
+        if !buckets.has(from.as_str(), rate, now) {
             return Err(DropReason::RateLimited);
         }
         let counted = |payload: &bytes::Bytes| 1 + (payload.len() / COUNTED_BYTES) as u64;
@@ -74,7 +49,7 @@ impl Gateway {
             Body::Reply(reply) => reply.payloads().map(counted).sum(),
             Body::Request(_) | Body::NodeEvent(_) | Body::Bucket(_) => counted(end.body.payload()),
         };
-        buckets.spend(from.as_str(), rate, count, self.now.mono);
+        buckets.spend(from.as_str(), rate, count, now);
         Ok(())
     }
 
@@ -109,11 +84,33 @@ impl Gateway {
         from: &RegionId,
         read: impl FnOnce() -> Option<String>,
     ) -> Result<(), DropReason> {
-        let names = &self.policy().nodes;
+        let names = &self.policing.policy().nodes;
         let is_allowed = names.is_empty()
-            || from == self.region()
+            || *from == self.ours
             || read().is_some_and(|node| names.allows(from, &node));
         if is_allowed { Ok(()) } else { Err(DropReason::ForeignNode) }
+    }
+}
+
+impl Gateway {
+    /// Returns true if a control message comes from a region that is shut out. A question is then
+    /// refused, so that its operator does not wait for a timeout.
+    pub(crate) fn turns_away(&mut self, message: &Control, sender: &Sender) -> bool {
+        let is_shut_out = matches!(sender, Sender::Region(region) if self.rules.shuts_out(region));
+        if is_shut_out && let Control::Question(question) = message {
+            let why = format!("region {} has shut out the region that asks", self.region());
+            self.refuse_question(question.asked.clone(), &why);
+        }
+        is_shut_out
+    }
+
+    /// Takes the links with some regions out of use, or into use again, and routes all frames again.
+    pub(crate) fn review_avoided_links(&mut self) {
+        for peer in self.peers.values_mut() {
+            peer.disabled = self.rules.avoids_links_with(&peer.hello.region);
+        }
+        self.fabric.stale.ours = true;
+        self.reroute();
     }
 }
 

@@ -7,7 +7,7 @@ use crate::{
         message::read::IncomingRequest,
         rules::{
             facts::{PolicyCheck, RequestFacts},
-            orders::{check_halted_pair, check_halts},
+            halts::{check_halted_pair, check_halts},
         },
     },
     model::policy::{CallerProof, Direction},

@@ -128,7 +128,7 @@ impl Gateway {
         explanation: &Explanation,
     ) -> CandidateView {
         let (from, ours) = (&explanation.from, self.region());
-        let (accepted, detail) = if self.shuts_out(from) {
+        let (accepted, detail) = if self.rules.shuts_out(from) {
             (Err(DropReason::ShutOut), format!("its policy shuts out {from}"))
         } else if self.wants_event(subject, from) {
             self.rules.policing.judge_accept(&as_request(Direction::Accept, from, ours, subject))
