@@ -175,7 +175,7 @@ impl Gateway {
             }
             Event::Ordered { order } => self.on_ordered(*order),
             Event::OrderSigned { entry } => self.on_order_signed(*entry),
-            Event::OrdersRestored { orders } => self.on_orders_restored(orders),
+            Event::OrdersRestored { orders } => self.rules.restore_orders(orders),
             Event::RegionsRestored { regions } => self.on_regions_restored(regions),
             Event::PolicyApplied { policy } => self.on_policy(*policy),
             Event::Reconfigured { config } => self.on_reconfigured(*config),

@@ -6,7 +6,7 @@ pub(crate) mod halts;
 pub(crate) mod membership;
 pub(crate) mod node_events;
 pub(crate) mod orders;
-mod orders_log;
+
 pub(crate) mod policing;
 pub(crate) mod regions;
 pub(crate) mod verification;

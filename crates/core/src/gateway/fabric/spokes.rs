@@ -236,7 +236,7 @@ impl Gateway {
     pub(crate) fn reconfigure_spokes(&mut self, before: &Spokes) {
         self.fabric.role.task.wake();
         if self.config.spokes != *before {
-            self.rules.orders.stale = true;
+            self.rules.orders.wake();
             self.announce_spokes();
         }
     }

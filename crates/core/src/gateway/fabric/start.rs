@@ -96,7 +96,7 @@ impl Gateway {
         });
         let is_only_hub = || self.advisers().all(|peer| peer.hello.region != self.me.region);
         let lacks_spoke = || database.lost().iter().any(|(region, _)| spokes.contains(region));
-        let waits = self.rules.orders.stale
+        let waits = self.rules.orders.is_stale()
             || self.advisers().any(|peer| !self.has_compared(peer))
             || self.members.dialer.has_untried_seed()
             || self.members.dialer.untried_members().any(is_member_awaited)

@@ -114,6 +114,10 @@ impl Membership {
             (is_named || self.is_certificate_revoked).then_some(Exclusion::Revoked)
         };
     }
+
+    pub(crate) const fn removed(&self) -> &BTreeSet<RegionId> {
+        &self.removed
+    }
 }
 
 impl Gateway {
@@ -273,7 +277,7 @@ impl Gateway {
             self.fabric.stale.all |= self.fabric.database.give_up(region);
         }
         self.on_distrusted(&excluded);
-        self.forget_orders_of_removed();
+        self.rules.forget_orders_of_removed();
     }
 
     fn bar_seeds(&mut self) {

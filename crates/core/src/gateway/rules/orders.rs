@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use crate::{
     Action, AdvertContent, AdvertDraft, AdvertKind, Gateway, ORDER_TEXT_MAX, ORDERS_MAX,
     OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId, OrderView, Orders, RegionId, Stop,
+    gateway::rules::Rules,
     model::{
         policy::{Halts, Policy},
         steady_clock::SteadyClock,
@@ -26,7 +27,7 @@ const PAUSE_PER_THOUSAND: Duration = Duration::from_millis(20);
 pub(crate) struct OrderState {
     store: OrderStore,
     /// True if something has changed that decides which orders are in force.
-    pub(crate) stale: bool,
+    stale: bool,
     /// When the next order expires, as far as that is known.
     due: Option<Duration>,
     /// The time before which changes wait, unless our operator has made them.
@@ -38,7 +39,7 @@ pub(crate) struct OrderState {
     /// When the clock is trusted, unless it jumps before.
     trusted_at: Duration,
     /// The orders of the store that the audit log has: matter, region and time.
-    pub(super) audited: BTreeSet<(Stop, RegionId, Duration)>,
+    audited: BTreeSet<(Stop, RegionId, Duration)>,
 }
 
 impl OrderState {
@@ -77,6 +78,46 @@ impl OrderState {
     /// Returns the orders that would be in force here under this policy.
     pub(crate) fn under(&self, policy: &Policy) -> ActiveOrders {
         self.store.following(policy)
+    }
+
+    /// Notes a change that may affect which orders are in force.
+    pub(crate) fn wake(&mut self) {
+        self.stale = true;
+    }
+
+    pub(crate) fn is_stale(&self) -> bool {
+        self.stale
+    }
+
+    /// Returns the audit entries for the followed orders that are new since the last call. Those of
+    /// our own region are logged as commands, by the gateway that takes them.
+    fn audit(&mut self, policy: &Policy, ours: &RegionId) -> Vec<Action> {
+        let mut followed = self.store.views(policy);
+        // A halt that arrives together with its lift has never stopped anything here.
+
+        followed.retain(|view| view.holds || (view.followed && self.store.is_lift(view)));
+        followed.retain(|view| view.region != *ours);
+        let key = |OrderView { order, region, .. }: &OrderView| {
+            (order.stop.clone(), region.clone(), order.made)
+        };
+        let known = std::mem::replace(&mut self.audited, followed.iter().map(key).collect());
+        let news = followed.into_iter().filter(|view| !known.contains(&key(view)));
+        news.map(|view| Action::AuditOrder(Box::new(view))).collect()
+    }
+}
+
+impl Rules {
+    pub(crate) fn restore_orders(&mut self, orders: Vec<OrderEntry>) {
+        for entry in orders {
+            self.orders.store.restore(entry, self.policing.policy());
+        }
+        self.orders.wake();
+        self.forget_orders_of_removed();
+    }
+
+    /// Forgets the orders of the regions that are removed from the list.
+    pub(crate) fn forget_orders_of_removed(&mut self) {
+        self.orders.stale |= self.orders.store.forget(self.membership.removed());
     }
 }
 
@@ -150,20 +191,6 @@ impl Gateway {
     #[must_use]
     pub const fn order_reviews(&self) -> u64 {
         self.rules.orders.reviews
-    }
-
-    pub(crate) fn on_orders_restored(&mut self, orders: Vec<OrderEntry>) {
-        for entry in orders {
-            self.rules.orders.store.restore(entry, self.rules.policing.policy());
-        }
-        self.rules.orders.stale = true;
-        self.forget_orders_of_removed();
-    }
-
-    /// Forgets the orders of the regions that are removed from the list.
-    pub(crate) fn forget_orders_of_removed(&mut self) {
-        let removed = self.removed_regions().clone();
-        self.rules.orders.stale |= self.rules.orders.store.forget(&removed);
     }
 
     /// Handles an order that an operator gives here, in the name of our region. It is in force at
@@ -261,7 +288,10 @@ impl Gateway {
         state.paused_until = now + PAUSE_PER_THOUSAND * thousands;
         state.stale = false;
         state.reviews += 1;
-        self.audit_orders();
+        if self.config.audit.is_some() {
+            self.actions
+                .extend(self.rules.orders.audit(self.rules.policing.policy(), &self.me.region));
+        }
         self.offer_order_changes(&changed);
         self.fabric.adverts.task.wake();
         if before != *self.rules.orders.in_force() {

@@ -347,7 +347,7 @@ impl Gateway {
     pub(crate) fn on_policy(&mut self, policy: Policy) {
         let shuts_out_others = self.policy().shut_out != policy.shut_out;
         self.rules.policing.apply(policy, self.now);
-        self.rules.orders.stale = true;
+        self.rules.orders.wake();
         // Our topology advert states whether we carry traffic for others.
         self.fabric.stale.ours = true;
         if shuts_out_others {

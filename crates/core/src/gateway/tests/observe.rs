@@ -217,7 +217,7 @@ fn an_order_about_forwarding_does_not_expire() {
     unsubscribed(&mut bench, &actions);
     for day in 1..=100_u64 {
         let now = Now { mono: at(0).mono, unix: at(day * 24 * 3600).unix };
-        bench.gateway.rules.orders.stale = true;
+        bench.gateway.rules.orders.wake();
         bench.gateway.handle(Event::Tick, now);
         assert!(!bench.gateway.carries_nothing(), "day {day}");
     }
