@@ -191,8 +191,7 @@ impl Gateway {
             Event::Unverified { gateways } => self.on_unverified(gateways),
             Event::Listed { entries, source } => self.on_entries_given(entries, source),
             Event::TrustChanged { is_revoked, vouch_for } => {
-                self.rules.membership.vouch_for = vouch_for;
-                self.on_trust_changed(is_revoked);
+                self.on_trust_changed(is_revoked, vouch_for);
             }
             Event::Ask { ticket, to, topic, body, timeout } => {
                 self.on_ask(Ask { ticket, to, topic, body, timeout });

@@ -180,7 +180,7 @@ impl Gateway {
             return Ok(Checked::Unverified(flow));
         }
         let proof = self.rules.verification.recall(&flow, &request.payload, self.now.mono);
-        if !self.vouches_for(&end.creator.region) {
+        if !self.rules.membership.vouches_for(&end.creator.region, &self.config) {
             return Ok(match self.rules.policing.check_accept(end, &head, proof, self.now)? {
                 CallerCheck::Needed => Checked::Unverified(flow),
                 CallerCheck::NotNeeded => {

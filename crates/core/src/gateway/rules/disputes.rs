@@ -11,8 +11,9 @@ use std::{
 };
 
 use crate::{
-    Action, Creator, Gateway, GatewayId, Hello, LinkId, RegionId,
-    regions::{ENTRIES_MAX, Revoked, SignedEntry},
+    Action, Creator, GatewayId, Hello, RegionId,
+    gateway::fabric::peers::Peers,
+    regions::{ENTRIES_MAX, RegionList, Revoked, SignedEntry},
 };
 
 /// Limit on the entries that are kept for one sibling, in bytes. Further ones have no effect.
@@ -55,70 +56,65 @@ impl Disputes {
         self.remove(region)
             || self.revoked.get(region).is_some_and(|revoked| revoked.gateways.contains(gateway))
     }
-}
 
-impl Gateway {
-    /// Returns the entries that this gateway has refused from its siblings.
-    #[must_use]
-    pub const fn list_disputes(&self) -> &Disputes {
-        &self.rules.membership.disputes
-    }
-
-    /// Remembers what the list lacks of a region's entries, if a sibling has sent them.
-    pub(crate) fn note_disputes(&mut self, link: LinkId, entries: &[Arc<SignedEntry>]) {
-        let hello = self.peers.at(link).map(|peer| &peer.hello);
-        let Some(sibling) = hello.filter(|hello| hello.region == self.me.region) else { return };
-        let membership = &mut self.rules.membership;
-        let before = membership.disputes.held.remove(&sibling.gateway).map(|(_, held)| held);
+    /// Remembers what the list lacks of the entries that a sibling has sent about a region. Returns
+    /// true if [`Self::review`] has to follow.
+    pub(crate) fn note(
+        &mut self,
+        sibling: &Hello,
+        entries: &[Arc<SignedEntry>],
+        list: &RegionList,
+    ) -> bool {
+        let before = self.held.remove(&sibling.gateway).map(|(_, held)| held);
         let regions: BTreeSet<_> = entries.iter().map(|signed| &signed.entry.region).collect();
         let others = before.iter().flatten().filter(|it| !regions.contains(&it.entry.region));
         // A sibling also sends the removals and revocations that its admission has lifted.
         let admissions = entries.iter().filter(|signed| signed.is_admission());
         let admission = admissions.max_by_key(|signed| (signed.entry.version, signed.id));
         let is_lifted = |id| admission.is_some_and(|signed| signed.entry.lifts.contains(id));
-        let new = entries.iter().filter(|it| !is_lifted(&it.id) && !membership.list.knows(it));
+        let new = entries.iter().filter(|it| !is_lifted(&it.id) && !list.knows(it));
         let mut bytes = 0;
         let kept = others.chain(new).take_while(|signed| {
             bytes += signed.sealed.text.len().max(WEIGHT_MIN);
             bytes <= BYTES_MAX
         });
         let kept: Vec<_> = kept.cloned().collect();
-        if before.is_some() || !kept.is_empty() {
-            membership.disputes.held.insert(sibling.gateway.clone(), (sibling.clone(), kept));
-            self.review_disputes();
+        let has_changed = before.is_some() || !kept.is_empty();
+        if has_changed {
+            self.held.insert(sibling.gateway.clone(), (sibling.clone(), kept));
         }
+        has_changed
     }
 
     /// Returns true if a sibling with disputed entries has left or restarted.
-    pub(crate) fn has_stale_disputes(&self) -> bool {
-        self.list_disputes().held.values().any(|(sibling, _)| !self.is_linked_process(sibling))
+    pub(crate) fn is_stale(&self, peers: &Peers) -> bool {
+        self.held.values().any(|(sibling, _)| !is_linked(sibling, peers))
     }
 
     /// Forgets the entries that the list has accepted since, and those of siblings that are gone.
-    pub(crate) fn review_disputes(&mut self) {
-        let Disputes { mut held, revoked: before, .. } =
-            std::mem::take(&mut self.rules.membership.disputes);
+    /// Without a list, forgets all.
+    pub(crate) fn review(&mut self, list: Option<&RegionList>, peers: &Peers) -> Option<Action> {
+        let Disputes { mut held, revoked: before, .. } = std::mem::take(self);
         held.retain(|_, (sibling, entries)| {
-            entries.retain(|signed| !self.region_list().knows(signed));
-            self.config.regions.is_some() && !entries.is_empty() && self.is_linked_process(sibling)
+            entries.retain(|signed| list.is_some_and(|list| !list.knows(signed)));
+            !entries.is_empty() && is_linked(sibling, peers)
         });
-        let mut disputes = Disputes::default();
+
         for signed in held.values().flat_map(|(_, entries)| entries) {
             let region = signed.entry.region.clone();
             if let Some(revoked) = signed.entry.content.revoked() {
-                disputes.revoked.entry(region).or_default().extend(revoked);
+                self.revoked.entry(region).or_default().extend(revoked);
             } else if signed.is_removal() {
-                disputes.removed.insert(region);
+                self.removed.insert(region);
             }
         }
-        if disputes.revoked != before {
-            self.actions.push(Action::ListChanged { regions: BTreeSet::new() });
-        }
-        self.rules.membership.disputes = Disputes { held, ..disputes };
+        self.held = held;
+        (self.revoked != before).then(|| Action::ListChanged { regions: BTreeSet::new() })
     }
+}
 
-    fn is_linked_process(&self, sibling: &Hello) -> bool {
-        let peer = self.peers.get(&sibling.gateway);
-        peer.is_some_and(|peer| peer.hello.incarnation == sibling.incarnation)
-    }
+/// Returns true if the process that sent this hello is still a peer.
+fn is_linked(sibling: &Hello, peers: &Peers) -> bool {
+    let peer = peers.get(&sibling.gateway);
+    peer.is_some_and(|peer| peer.hello.incarnation == sibling.incarnation)
 }

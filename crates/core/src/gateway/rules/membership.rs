@@ -27,13 +27,13 @@ pub(crate) struct Membership {
     removed: BTreeSet<RegionId>,
     /// The members and our own region, if the configuration refuses all others.
     only: Option<BTreeSet<RegionId>>,
-    pub(super) disputes: Disputes,
+    disputes: Disputes,
     /// The names of revoked gateways, by region.
     revoked: BTreeMap<RegionId, BTreeSet<GatewayId>>,
     /// The listed addresses of all these gateways.
     addresses: BTreeSet<Endpoint>,
     /// The listed regions whose callers our region vouches for, as the driver reports them.
-    pub(crate) vouch_for: BTreeSet<RegionId>,
+    vouch_for: BTreeSet<RegionId>,
     /// True if the driver has found our own certificate in a revocation.
     is_certificate_revoked: bool,
     /// The reason why this gateway carries nothing.
@@ -118,6 +118,12 @@ impl Membership {
     pub(crate) const fn removed(&self) -> &BTreeSet<RegionId> {
         &self.removed
     }
+
+    /// Returns true if our region vouches for callers of another one.
+    pub(crate) fn vouches_for(&self, region: &RegionId, config: &Config) -> bool {
+        let all = [&config.vouch_for, &self.vouch_for];
+        *region != config.region && all.iter().any(|regions| regions.contains(region))
+    }
 }
 
 impl Gateway {
@@ -175,9 +181,13 @@ impl Gateway {
         source: Source,
         from: Option<LinkId>,
     ) -> Option<EntryRefusal> {
-        let mut merged = self.rules.membership.list.merge(entries.iter().cloned(), source);
-        if let Some(link) = from {
-            self.note_disputes(link, &entries);
+        let Membership { disputes, list, .. } = &mut self.rules.membership;
+        let mut merged = list.merge(entries.iter().cloned(), source);
+        if let Some(Peer { hello, .. }) = from.and_then(|link| self.peers.at(link))
+            && hello.region == self.me.region
+            && disputes.note(hello, &entries, list)
+        {
+            self.review_disputes();
         }
         if !merged.changed.is_empty() {
             self.rules.membership.review(&self.config);
@@ -209,8 +219,9 @@ impl Gateway {
     }
 
     /// Handles the driver's report that it trusts other certificates than before.
-    pub(crate) fn on_trust_changed(&mut self, is_revoked: bool) {
+    pub(crate) fn on_trust_changed(&mut self, is_revoked: bool, vouch_for: BTreeSet<RegionId>) {
         let membership = &mut self.rules.membership;
+        membership.vouch_for = vouch_for;
         if std::mem::replace(&mut membership.is_certificate_revoked, is_revoked) != is_revoked {
             membership.review(&self.config);
             self.apply_membership();
@@ -283,5 +294,17 @@ impl Gateway {
     fn bar_seeds(&mut self) {
         let addresses = &self.rules.membership.addresses;
         self.members.dialer.bar_seeds(|seed| addresses.contains(seed));
+    }
+
+    /// Returns the entries that this gateway has refused from its siblings.
+    #[must_use]
+    pub const fn list_disputes(&self) -> &Disputes {
+        &self.rules.membership.disputes
+    }
+
+    pub(crate) fn review_disputes(&mut self) {
+        let Membership { disputes, list, .. } = &mut self.rules.membership;
+        let list = self.config.regions.is_some().then_some(&*list);
+        self.actions.extend(disputes.review(list, &self.peers));
     }
 }

@@ -374,12 +374,6 @@ impl Gateway {
     pub fn policy(&self) -> &Policy {
         self.rules.policing.policy()
     }
-
-    /// Returns true if our region vouches for callers of another one.
-    pub(crate) fn vouches_for(&self, region: &RegionId) -> bool {
-        let all = [&self.config.vouch_for, &self.rules.membership.vouch_for];
-        *region != self.me.region && all.iter().any(|regions| regions.contains(region))
-    }
 }
 
 #[cfg(test)]

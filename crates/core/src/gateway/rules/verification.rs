@@ -315,9 +315,8 @@ impl Gateway {
     /// Holds a message until its signature is verified, or drops it if there is no room.
     pub(crate) fn verify_caller(&mut self, flow: FlowKey, held: HeldMessage) {
         let vouch_for = match &held {
-            HeldMessage::Leaving(queued) => {
-                Some(&queued.frame.end.creator.region).filter(|region| self.vouches_for(region))
-            }
+            HeldMessage::Leaving(queued) => Some(&queued.frame.end.creator.region)
+                .filter(|region| self.rules.membership.vouches_for(region, &self.config)),
             HeldMessage::Entering(..) => None,
         };
         let vouch_for = vouch_for.cloned();
