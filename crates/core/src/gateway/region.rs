@@ -50,7 +50,7 @@ impl LocalRegion {
             queue_groups: QueueGroups::default(),
             joining: Task::new(),
             ready: false,
-            beacons: Beacons::new(&config.periods, now.mono),
+            beacons: Beacons::new(config, now.mono),
             joins: NewJoins::default(),
             siblings: Siblings::new(),
             services: Services::default(),

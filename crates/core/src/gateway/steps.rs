@@ -46,7 +46,10 @@ const STEPS: &[Step] = &[
         |it| it.fabric.stale.ours |= it.fabric.damping.expire(it.now.mono),
         Due(|it| it.fabric.damping.next_deadline()),
     ),
-    step(Gateway::update_beacons, Due(Gateway::beacon_deadline)),
+    step(
+        Gateway::update_beacons,
+        Due(|it| it.local.beacons.next_deadline(it.local.broker.is_up())),
+    ),
     step(Gateway::update_listening, Due(|it| it.local.joins.next_deadline())),
     step(Gateway::expire_verification, Due(|it| it.rules.verification.next_deadline())),
     step(Gateway::expire_members, Due(|it| it.members.next_deadline())),

@@ -183,7 +183,7 @@ impl Gateway {
     fn record_duplicates(&mut self, call: &NodeQuery) {
         let Some((region, _)) = self.fabric.database.topology(&call.from) else { return };
         // Regions that are joined natively hear each other's nodes, which another alarm reports.
-        if *region == self.me.region || self.is_native(region) {
+        if *region == self.me.region || self.local.beacons.is_native(region) {
             return;
         }
         // Without monitors, the brokers cannot be read again.

@@ -133,7 +133,7 @@ impl Gateway {
     /// ready only after that, because its operator then restarts the sibling. Spokes alone cannot
     /// tell it which other spokes exist.
     pub(crate) fn awaits_spokes(&self) -> bool {
-        let mut siblings = self.local.beacons.forwarding_siblings(self.region());
+        let mut siblings = self.local.beacons.forwarding_siblings();
         let is_linked = |gateway: &GatewayId| {
             self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.synchronised)
         };

@@ -9,7 +9,7 @@ use crate::{
     AdvertContent, AdvertDraft, AdvertKind, Gateway, GatewayId, GatewayState, SUSPECT_COST,
     Topology,
     fabric::routes::Graph,
-    gateway::fabric::peer::Peer,
+    gateway::{fabric::peer::Peer, region::beacons::is_about_beacons},
     model::policy::{Carriers, Direction, Effect},
 };
 
@@ -100,7 +100,8 @@ impl Gateway {
         }
         self.local.joining.wake();
         self.local.siblings.task.wake();
-        self.review_native();
+        let alarms = self.local.beacons.review_native(&self.fabric.database, &self.config);
+        self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
         self.review_joins();
         self.verify_waiting_frames();
         self.review_spoke_links();
@@ -170,7 +171,7 @@ impl Gateway {
             grouped_replies: true,
             adjacencies: self.peers.iter().filter_map(adjacency).collect(),
             silent: silent.map(|(name, _)| name.clone()).collect(),
-            native: self.native_regions(),
+            native: self.local.beacons.native_regions(&self.config),
             carriers: Carriers::of(self.policy()),
             presence: Some(self.presence()),
             hub: false,

@@ -191,7 +191,7 @@ impl Gateway {
     ) -> Result<(), Rejection> {
         let ours = asked.origin == self.region();
         let native = if ours {
-            self.is_native(region)
+            self.local.beacons.is_native(region)
         } else {
             self.advertises_native_join(asked.origin, region)
         };

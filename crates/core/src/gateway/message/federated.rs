@@ -67,7 +67,7 @@ impl Gateway {
         if !known {
             return Err(DropReason::NoRegion);
         }
-        if *region != self.me.region && self.is_native(region) {
+        if *region != self.me.region && self.local.beacons.is_native(region) {
             return Err(DropReason::NativelyJoined);
         }
         Ok(())

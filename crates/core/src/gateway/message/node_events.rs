@@ -155,7 +155,7 @@ impl Gateway {
         let wants = |(region, offer): &(&RegionId, &Offer)| {
             *region != ours
                 && offer.wants(event, ours)
-                && !self.is_native(region)
+                && !self.local.beacons.is_native(region)
                 && !routing.policy.shut_out.contains(*region)
         };
         let wanting = self.fabric.database.offers().filter(wants);

@@ -74,12 +74,7 @@ impl Gateway {
                 .collect(),
             marked: self.traffic.drops.marked,
             foreign: self.traffic.drops.foreign,
-            siblings: self
-                .local
-                .beacons
-                .siblings(&self.me.region)
-                .map(|beacon| beacon.gateway.clone())
-                .collect(),
+            siblings: self.local.beacons.siblings().map(|beacon| beacon.gateway.clone()).collect(),
             alarms: self.alarms.iter().map(|alarm| AlarmView { alarm: alarm.clone() }).collect(),
             table_version: self.fabric.routes.version(),
             policy: self.rules.policing.view(now),
@@ -367,7 +362,7 @@ impl Gateway {
             observed: Vec::new(),
             route: route.filter(|route| !route.is_suspect()).cloned(),
             suspect: route.is_some_and(Route::is_suspect),
-            native: *region != self.me.region && self.is_native(region),
+            native: *region != self.me.region && self.local.beacons.is_native(region),
             transit: self.fabric.routes.graph().allows_transit(region),
             spoke: self.is_known_spoke(region),
         }

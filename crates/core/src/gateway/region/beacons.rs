@@ -1,10 +1,16 @@
 //! Beacons on the broker. Siblings find each other by them, and they show which regions have
 //! brokers that are joined natively.
 
-use std::{collections::BTreeMap, collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use crate::{Action, Alarm, Beacon, Gateway, GatewayId, Periods, RegionId};
-use crate::{fabric::lost::LOST_FOR, gateway::fabric::peer::Peer};
+use crate::{
+    Action, Alarm, Beacon, Config, Gateway, GatewayId, Now, RegionId,
+    fabric::{database::Database, lost::LOST_FOR},
+    gateway::fabric::{peer::Peer, peers::Peers},
+};
 
 /// Largest difference between the time of a beacon and our clock. An older beacon may be a replay.
 const SKEW_MAX: Duration = Duration::from_secs(120);
@@ -17,6 +23,7 @@ const SPACING: Duration = Duration::from_millis(50);
 /// Limit: one entry for each gateway, until the beacon expires.
 #[derive(Debug)]
 pub(crate) struct Beacons {
+    ours: RegionId,
     heard: BTreeMap<GatewayId, (Beacon, Duration)>,
     /// The time of each gateway's newest beacon, by that gateway's clock. A replayed beacon is not
     /// newer. Entries stay for as long as an old beacon would be accepted. Limit:
@@ -39,8 +46,9 @@ pub(crate) struct Beacons {
 }
 
 impl Beacons {
-    pub(crate) fn new(periods: &Periods, now: Duration) -> Self {
+    pub(crate) fn new(config: &Config, now: Duration) -> Self {
         Self {
+            ours: config.region.clone(),
             heard: BTreeMap::new(),
             newest: BTreeMap::new(),
             joined: BTreeSet::new(),
@@ -49,12 +57,13 @@ impl Beacons {
             made: Duration::ZERO,
             sibling_routed: None,
             forget: None,
-            period: periods.beacon,
-            expiry: periods.beacon_expiry,
+            period: config.periods.beacon,
+            expiry: config.periods.beacon_expiry,
         }
     }
 
-    fn next_deadline(&self, broker_up: bool) -> Option<Duration> {
+    /// Returns when our next beacon is due or the next heard one expires, whichever is earlier.
+    pub(crate) fn next_deadline(&self, broker_up: bool) -> Option<Duration> {
         [broker_up.then_some(self.next), self.forget].into_iter().flatten().min()
     }
 
@@ -83,113 +92,94 @@ impl Beacons {
     }
 
     /// Returns the other regions whose beacons reach our broker.
-    pub(crate) fn native(&self, ours: &RegionId) -> BTreeSet<RegionId> {
+    fn native(&self) -> BTreeSet<RegionId> {
         let regions = self.heard.values().map(|(beacon, _)| &beacon.region);
-        regions.filter(|region| *region != ours).cloned().collect()
+        regions.filter(|region| **region != self.ours).cloned().collect()
     }
 
     /// Returns the siblings that take messages and can send them to another region.
-    pub(crate) fn forwarding_siblings(&self, ours: &RegionId) -> impl Iterator<Item = &GatewayId> {
-        self.siblings(ours).filter(|beacon| forwards(beacon)).map(|beacon| &beacon.gateway)
+    pub(crate) fn forwarding_siblings(&self) -> impl Iterator<Item = &GatewayId> {
+        self.siblings().filter(|beacon| forwards(beacon)).map(|beacon| &beacon.gateway)
     }
 
-    pub(crate) fn siblings(&self, ours: &RegionId) -> impl Iterator<Item = &Beacon> {
-        self.heard.values().map(|(beacon, _)| beacon).filter(move |beacon| beacon.region == *ours)
+    pub(crate) fn siblings(&self) -> impl Iterator<Item = &Beacon> {
+        self.heard.values().map(|(beacon, _)| beacon).filter(|beacon| beacon.region == self.ours)
     }
-}
 
-impl Gateway {
-    pub(crate) fn on_beacon(&mut self, beacon: Beacon) {
-        let stale = beacon.made.abs_diff(self.now.unix) > SKEW_MAX;
-        self.local.beacons.newest.retain(|_, made| made.abs_diff(self.now.unix) <= SKEW_MAX);
-        let newest = self.local.beacons.newest.get(&beacon.gateway);
-        let again = newest.is_some_and(|newest| beacon.made <= *newest);
-        let full =
-            newest.is_none() && self.local.beacons.newest.len() >= self.config.limits.gateways_max;
-        if beacon.region == self.me.region {
-            self.on_sibling_heard(&beacon.gateway);
+    /// Takes a beacon. Returns false if it is our own, may be a replay, or finds no room.
+    fn take(&mut self, beacon: Beacon, config: &Config, now: Now) -> bool {
+        let is_current = |made: Duration| made.abs_diff(now.unix) <= SKEW_MAX;
+        self.newest.retain(|_, made| is_current(*made));
+        let has_room = self.newest.len() < config.limits.gateways_max;
+        let is_new = self.newest.get(&beacon.gateway).map_or(has_room, |made| *made < beacon.made);
+        if beacon.gateway == config.gateway || !is_current(beacon.made) || !is_new {
+            return false;
         }
-        if beacon.gateway == self.me.gateway || stale || again || full {
-            return;
+        self.newest.insert(beacon.gateway.clone(), beacon.made);
+        if beacon.region == self.ours && beacon.regions > 0 {
+            self.sibling_routed = Some(now.mono);
         }
-        self.local.beacons.newest.insert(beacon.gateway.clone(), beacon.made);
-        let ours = &self.me.region;
-        self.fabric.stale.ours |=
-            beacon.region != *ours && !self.local.beacons.hears(&beacon.gateway);
-        self.local.joining.wake();
-        if beacon.region == *ours && beacon.regions > 0 {
-            self.local.beacons.sibling_routed = Some(self.now.mono);
-        }
-        let known = self.local.beacons.heard.get(&beacon.gateway);
+        let known = self.heard.get(&beacon.gateway);
         if known.is_none_or(|(known, _)| known.incarnation != beacon.incarnation) {
             // A new gateway must learn who shares its broker before it takes messages.
-            self.local.beacons.hasten();
+            self.hasten();
         }
-        self.local.beacons.heard.insert(beacon.gateway.clone(), (beacon, self.now.mono));
-        self.local.beacons.review_forget();
+        self.heard.insert(beacon.gateway.clone(), (beacon, now.mono));
+        self.review_forget();
+        true
     }
 
-    /// Returns when our next beacon is due or the next heard one expires, whichever is earlier.
-    pub(crate) fn beacon_deadline(&self) -> Option<Duration> {
-        self.local.beacons.next_deadline(self.local.broker.is_up())
+    /// Forgets the gateways that have fallen silent. Returns `None` if there are none, and true if
+    /// another region is no longer heard.
+    fn expire(&mut self, now: Duration) -> Option<bool> {
+        self.forget.filter(|at| *at <= now)?;
+        let before = self.native();
+        self.heard.retain(|_, (_, at)| now < *at + self.expiry);
+        self.review_forget();
+        Some(before != self.native())
     }
 
-    /// Forgets gateways whose beacons have expired, and publishes our own beacon if it is due.
-    pub(crate) fn update_beacons(&mut self) {
-        self.forget_silent_gateways();
-        if self.local.broker.is_up() && self.local.beacons.next <= self.now.mono {
-            self.local.beacons.next = self.now.mono + self.local.beacons.period;
-            let subject = self.beacon_subject();
-            let beacon = self.beacon();
-            self.local.beacons.made = beacon.made;
-            self.local.beacons.last = Some((self.now.mono, forwards(&beacon)));
-            self.actions.push(Action::PublishBeacon { subject, beacon });
+    fn is_due(&self, now: Duration) -> bool {
+        self.next <= now
+    }
+
+    fn publish(&mut self, mut beacon: Beacon, config: &Config, now: Duration) -> Action {
+        // After the clock was set back a little, siblings would take our beacons for replays.
+        if beacon.made < self.made && self.made - beacon.made < SKEW_MAX {
+            beacon.made = self.made + Duration::from_millis(1);
         }
+        self.made = beacon.made;
+        self.next = now + self.period;
+        self.last = Some((now, forwards(&beacon)));
+        let subject =
+            format!("antiphon.beacon.{}.{}.{}", config.fabric, beacon.region, beacon.gateway);
+        Action::PublishBeacon { subject, beacon }
     }
 
     /// Brings our next beacon forward if this gateway has begun or ceased to forward, because
     /// siblings without links take messages only while no other gateway does.
-    pub(crate) fn review_beacon(&mut self) {
-        let now = forwards(&self.beacon());
-        if self.local.beacons.last.is_some_and(|(_, before)| before != now) {
-            self.local.beacons.hasten();
+    pub(crate) fn review(&mut self, ours: &Beacon) {
+        if self.last.is_some_and(|(_, before)| before != forwards(ours)) {
+            self.hasten();
         }
-    }
-
-    fn forget_silent_gateways(&mut self) {
-        if self.local.beacons.forget.is_none_or(|at| at > self.now.mono) {
-            return;
-        }
-        let expiry = self.local.beacons.expiry;
-        let silent = |(_, at): &(Beacon, Duration)| *at + expiry <= self.now.mono;
-        let before = self.local.beacons.native(&self.me.region);
-        self.local.beacons.heard.retain(|_, heard| !silent(heard));
-        self.local.beacons.review_forget();
-        self.local.joining.wake();
-        let after = self.local.beacons.native(&self.me.region);
-        self.fabric.stale.ours |= before != after;
     }
 
     /// Returns the regions whose beacons reach our broker, and whose brokers may be joined with it.
-    pub(crate) fn native_regions(&self) -> BTreeSet<RegionId> {
-        let mut regions = self.local.beacons.native(&self.me.region);
-        regions.retain(|region| self.may_be_joined(region));
+    pub(crate) fn native_regions(&self, config: &Config) -> BTreeSet<RegionId> {
+        let mut regions = self.native();
+        regions.retain(|region| may_be_joined(config, region));
         regions
-    }
-
-    /// Returns true if the configuration allows that a region's brokers are joined with ours.
-    fn may_be_joined(&self, region: &RegionId) -> bool {
-        self.config.joinable.as_ref().is_none_or(|regions| regions.contains(region))
     }
 
     /// Returns true if a region hears our broker natively, as of the last change of beacons or
     /// adverts.
     pub(crate) fn is_native(&self, region: &RegionId) -> bool {
-        self.local.beacons.joined.contains(region)
+        self.joined.contains(region)
     }
 
     /// Finds the regions that hear our broker natively: those whose beacons reach this gateway or
-    /// its siblings, and those that advertise that they hear our region.
+    /// its siblings, and those that advertise that they hear our region. Returns the alarms
+    /// about the beacons of other regions.
     ///
     /// If a region has several gateways, two of them must be heard. A single gateway may have been
     /// given our broker's address by mistake, and would cut its whole region off from ours. If the
@@ -199,18 +189,20 @@ impl Gateway {
     ///
     /// Copied beacons look the same: NATS does not show who published a message. Only
     /// [`crate::Config::joinable`] protects a region from them.
-    pub(crate) fn review_native(&mut self) {
-        let ours = &self.me.region;
+    pub(crate) fn review_native(
+        &mut self,
+        database: &Database,
+        config: &Config,
+    ) -> BTreeSet<Alarm> {
+        let ours = &self.ours;
         let mut heard: BTreeMap<&RegionId, BTreeSet<&GatewayId>> = BTreeMap::new();
-        for (beacon, _) in
-            self.local.beacons.heard.values().filter(|(beacon, _)| beacon.region != *ours)
-        {
+        for (beacon, _) in self.heard.values().filter(|(beacon, _)| beacon.region != *ours) {
             heard.entry(&beacon.region).or_default().insert(&beacon.gateway);
         }
         let mut by_siblings = BTreeSet::new();
         let mut working: BTreeMap<&RegionId, usize> = BTreeMap::new();
-        for (gateway, region, topology) in self.fabric.database.topologies() {
-            if region == ours && *gateway != self.me.gateway {
+        for (gateway, region, topology) in database.topologies() {
+            if region == ours && *gateway != config.gateway {
                 by_siblings.extend(&topology.native);
             } else if region != ours {
                 let works = topology.broker && topology.state.takes_frames();
@@ -220,12 +212,12 @@ impl Gateway {
                 }
             }
         }
-        let before = std::mem::take(&mut self.local.beacons.joined);
+        let before = std::mem::take(&mut self.joined);
         let reported = heard.keys().chain(&by_siblings).copied().collect::<BTreeSet<_>>();
         let is_joined = |region: &&&RegionId| {
             let witnesses = heard.get(**region).map_or(1, BTreeSet::len);
             let enough = working.get(**region).copied().unwrap_or_default().min(2);
-            self.may_be_joined(region) && (before.contains(**region) || witnesses >= enough)
+            may_be_joined(config, region) && (before.contains(**region) || witnesses >= enough)
         };
         let joined: BTreeSet<RegionId> =
             reported.iter().filter(is_joined).map(|region| (*region).clone()).collect();
@@ -237,11 +229,11 @@ impl Gateway {
                 Alarm::MisplacedGateway { gateway: beacon.gateway.clone(), region }
             }
         };
-        let strangers = self.local.beacons.heard.values().map(|(beacon, _)| beacon);
+        let strangers = self.heard.values().map(|(beacon, _)| beacon);
         let alarms: BTreeSet<Alarm> =
             strangers.filter(|beacon| beacon.region != *ours).map(of_beacon).collect();
-        self.local.beacons.joined = joined;
-        self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
+        self.joined = joined;
+        alarms
     }
 
     /// Returns true if a sibling has a route to another region.
@@ -252,16 +244,16 @@ impl Gateway {
     /// count if it drains, or if all gateways that it reaches in other regions drain or have no
     /// broker. Cost: a gateway that therefore stays in the queue groups takes requests that wait
     /// for a route, and may have to drop them.
-    pub(crate) fn sibling_is_connected(&self) -> bool {
+    pub(crate) fn sibling_is_connected(&self, database: &Database, peers: &Peers) -> bool {
         let abroad = |gateway: &GatewayId| {
-            self.fabric.database.topology(gateway).is_some_and(|(region, topology)| {
-                *region != self.me.region && topology.state.takes_frames() && topology.broker
+            database.topology(gateway).is_some_and(|(region, topology)| {
+                *region != self.ours && topology.state.takes_frames() && topology.broker
             })
         };
         let works = |peer: &Peer| peer.open_link().is_some() && !peer.is_suspect();
         let connected = |beacon: &Beacon, heard: Duration| {
-            let peer = self.peers.get(&beacon.gateway);
-            match self.fabric.database.topology(&beacon.gateway) {
+            let peer = peers.get(&beacon.gateway);
+            match database.topology(&beacon.gateway) {
                 Some((_, topology)) if peer.is_some_and(works) => {
                     let mut peers = topology.working_adjacencies().map(|(peer, _)| peer);
                     topology.state.takes_frames() && peers.any(abroad)
@@ -274,25 +266,46 @@ impl Gateway {
                 }
             }
         };
-        let mut siblings =
-            self.local.beacons.heard.values().filter(|(beacon, _)| beacon.region == self.me.region);
+        let mut siblings = self.heard.values().filter(|(beacon, _)| beacon.region == self.ours);
         siblings.any(|(beacon, heard)| beacon.state.takes_frames() && connected(beacon, *heard))
     }
 
-    /// Returns the subject on which the beacons of all regions arrive.
-    pub(crate) fn beacon_subjects(&self) -> String {
-        format!("antiphon.beacon.{}.*.*", self.config.fabric)
+    /// Returns true if a region advertises that it hears our broker, and its beacons have not
+    /// arrived.
+    pub(crate) fn is_heard_by_unheard(&self, database: &Database) -> bool {
+        let heard = self.native();
+        database.topologies().any(|(_, region, topology)| {
+            *region != self.ours && topology.native.contains(&self.ours) && !heard.contains(region)
+        })
+    }
+}
+
+impl Gateway {
+    pub(crate) fn on_beacon(&mut self, beacon: Beacon) {
+        let is_sibling = beacon.region == self.me.region;
+        if is_sibling && self.peers.contains(&beacon.gateway) {
+            self.on_sibling_heard(&beacon.gateway);
+        }
+        let is_new_stranger = !is_sibling && !self.local.beacons.hears(&beacon.gateway);
+        if self.local.beacons.take(beacon, &self.config, self.now) {
+            self.fabric.stale.ours |= is_new_stranger;
+            self.local.joining.wake();
+        }
     }
 
-    fn beacon_subject(&self) -> String {
-        let (fabric, me) = (&self.config.fabric, &self.me);
-        format!("antiphon.beacon.{fabric}.{}.{}", me.region, me.gateway)
+    /// Forgets gateways whose beacons have expired, and publishes our own beacon if it is due.
+    pub(crate) fn update_beacons(&mut self) {
+        if let Some(has_lost_region) = self.local.beacons.expire(self.now.mono) {
+            self.fabric.stale.ours |= has_lost_region;
+            self.local.joining.wake();
+        }
+        if self.local.broker.is_up() && self.local.beacons.is_due(self.now.mono) {
+            let beacon = self.beacon();
+            self.actions.push(self.local.beacons.publish(beacon, &self.config, self.now.mono));
+        }
     }
 
-    fn beacon(&self) -> Beacon {
-        // After the clock was set back a little, siblings would take our beacons for replays.
-        let last = self.local.beacons.made;
-        let is_behind = self.now.unix < last && last - self.now.unix < SKEW_MAX;
+    pub(crate) fn beacon(&self) -> Beacon {
         Beacon {
             region: self.me.region.clone(),
             gateway: self.me.gateway.clone(),
@@ -301,7 +314,7 @@ impl Gateway {
             joined: self.local.queue_groups.is_joined(),
             // Siblings leave their queue groups in favour of a gateway with routes.
             regions: if self.carries_nothing() { 0 } else { self.reachable_regions() },
-            made: if is_behind { last + Duration::from_millis(1) } else { self.now.unix },
+            made: self.now.unix,
         }
     }
 }
@@ -313,4 +326,38 @@ fn forwards(beacon: &Beacon) -> bool {
 
 pub(crate) fn is_about_beacons(alarm: &Alarm) -> bool {
     matches!(alarm, Alarm::NativelyJoined { .. } | Alarm::MisplacedGateway { .. })
+}
+
+/// Returns true if the configuration allows that a region's brokers are joined with ours.
+fn may_be_joined(config: &Config, region: &RegionId) -> bool {
+    config.joinable.as_ref().is_none_or(|regions| regions.contains(region))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{at, beacon, config};
+
+    #[test]
+    fn replayed_and_old_beacons_are_ignored() {
+        let config = config("eu", "eu-1");
+        let mut beacons = Beacons::new(&config, at(0).mono);
+        let mut take =
+            |gateway, made| beacons.take(beacon("eu", gateway, at(made).unix), &config, at(500));
+        assert!(take("eu-2", 499));
+        assert!(!take("eu-2", 499), "a replay");
+        assert!(!take("eu-3", 379), "too old");
+        assert!(!take("eu-1", 500), "our own");
+        assert!(take("eu-2", 500));
+    }
+
+    #[test]
+    fn silent_region_is_forgotten() {
+        let config = config("eu", "eu-1");
+        let mut beacons = Beacons::new(&config, at(0).mono);
+        beacons.take(beacon("us", "us-1", at(0).unix), &config, at(0));
+        assert_eq!(beacons.expire(config.periods.beacon_expiry / 2), None);
+        assert_eq!(beacons.expire(config.periods.beacon_expiry), Some(true));
+        assert!(beacons.native_regions(&config).is_empty());
+    }
 }

@@ -213,7 +213,7 @@ impl Gateway {
         self.forget_denials();
         let subscription = self.local.broker.new_subscription();
         self.local.broker.beacons = Some(subscription);
-        let subject = self.beacon_subjects();
+        let subject = format!("antiphon.beacon.{}.*.*", self.config.fabric);
         self.actions.push(Action::Subscribe { subscription, subject, group: None });
         if self.config.hints.lifecycle {
             let subscription = self.local.broker.new_subscription();

@@ -50,7 +50,7 @@ impl Gateway {
         let answered_by = since + BEACON_WAIT;
         // The answer to our beacon may be lost. Then its sender still advertises that it hears ours,
         // and its next one follows within a period.
-        let until = if self.is_heard_by_unheard() {
+        let until = if self.local.beacons.is_heard_by_unheard(&self.fabric.database) {
             answered_by + periods.beacon
         } else if self.peers.values().any(|peer| peer.synchronised) {
             answered_by
@@ -60,15 +60,6 @@ impl Gateway {
         let listens = self.local.broker.is_up() && self.now.mono < until;
         self.local.joins.listening = listens.then_some(until);
         self.fabric.stale.ours |= !listens;
-    }
-
-    /// Returns true if a region advertises that it hears our broker, and its beacons have not
-    /// arrived.
-    fn is_heard_by_unheard(&self) -> bool {
-        let (ours, heard) = (self.region(), self.local.beacons.native(self.region()));
-        self.fabric.database.topologies().any(|(_, region, topology)| {
-            region != ours && topology.native.contains(ours) && !heard.contains(region)
-        })
     }
 
     /// Notes the regions whose brokers have been joined since the last call.
@@ -88,7 +79,9 @@ impl Gateway {
             return Ok(());
         }
         let joined = self.local.joins.since.get(&end.to);
-        if self.is_native(&end.to) || joined.is_some_and(|since| *since >= queued.since) {
+        if self.local.beacons.is_native(&end.to)
+            || joined.is_some_and(|since| *since >= queued.since)
+        {
             return Err(DropReason::NativelyJoined);
         }
         Ok(())

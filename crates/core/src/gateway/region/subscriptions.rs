@@ -46,7 +46,8 @@ impl Gateway {
             self.actions.push(Action::Ready { ready });
         }
         self.local.joining.due = self.join_deadline();
-        self.review_beacon();
+        let beacon = self.beacon();
+        self.local.beacons.review(&beacon);
     }
 
     pub(crate) fn on_unsubscribed(&mut self, subscription: SubscriptionId) {
@@ -179,7 +180,8 @@ impl Gateway {
             waited: now.mono.saturating_sub(self.local.broker.since),
             join_alone: self.join_wait(),
             cut_off,
-            sibling_connected: cut_off && self.sibling_is_connected(),
+            sibling_connected: cut_off
+                && self.local.beacons.sibling_is_connected(&self.fabric.database, &self.peers),
         }
     }
 
@@ -364,15 +366,15 @@ mod tests {
     fn a_draining_sibling_does_not_count_as_connected() {
         let mut gateway = cut_off();
         gateway.handle(connected_sibling(1), at(1));
-        assert!(gateway.sibling_is_connected(), "its beacon reports a route");
+        assert!(has_connected_sibling(&gateway), "its beacon reports a route");
         linked_sibling(&mut gateway, GatewayState::Active, 2);
-        assert!(gateway.sibling_is_connected(), "its adverts show a route");
+        assert!(has_connected_sibling(&gateway), "its adverts show a route");
         linked_sibling(&mut gateway, GatewayState::Draining, 3);
-        assert!(!gateway.sibling_is_connected(), "its advert is newer than its beacon");
+        assert!(!has_connected_sibling(&gateway), "its advert is newer than its beacon");
         let goodbye = crate::Control::Goodbye;
         gateway
             .handle(Event::Link(LinkFact::FromPeer { link: LinkId(3), message: goodbye }), at(4));
-        assert!(!gateway.sibling_is_connected(), "it has left");
+        assert!(!has_connected_sibling(&gateway), "it has left");
     }
 
     #[test]
@@ -394,5 +396,9 @@ mod tests {
         };
         assert!(joins(false), "without a sibling it joins after its wait");
         assert!(!joins(true), "its messages would have no route");
+    }
+
+    fn has_connected_sibling(gateway: &Gateway) -> bool {
+        gateway.local.beacons.sibling_is_connected(&gateway.fabric.database, &gateway.peers)
     }
 }

@@ -214,7 +214,13 @@ fn a_replayed_beacon_is_ignored() {
         bench.handle(Event::BeaconHeard(beacon.clone()));
         bench.wait(1);
     }
-    assert!(!bench.gateway.sibling_is_connected());
+    assert!(
+        !bench
+            .gateway
+            .local
+            .beacons
+            .sibling_is_connected(&bench.gateway.fabric.database, &bench.gateway.peers)
+    );
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl Gateway {
         if routing.policy.shut_out.contains(region) {
             return Some(Rejection::ShutOut);
         }
-        if self.is_native(region) {
+        if self.local.beacons.is_native(region) {
             return Some(Rejection::NativelyJoined);
         }
         let (joins, regions) = (self.native_joins(), self.event_destinations(subject, routing));
