@@ -102,7 +102,7 @@ impl Gateway {
         self.local.siblings.task.wake();
         let alarms = self.local.beacons.review_native(&self.fabric.database, &self.config);
         self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
-        self.review_joins();
+        self.local.joins.review(&self.fabric.database, self.now.mono);
         self.verify_waiting_frames();
         self.review_spoke_links();
         // A link that was lost and came back during a pause changes no route, but frames wait for it.

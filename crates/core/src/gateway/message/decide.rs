@@ -9,7 +9,7 @@
 //!    a valid request.
 //! 2. [`Gateway::decide`] applies `Rules::check_departure` to the request as a whole. Then it makes a
 //!    [`Candidate`] for each region that has advertised an offer: [`Gateway::check_destination`] checks whether
-//!    the region may get the request, [`Gateway::keep_one_of_joined`] rejects regions that hear the
+//!    the region may get the request, [`NativeJoins::keep_one`] rejects regions that hear the
 //!    broker of another accepted region, [`Gateway::prune`] rejects regions that do not have the
 //!    node, and [`Gateway::choose_service`] keeps only one region for a service request.
 //! 3. Each accepted region gets a frame, and [`next_step`](crate::fabric::routes::next_step)
@@ -21,14 +21,15 @@
 //! decision. Copies of a directed request are gathered into one frame after the decision, because
 //! each copy is decided separately.
 
-use std::collections::BTreeSet;
-
 use antiphon_wire::{Collective, RequestHead};
 
 use crate::{
     Candidate, DropReason, Gateway, Offer, RegionId, Rejection, Target, Topology, Verdict,
     fabric::routes::Table,
-    gateway::rules::{facts::RequestFacts, halts::check_halted_pair, regions::check_region},
+    gateway::{
+        region::joins::NativeJoins,
+        rules::{facts::RequestFacts, halts::check_halted_pair, regions::check_region},
+    },
     model::policy::Policy,
     rules::orders::ActiveOrders,
 };
@@ -156,7 +157,7 @@ impl Gateway {
                 candidate.verdict = Verdict::Rejected(rejection);
             }
         }
-        self.keep_one_of_joined(asked, &mut candidates);
+        NativeJoins::of(&self.fabric.database).keep_one(asked.table, &mut candidates);
         let mut expected = self.prune(asked, &mut candidates);
         if let Err(rejection) = self.choose_service(asked, &mut candidates) {
             return Decision::reject(rejection);
@@ -207,18 +208,6 @@ impl Gateway {
         asked.check_export(region)
     }
 
-    /// Returns which regions advertise that they hear the broker of another region.
-    pub(crate) fn native_joins(&self) -> NativeJoins<'_> {
-        let topologies = self.fabric.database.topologies();
-        let joins = topologies.flat_map(|(_, region, topology)| {
-            topology.native.iter().map(move |other| (region, other))
-        });
-        // The link to a lost region may return while a frame waits for it.
-        let lost = self.fabric.database.lost().iter();
-        let lost = lost.flat_map(|(region, lost)| lost.native.iter().map(move |to| (region, to)));
-        NativeJoins(joins.chain(lost).collect())
-    }
-
     /// Returns true if one of two regions advertises that it hears the other's broker. Neither then
     /// forwards to the other.
     pub(crate) fn advertises_native_join(&self, first: &RegionId, other: &RegionId) -> bool {
@@ -263,58 +252,5 @@ impl Gateway {
             Candidate { region: region.clone(), verdict }
         };
         regions.into_iter().map(candidate).collect()
-    }
-
-    /// Keeps one of several accepted regions whose brokers are joined natively: the first that has
-    /// a route. The others hear what is published there, and would otherwise get the request twice.
-    /// Both regions must advertise the join, so that a false claim cannot divert requests from
-    /// another region.
-    pub(crate) fn keep_one_of_joined(
-        &self,
-        asked: &DecisionInput<'_>,
-        candidates: &mut [Candidate],
-    ) {
-        let joins = self.native_joins();
-        if joins.is_empty() {
-            return;
-        }
-        let routed =
-            |region: &RegionId| asked.table.is_some_and(|table| table.region(region).is_some());
-        let mut kept: Vec<RegionId> = Vec::new();
-        for near in [true, false] {
-            for Candidate { region, verdict } in candidates.iter_mut() {
-                if *verdict != Verdict::Accepted || routed(region) != near {
-                    continue;
-                }
-                match kept.iter().find(|other| joins.contains(other, region)) {
-                    Some(through) => {
-                        let through = through.clone();
-                        *verdict = Verdict::Rejected(Rejection::HeardThrough { through });
-                    }
-                    None => kept.push(region.clone()),
-                }
-            }
-        }
-    }
-}
-
-/// The pairs of regions of which the first advertises that it hears the broker of the second.
-pub(crate) struct NativeJoins<'a>(BTreeSet<(&'a RegionId, &'a RegionId)>);
-
-impl NativeJoins<'_> {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns the regions whose brokers are joined with any other, some of them more than once.
-    pub(crate) fn regions(&self) -> impl Iterator<Item = &RegionId> {
-        let mutual = self.0.iter().filter(|(region, other)| self.contains(region, other));
-        mutual.map(|(region, _)| *region)
-    }
-
-    /// Returns true if the brokers of two regions are joined. Both must advertise it, so that no
-    /// region can keep messages from another one.
-    pub(crate) fn contains(&self, region: &RegionId, other: &RegionId) -> bool {
-        self.0.contains(&(region, other)) && self.0.contains(&(other, region))
     }
 }

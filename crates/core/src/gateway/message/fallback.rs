@@ -10,7 +10,6 @@ mod store;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-pub(crate) use self::store::Fallbacks;
 use self::store::{Fallback, FirstAttempt, KeptRequest};
 use crate::{
     Candidate, DropReason, Gateway, IdentityHash, Interest, RegionId, Rejection, Target, Verdict,
@@ -25,10 +24,15 @@ use crate::{
             drops::Undelivered,
             read::IncomingRequest,
         },
-        region::lookups::{Listing, Waiter},
+        region::{
+            joins::NativeJoins,
+            lookups::{Listing, Waiter},
+        },
         rules::{facts::RequestFacts, halts::check_halts},
     },
 };
+
+pub(crate) use self::store::Fallbacks;
 
 /// Limit on the identities in a frame of a second attempt: at most 64 KiB of names.
 const IDENTITIES_MAX: usize = 256;
@@ -152,7 +156,7 @@ impl Gateway {
             FirstAttempt::Sent(regions) => (check_halts(asked.intent.orders, head), &regions[..]),
             FirstAttempt::StayedLocal(_) => (self.rules.check_departure(&asked), &[][..]),
         };
-        let joins = self.native_joins();
+        let joins = NativeJoins::of(&self.fabric.database);
         let check = |region: &RegionId| {
             departure.clone()?;
             self.check_destination(&asked, region)?;
@@ -164,7 +168,7 @@ impl Gateway {
             verdict: check(region).map_or_else(Verdict::Rejected, |()| Verdict::Accepted),
         };
         let mut candidates: Vec<Candidate> = fallback.left_out.iter().map(candidate).collect();
-        self.keep_one_of_joined(&asked, &mut candidates);
+        joins.keep_one(asked.table, &mut candidates);
         match self.choose_service(&asked, &mut candidates) {
             Ok(()) => Decision::of(candidates),
             Err(rejection) => Decision::reject(rejection),

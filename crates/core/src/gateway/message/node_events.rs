@@ -24,7 +24,7 @@ use crate::{
             drops::{LocalRequest, Undelivered},
         },
         operator::node_changes::NodeChanges,
-        region::queue_groups::Intake,
+        region::{joins::NativeJoins, queue_groups::Intake},
         rules::node_events::as_request,
     },
     model::policy::{Direction, Effect, Policy, Rate, Verdict},
@@ -151,7 +151,7 @@ impl Gateway {
         event: &EventSubject,
         routing: EventRouting<'_>,
     ) -> Vec<RegionId> {
-        let (ours, joins) = (self.region(), self.native_joins());
+        let (ours, joins) = (self.region(), NativeJoins::of(&self.fabric.database));
         let wants = |(region, offer): &(&RegionId, &Offer)| {
             *region != ours
                 && offer.wants(event, ours)

@@ -222,7 +222,8 @@ impl Gateway {
             self.actions.push(Action::Subscribe { subscription, subject, group: None });
         }
         self.on_broker_for_hints(true);
-        self.start_listening();
+        self.local.beacons.hasten();
+        self.local.joins.listen(self.now.mono);
     }
 
     pub(crate) fn on_broker_down(&mut self) {

@@ -5,9 +5,16 @@
 //! answer its first beacon at once. Requests that wait for its region meanwhile have also been sent
 //! to the other region, and are dropped when the join becomes known.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use crate::{Body, DropReason, Gateway, RegionId, delivery::queued::Queued};
+use crate::{
+    Body, Candidate, DropReason, Gateway, RegionId, Rejection, Verdict,
+    delivery::queued::Queued,
+    fabric::{database::Database, routes::Table},
+};
 
 /// The time for which a gateway listens for beacons on a new broker connection, before other regions
 /// may send it requests: several round trips to the broker.
@@ -32,15 +39,80 @@ impl NewJoins {
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         self.listening
     }
+
+    /// Notes the regions whose brokers have been joined since the last call.
+    pub(crate) fn review(&mut self, database: &Database, now: Duration) {
+        let joins = NativeJoins::of(database);
+        let since = |region: &RegionId| self.since.get(region).copied().unwrap_or(now);
+        self.since = joins.regions().map(|region| (region.clone(), since(region))).collect();
+    }
+
+    /// Waits for the beacons of other gateways on a new broker connection.
+    pub(crate) fn listen(&mut self, now: Duration) {
+        self.listening = Some(now + BEACON_WAIT);
+    }
+}
+
+/// The pairs of regions of which the first advertises that it hears the broker of the second.
+pub(crate) struct NativeJoins<'a>(BTreeSet<(&'a RegionId, &'a RegionId)>);
+
+impl<'a> NativeJoins<'a> {
+    /// Returns which regions advertise that they hear the broker of another region.
+    pub(crate) fn of(database: &'a Database) -> Self {
+        let topologies = database.topologies();
+        let joins = topologies.flat_map(|(_, region, topology)| {
+            topology.native.iter().map(move |other| (region, other))
+        });
+        // The link to a lost region may return while a frame waits for it.
+        let lost = database.lost().iter();
+        let lost = lost.flat_map(|(region, lost)| lost.native.iter().map(move |to| (region, to)));
+        Self(joins.chain(lost).collect())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the regions whose brokers are joined with any other, some of them more than once.
+    fn regions(&self) -> impl Iterator<Item = &RegionId> {
+        let mutual = self.0.iter().filter(|(region, other)| self.contains(region, other));
+        mutual.map(|(region, _)| *region)
+    }
+
+    /// Returns true if the brokers of two regions are joined. Both must advertise it, so that no
+    /// region can keep messages from another one.
+    pub(crate) fn contains(&self, region: &RegionId, other: &RegionId) -> bool {
+        self.0.contains(&(region, other)) && self.0.contains(&(other, region))
+    }
+
+    /// Keeps one of several accepted regions whose brokers are joined natively: the first that has
+    /// a route. The others hear what is published there, and would otherwise get the request twice.
+    /// Both regions must advertise the join, so that a false claim cannot divert requests from
+    /// another region.
+    pub(crate) fn keep_one(&self, table: Option<&Table>, candidates: &mut [Candidate]) {
+        if self.is_empty() {
+            return;
+        }
+        let routed = |region: &RegionId| table.is_some_and(|table| table.region(region).is_some());
+        let mut kept: Vec<RegionId> = Vec::new();
+        for near in [true, false] {
+            for Candidate { region, verdict } in candidates.iter_mut() {
+                if *verdict != Verdict::Accepted || routed(region) != near {
+                    continue;
+                }
+                match kept.iter().find(|other| self.contains(other, region)) {
+                    Some(through) => {
+                        let through = through.clone();
+                        *verdict = Verdict::Rejected(Rejection::HeardThrough { through });
+                    }
+                    None => kept.push(region.clone()),
+                }
+            }
+        }
+    }
 }
 
 impl Gateway {
-    /// Publishes a beacon on a new broker connection, and waits for those of other gateways.
-    pub(crate) fn start_listening(&mut self) {
-        self.local.beacons.hasten();
-        self.local.joins.listening = Some(self.now.mono + BEACON_WAIT);
-    }
-
     /// Stops listening once every region on our broker should have been heard.
     pub(crate) fn update_listening(&mut self) {
         if !self.local.joins.is_listening() {
@@ -60,14 +132,6 @@ impl Gateway {
         let listens = self.local.broker.is_up() && self.now.mono < until;
         self.local.joins.listening = listens.then_some(until);
         self.fabric.stale.ours |= !listens;
-    }
-
-    /// Notes the regions whose brokers have been joined since the last call.
-    pub(crate) fn review_joins(&mut self) {
-        let (joins, known) = (self.native_joins(), &self.local.joins.since);
-        let since = |region: &RegionId| known.get(region).copied().unwrap_or(self.now.mono);
-        let joined = joins.regions().map(|region| (region.clone(), since(region))).collect();
-        self.local.joins.since = joined;
     }
 
     /// Checks that a request of ours has not waited for a region that has turned out to share its

@@ -10,7 +10,10 @@ use super::{
 use crate::{
     Arrival, CandidateView, CheckResult, DropReason, Explanation, Gateway, Offer, RegionId,
     Rejection,
-    gateway::{message::node_events::EventRouting, rules::node_events::as_request},
+    gateway::{
+        message::node_events::EventRouting, region::joins::NativeJoins,
+        rules::node_events::as_request,
+    },
     model::policy::{Direction, Effect, Verdict},
 };
 
@@ -104,7 +107,8 @@ impl Gateway {
         if self.local.beacons.is_native(region) {
             return Some(Rejection::NativelyJoined);
         }
-        let (joins, regions) = (self.native_joins(), self.event_destinations(subject, routing));
+        let (joins, regions) =
+            (NativeJoins::of(&self.fabric.database), self.event_destinations(subject, routing));
         let is_heard = |other: &&RegionId| *other != region && joins.contains(other, region);
         if let Some(through) = regions.iter().find(is_heard) {
             return Some(Rejection::HeardThrough { through: through.clone() });
