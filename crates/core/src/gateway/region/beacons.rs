@@ -284,7 +284,7 @@ impl Gateway {
     pub(crate) fn on_beacon(&mut self, beacon: Beacon) {
         let is_sibling = beacon.region == self.me.region;
         if is_sibling && self.peers.contains(&beacon.gateway) {
-            self.on_sibling_heard(&beacon.gateway);
+            self.local.siblings.on_heard(&beacon.gateway, self.now.mono);
         }
         let is_new_stranger = !is_sibling && !self.local.beacons.hears(&beacon.gateway);
         if self.local.beacons.take(beacon, &self.config, self.now) {

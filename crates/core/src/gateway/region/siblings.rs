@@ -31,49 +31,43 @@ impl Siblings {
     pub(crate) fn new() -> Self {
         Self { heard: BTreeMap::new(), missed: BTreeMap::new(), task: Task::new() }
     }
-}
 
-impl Gateway {
-    /// Notes that a beacon of a sibling has arrived.
-    pub(crate) fn on_sibling_heard(&mut self, gateway: &GatewayId) {
-        if self.peers.contains(gateway) {
-            let siblings = &mut self.local.siblings;
-            siblings.heard.insert(gateway.clone(), self.now.mono);
-            if siblings.missed.contains_key(gateway) {
-                siblings.task.wake();
-            }
+    pub(crate) fn on_heard(&mut self, gateway: &GatewayId, now: Duration) {
+        self.heard.insert(gateway.clone(), now);
+        if self.missed.contains_key(gateway) {
+            self.task.wake();
         }
     }
 
-    /// Raises the alarm for siblings that have been missed for long, and clears it for the others.
+    /// Returns the alarms for the expected siblings that have been missed for long.
     ///
     /// A sibling is missed when no beacon has arrived for the lifetime of a beacon, counted from
     /// when one was first expected. The alarm is raised after the same time again. By then a
     /// gateway that was stopped for a while, or whose broker was, has had time to hear the beacons.
-    pub(crate) fn update_siblings(&mut self) {
-        if !self.local.siblings.task.begin(self.now.mono) {
-            return;
-        }
-        let expected = self.expected_siblings();
-        let expiry = self.config.periods.beacon_expiry;
-        let Siblings { heard, missed, task } = &mut self.local.siblings;
+    fn review(
+        &mut self,
+        expected: &BTreeSet<GatewayId>,
+        expiry: Duration,
+        now: Duration,
+    ) -> BTreeSet<Alarm> {
+        let Self { heard, missed, task } = self;
         heard.retain(|gateway, _| expected.contains(gateway));
-        for gateway in &expected {
-            heard.entry(gateway.clone()).or_insert(self.now.mono);
+        for gateway in expected {
+            heard.entry(gateway.clone()).or_insert(now);
         }
-        let silent = |at: &Duration| *at + expiry <= self.now.mono;
+        let silent = |at: &Duration| *at + expiry <= now;
         missed.retain(|gateway, _| heard.get(gateway).is_some_and(silent));
         for (gateway, _) in heard.iter().filter(|(_, at)| silent(at)) {
-            missed.entry(gateway.clone()).or_insert(self.now.mono);
+            missed.entry(gateway.clone()).or_insert(now);
         }
         let dues = missed.values().chain(heard.values()).map(|at| *at + expiry);
-        task.due = dues.filter(|due| *due > self.now.mono).min();
+        task.due = dues.filter(|due| *due > now).min();
         let apart = missed.iter().filter(|(_, since)| silent(since));
-        let alarms = apart.map(|(gateway, _)| Alarm::TwoClusters { gateway: gateway.clone() });
-        let is_split = |alarm: &Alarm| matches!(alarm, Alarm::TwoClusters { .. });
-        self.actions.extend(self.alarms.replace(is_split, alarms.collect()));
+        apart.map(|(gateway, _)| Alarm::TwoClusters { gateway: gateway.clone() }).collect()
     }
+}
 
+impl Gateway {
     /// Returns the siblings whose beacons should reach us: they have a working link to this gateway, and
     /// both sides have a broker.
     fn expected_siblings(&self) -> BTreeSet<GatewayId> {
@@ -87,5 +81,31 @@ impl Gateway {
             topology.is_some_and(|(_, topology)| topology.broker && topology.state.takes_frames())
         };
         linked.map(|(gateway, _)| gateway).filter(|gateway| speaks(gateway)).cloned().collect()
+    }
+
+    pub(crate) fn update_siblings(&mut self) {
+        if self.local.siblings.task.begin(self.now.mono) {
+            let expected = self.expected_siblings();
+            let expiry = self.config.periods.beacon_expiry;
+            let alarms = self.local.siblings.review(&expected, expiry, self.now.mono);
+            let is_split = |alarm: &Alarm| matches!(alarm, Alarm::TwoClusters { .. });
+            self.actions.extend(self.alarms.replace(is_split, alarms));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_sibling_raises_an_alarm_after_two_lifetimes() {
+        let (sibling, expiry) = ("eu-2".parse::<GatewayId>().unwrap(), Duration::from_secs(10));
+        let expected = [sibling.clone()].into();
+        let mut siblings = Siblings::new();
+        let alarms = [0, 1, 2].map(|n| siblings.review(&expected, expiry, expiry * n).len());
+        assert_eq!(alarms, [0, 0, 1]);
+        siblings.on_heard(&sibling, expiry * 3);
+        assert!(siblings.review(&expected, expiry, expiry * 3).is_empty());
     }
 }
