@@ -147,7 +147,7 @@ impl Gateway {
             Event::BrokerMoved(info) => self.local.broker.info = Some(info),
             Event::BrokerDown => self.on_broker_down(),
             Event::FromBroker(message) => self.on_broker(message),
-            Event::Unsubscribed { subscription } => self.on_unsubscribed(subscription),
+            Event::Unsubscribed { subscription } => self.local.on_unsubscribed(subscription),
             Event::BarrierPassed { barrier } => self.on_barrier_passed(barrier),
             Event::PublishRefused { subject, reason } => {
                 self.on_publish_refused(&subject, reason);

@@ -25,7 +25,7 @@ impl Gateway {
             ..config
         };
         let before = std::mem::replace(&mut self.config, config);
-        self.reconfigure_subscriptions();
+        self.actions.extend(self.local.reconfigure(&self.config, self.now.mono));
         self.reconfigure_hints(&before);
         self.reconfigure_dialing();
         self.reconfigure_membership(&before);

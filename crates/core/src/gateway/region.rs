@@ -38,7 +38,7 @@ pub(crate) struct LocalRegion {
     pub(crate) services: Services,
     pub(crate) lookups: Lookups,
     /// The subjects on which our nodes answer requests from other regions.
-    pub(crate) reply_subjects: BTreeSet<String>,
+    reply_subjects: BTreeSet<String>,
     /// When those of them end that only an earlier configuration had; `None`: there are none.
     pub(crate) former_replies_until: Option<Duration>,
 }

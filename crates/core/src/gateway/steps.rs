@@ -60,7 +60,10 @@ const STEPS: &[Step] = &[
         |it| it.actions.extend(it.alarms.expire(it.now.mono)),
         Due(|it| it.alarms.next_deadline()),
     ),
-    step(Gateway::expire_reply_subjects, Due(|it| it.local.former_replies_until)),
+    step(
+        |it| it.actions.extend(it.local.expire_reply_subjects(&it.config, it.now.mono)),
+        Due(|it| it.local.former_replies_until),
+    ),
     // Update rules, routes, queue groups and adverts, and send the batches that are due.
     step(Gateway::update_role, When::Task(|it| &it.fabric.role.task)),
     step(Gateway::update_partners, When::Task(|it| &it.gossip.task)),

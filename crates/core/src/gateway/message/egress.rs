@@ -22,7 +22,7 @@ use crate::{
                 check_caller, check_matches_subject, check_reply_subject, read_head, read_transport,
             },
         },
-        region::broker::Publication,
+        region::{broker::Publication, subscriptions::reply_subject},
         rules::{
             facts::CallerCheck,
             verification::{FlowKey, HeldMessage},
@@ -254,7 +254,7 @@ impl Gateway {
             reply_to: address.pack(),
             targets: Vec::new(),
         };
-        let reply_to = self.reply_subject(&collective);
+        let reply_to = reply_subject(&self.config, &collective);
         let edit = transport.edit().reply_to(Some(&reply_to)).federation(Some(&federation));
         let edit = match &request.federated {
             Some(url) => {

@@ -67,7 +67,7 @@ impl Gateway {
             self.record_claim(&message);
             return;
         }
-        let event = self.event_to_send(&message);
+        let event = self.local.event_to_send(&message, &self.config);
         let FromBroker { subject, payload, more, .. } = message;
         match event {
             Some(subject) => self.send_event(&NodeEvent { subject, payload }),
@@ -86,7 +86,7 @@ impl Gateway {
         if subject == STARTUP_SUBJECT {
             return self.on_startup(&payload);
         }
-        if self.local.reply_subjects.contains(subject) {
+        if self.local.is_reply_subject(subject) {
             return self.on_reply(subject, payload);
         }
         let parsed = Subject::parse(subject);

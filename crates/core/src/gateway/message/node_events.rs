@@ -13,7 +13,7 @@
 use antiphon_wire::{EventKind, EventSubject, NodeChange, Registration, Transport};
 
 use crate::{
-    Body, Control, DropReason, EndToEnd, Frame, FromBroker, Gateway, IdentityHash, LinkId,
+    Body, Control, DropReason, EndToEnd, Frame, Gateway, IdentityHash, LinkId,
     NODE_EVENT_BYTES_MAX, NodeEvent, Offer, RECEIPTS_MAX, RegionId, Registered, UnitKind,
     delivery::registrations::Registrations,
     fabric::routes::Table,
@@ -24,7 +24,7 @@ use crate::{
             drops::{LocalRequest, Undelivered},
         },
         operator::node_changes::NodeChanges,
-        region::{joins::NativeJoins, queue_groups::Intake},
+        region::joins::NativeJoins,
         rules::node_events::as_request,
     },
     model::policy::{Direction, Effect, Policy, Rate, Verdict},
@@ -73,23 +73,6 @@ impl EventRouting<'_> {
 }
 
 impl Gateway {
-    /// Returns the subject of a message if it is an event that our region sends to others.
-    ///
-    /// Every gateway of the region gets a copy of the startup events, for its hints. These copies
-    /// do not count, because one gateway also gets the event through the queue group.
-    pub(crate) fn event_to_send(&self, message: &FromBroker) -> Option<EventSubject> {
-        let kinds = &self.config.events.send;
-        if kinds.is_empty()
-            || !self.local.queue_groups.has(&Intake::Events)
-            || self.local.broker.is_for_hints(message.subscription)
-            || !EventSubject::is_legal(&message.subject)
-        {
-            return None;
-        }
-        let subject = EventSubject::try_from(message.subject.as_str()).ok()?;
-        kinds.contains(&subject.kind()).then_some(subject)
-    }
-
     /// Sends an event of our region to the regions that want it.
     pub(crate) fn send_event(&mut self, event: &NodeEvent) {
         if let Some(change) = NodeChange::read(&event.subject, &event.payload) {

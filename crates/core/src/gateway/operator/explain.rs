@@ -127,7 +127,7 @@ impl Gateway {
     fn kind(&self, subject: &str, parsed: &Subject, from: &RegionId) -> MessageKind {
         match parsed {
             Subject::FederationReply { .. } if from != self.region() => MessageKind::Reply,
-            _ if from == self.region() && self.local.reply_subjects.contains(subject) => {
+            _ if from == self.region() && self.local.is_reply_subject(subject) => {
                 MessageKind::Reply
             }
             Subject::FederationRequest { .. } => MessageKind::Federated,

@@ -208,6 +208,18 @@ impl QueueGroups {
             memberships.contains_key(&Intake::ObservedRequests(collective.clone()))
         });
     }
+
+    /// Returns true if the gateway can make the subscriptions of an intake now.
+    pub(crate) fn may_join(&self, intake: &Intake) -> bool {
+        // A request that arrived twice could be forwarded twice, so the subscriptions for the
+        // other purpose must have ended.
+        let other = match intake {
+            Intake::Requests(collective) => Some(Intake::ObservedRequests(collective.clone())),
+            Intake::ObservedRequests(collective) => Some(Intake::Requests(collective.clone())),
+            Intake::Events | Intake::Replies | Intake::FederatedRequests => None,
+        };
+        !self.has(intake) && !other.is_some_and(|other| self.has(&other))
+    }
 }
 
 #[cfg(test)]

@@ -2,11 +2,14 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_wire::Collective;
+use antiphon_wire::{Collective, EventSubject};
 
 use crate::{
-    Action, Config, Gateway, GatewayState, Now, SubscriptionId,
-    gateway::region::queue_groups::{Intake, JoinConditions},
+    Action, Config, FromBroker, Gateway, GatewayState, Now, SubscriptionId,
+    gateway::region::{
+        LocalRegion,
+        queue_groups::{Intake, JoinConditions},
+    },
 };
 
 /// Time for which answers are still taken on a subject that is no longer configured, because nodes
@@ -20,6 +23,124 @@ struct IntakeSubscription {
     group: Option<String>,
 }
 
+impl LocalRegion {
+    /// Returns true if our nodes answer requests of other regions on this subject.
+    pub(crate) fn is_reply_subject(&self, subject: &str) -> bool {
+        self.reply_subjects.contains(subject)
+    }
+
+    /// Follows a new configuration. Subscriptions whose subjects are still needed stay untouched.
+    pub(crate) fn reconfigure(&mut self, config: &Config, now: Duration) -> Vec<Action> {
+        let configured = reply_subjects(config);
+        let has_former = !self.reply_subjects.is_subset(&configured);
+        self.former_replies_until = has_former.then(|| now + FORMER_REPLIES);
+        self.reply_subjects.extend(configured);
+        let intakes = [Intake::Events, Intake::Replies, Intake::FederatedRequests];
+        let actions = intakes.iter().flat_map(|intake| self.adjust(intake, config)).collect();
+        self.queue_groups.begin_adjusting();
+        self.joining.wake();
+        actions
+    }
+
+    /// Ends the subscriptions for answers on the subjects of earlier configurations, if that is due.
+    pub(crate) fn expire_reply_subjects(&mut self, config: &Config, now: Duration) -> Vec<Action> {
+        if self.former_replies_until.take_if(|until| *until <= now).is_none() {
+            return Vec::new();
+        }
+        self.reply_subjects = reply_subjects(config);
+        self.adjust(&Intake::Replies, config)
+    }
+
+    pub(crate) fn on_unsubscribed(&mut self, subscription: SubscriptionId) {
+        self.joining.wake();
+        self.queue_groups.on_unsubscribed(subscription);
+    }
+
+    fn join(&mut self, intake: Intake, config: &Config) -> Vec<Action> {
+        self.queue_groups.join(intake.clone(), Vec::new());
+        self.adjust(&intake, config)
+    }
+
+    /// Makes the missing subscriptions of an intake, and ends those that it no longer needs.
+    fn adjust(&mut self, intake: &Intake, config: &Config) -> Vec<Action> {
+        let Some(mut current) = self.queue_groups.subjects_of(intake) else { return Vec::new() };
+        let (mut next, mut actions) = (Vec::new(), Vec::new());
+        for IntakeSubscription { subject, group } in self.subscriptions(intake, config) {
+            next.push(current.remove(&subject).unwrap_or_else(|| {
+                let subscription = self.broker.new_subscription();
+                self.queue_groups.set_subject(subscription, subject.clone());
+                actions.push(Action::Subscribe { subscription, subject, group });
+                subscription
+            }));
+        }
+        self.queue_groups.replace(intake, next);
+        actions.extend(unsubscribe(current.into_values()));
+        actions
+    }
+
+    /// Returns the subscriptions for one kind of messages.
+    fn subscriptions(&self, intake: &Intake, config: &Config) -> Vec<IntakeSubscription> {
+        let group = Some(format!("antiphon_{}", config.fabric));
+        let requests = |collective: &Collective, group: Option<String>| {
+            let subjects = ["broadcast.agent.*", "broadcast.service.*", "node.>"];
+            let subscription = |subject| IntakeSubscription {
+                subject: format!("{collective}.{subject}"),
+                group: group.clone(),
+            };
+            subjects.map(subscription).into()
+        };
+        match intake {
+            Intake::Requests(collective) => requests(collective, group),
+            Intake::ObservedRequests(collective) => requests(collective, None),
+            Intake::Events => {
+                let subjects = config.events.send.iter().flat_map(|kind| kind.subjects());
+                let subscription = |subject: &&str| IntakeSubscription {
+                    subject: (*subject).to_owned(),
+                    group: group.clone(),
+                };
+                subjects.map(subscription).collect()
+            }
+            Intake::Replies => {
+                let subjects = self.reply_subjects.iter().cloned();
+                subjects
+                    .map(|subject| IntakeSubscription { subject, group: group.clone() })
+                    .collect()
+            }
+            Intake::FederatedRequests => {
+                let names = config.federation.keys();
+                // This is the group of Choria's own Federation Broker, which may run beside us for
+                // a while.
+                let subscription = |name| IntakeSubscription {
+                    subject: format!("choria.federation.{name}.federation"),
+                    group: Some(format!("{name}_federation")),
+                };
+                names.map(subscription).collect()
+            }
+        }
+    }
+
+    /// Returns the subject of a message if it is an event that our region sends to others.
+    ///
+    /// Every gateway of the region gets a copy of the startup events, for its hints. These copies
+    /// do not count, because one gateway also gets the event through the queue group.
+    pub(crate) fn event_to_send(
+        &self,
+        message: &FromBroker,
+        config: &Config,
+    ) -> Option<EventSubject> {
+        let kinds = &config.events.send;
+        if kinds.is_empty()
+            || !self.queue_groups.has(&Intake::Events)
+            || self.broker.is_for_hints(message.subscription)
+            || !EventSubject::is_legal(&message.subject)
+        {
+            return None;
+        }
+        let subject = EventSubject::try_from(message.subject.as_str()).ok()?;
+        kinds.contains(&subject.kind()).then_some(subject)
+    }
+}
+
 impl Gateway {
     /// Joins or leaves the queue groups if that is due, and reports whether this gateway is ready.
     pub(crate) fn update_queue_groups(&mut self) {
@@ -29,8 +150,7 @@ impl Gateway {
         let inside = self.local.queue_groups.is_wanted();
         let wanted = self.join_conditions(self.now).should_be_in(inside);
         if !wanted && inside {
-            let leaving = self.local.queue_groups.leave();
-            self.unsubscribe(leaving);
+            self.actions.extend(unsubscribe(self.local.queue_groups.leave()));
         } else if wanted && (inside || self.local.queue_groups.is_apart()) {
             self.local.queue_groups.enter();
             self.update_intakes();
@@ -50,11 +170,6 @@ impl Gateway {
         self.local.beacons.review(&beacon);
     }
 
-    pub(crate) fn on_unsubscribed(&mut self, subscription: SubscriptionId) {
-        self.local.joining.wake();
-        self.local.queue_groups.on_unsubscribed(subscription);
-    }
-
     /// Returns when this gateway may join although it has exchanged no adverts.
     fn join_deadline(&self) -> Option<Duration> {
         let waits =
@@ -70,79 +185,20 @@ impl Gateway {
     /// Makes the subscriptions that are missing, and ends those that are no longer needed.
     fn update_intakes(&mut self) {
         let wanted = self.intakes();
-        let ended = self.local.queue_groups.keep_only(&wanted);
-        self.unsubscribe(ended);
+        self.actions.extend(unsubscribe(self.local.queue_groups.keep_only(&wanted)));
         for intake in wanted {
-            // A request that arrived twice could be forwarded twice, so the subscriptions for the
-            // other purpose must have ended.
-            let other = match &intake {
-                Intake::Requests(collective) => Some(Intake::ObservedRequests(collective.clone())),
-                Intake::ObservedRequests(collective) => Some(Intake::Requests(collective.clone())),
-                Intake::Events | Intake::Replies | Intake::FederatedRequests => None,
-            };
-            let groups = &self.local.queue_groups;
-            if !groups.has(&intake) && !other.is_some_and(|other| groups.has(&other)) {
-                self.join(intake);
+            if !self.local.queue_groups.may_join(&intake) {
+                continue;
             }
-        }
-    }
-
-    fn unsubscribe(&mut self, subscriptions: Vec<SubscriptionId>) {
-        let ended = subscriptions.into_iter();
-        self.actions.extend(ended.map(|subscription| Action::Unsubscribe { subscription }));
-    }
-
-    fn join(&mut self, intake: Intake) {
-        match &intake {
-            Intake::ObservedRequests(collective) => {
-                self.traffic.observations.begin(collective, self.now);
+            match &intake {
+                Intake::ObservedRequests(collective) => {
+                    self.traffic.observations.begin(collective, self.now);
+                }
+                Intake::Requests(collective) => self.traffic.observations.end(collective),
+                Intake::Events | Intake::Replies | Intake::FederatedRequests => {}
             }
-            Intake::Requests(collective) => self.traffic.observations.end(collective),
-            Intake::Events | Intake::Replies | Intake::FederatedRequests => {}
+            self.actions.extend(self.local.join(intake, &self.config));
         }
-        let wanted = self.subscriptions(&intake).into_iter();
-        let subscriptions = wanted.map(|wanted| self.subscribe(wanted)).collect();
-        self.local.queue_groups.join(intake, subscriptions);
-    }
-
-    fn subscribe(&mut self, wanted: IntakeSubscription) -> SubscriptionId {
-        let IntakeSubscription { subject, group } = wanted;
-        let subscription = self.local.broker.new_subscription();
-        self.local.queue_groups.set_subject(subscription, subject.clone());
-        self.actions.push(Action::Subscribe { subscription, subject, group });
-        subscription
-    }
-
-    /// Follows a new configuration. Subscriptions whose subjects are still needed stay untouched.
-    pub(crate) fn reconfigure_subscriptions(&mut self) {
-        let configured = reply_subjects(&self.config);
-        let has_former = !self.local.reply_subjects.is_subset(&configured);
-        self.local.former_replies_until = has_former.then(|| self.now.mono + FORMER_REPLIES);
-        self.local.reply_subjects.extend(configured);
-        for intake in [Intake::Events, Intake::Replies, Intake::FederatedRequests] {
-            self.adjust(&intake);
-        }
-        self.local.queue_groups.begin_adjusting();
-        self.local.joining.wake();
-    }
-
-    /// Ends the subscriptions for answers on the subjects of earlier configurations, if that is due.
-    pub(crate) fn expire_reply_subjects(&mut self) {
-        if self.local.former_replies_until.take_if(|until| *until <= self.now.mono).is_some() {
-            self.local.reply_subjects = reply_subjects(&self.config);
-            self.adjust(&Intake::Replies);
-        }
-    }
-
-    /// Makes the missing subscriptions of an intake, and ends those that it no longer needs.
-    fn adjust(&mut self, intake: &Intake) {
-        let Some(mut current) = self.local.queue_groups.subjects_of(intake) else { return };
-        let mut next = Vec::new();
-        for wanted in self.subscriptions(intake) {
-            next.push(current.remove(&wanted.subject).unwrap_or_else(|| self.subscribe(wanted)));
-        }
-        self.local.queue_groups.replace(intake, next);
-        self.unsubscribe(current.into_values().collect());
     }
 
     /// Returns the kinds of messages that this gateway takes from its broker.
@@ -213,53 +269,6 @@ impl Gateway {
         let count = self.answering_regions().map_or(0, Iterator::count);
         u32::try_from(count).unwrap_or(u32::MAX)
     }
-
-    /// Returns the subscriptions for one kind of messages.
-    fn subscriptions(&self, intake: &Intake) -> Vec<IntakeSubscription> {
-        let group = Some(format!("antiphon_{}", self.config.fabric));
-        let requests = |collective: &Collective, group: Option<String>| {
-            let subjects = ["broadcast.agent.*", "broadcast.service.*", "node.>"];
-            let subscription = |subject| IntakeSubscription {
-                subject: format!("{collective}.{subject}"),
-                group: group.clone(),
-            };
-            subjects.map(subscription).into()
-        };
-        match intake {
-            Intake::Requests(collective) => requests(collective, group),
-            Intake::ObservedRequests(collective) => requests(collective, None),
-            Intake::Events => {
-                let subjects = self.config.events.send.iter().flat_map(|kind| kind.subjects());
-                let subscription = |subject: &&str| IntakeSubscription {
-                    subject: (*subject).to_owned(),
-                    group: group.clone(),
-                };
-                subjects.map(subscription).collect()
-            }
-            Intake::Replies => {
-                let subjects = self.local.reply_subjects.iter().cloned();
-                subjects
-                    .map(|subject| IntakeSubscription { subject, group: group.clone() })
-                    .collect()
-            }
-            Intake::FederatedRequests => {
-                let names = self.config.federation.keys();
-                // This is the group of Choria's own Federation Broker, which may run beside us for
-                // a while.
-                let subscription = |name| IntakeSubscription {
-                    subject: format!("choria.federation.{name}.federation"),
-                    group: Some(format!("{name}_federation")),
-                };
-                names.map(subscription).collect()
-            }
-        }
-    }
-
-    /// Returns the subject on which the nodes of this collective answer requests from other
-    /// regions.
-    pub(crate) fn reply_subject(&self, collective: &Collective) -> String {
-        reply_subject(&self.config, collective)
-    }
 }
 
 /// Returns the subjects on which the nodes of a region answer: one for all, or one for each
@@ -268,9 +277,16 @@ pub(crate) fn reply_subjects(config: &Config) -> BTreeSet<String> {
     config.export.iter().map(|collective| reply_subject(config, collective)).collect()
 }
 
-fn reply_subject(config: &Config, collective: &Collective) -> String {
+/// Returns the subject on which the nodes of this collective answer requests from other regions.
+pub(crate) fn reply_subject(config: &Config, collective: &Collective) -> String {
     let template = config.reply_template.replace("{region}", config.region.as_str());
     template.replace("{collective}", collective.as_str())
+}
+
+pub(crate) fn unsubscribe(
+    ended: impl IntoIterator<Item = SubscriptionId>,
+) -> impl Iterator<Item = Action> {
+    ended.into_iter().map(|subscription| Action::Unsubscribe { subscription })
 }
 
 #[cfg(test)]
