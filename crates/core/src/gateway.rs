@@ -144,7 +144,7 @@ impl Gateway {
             Event::Drain { grace } => self.on_drain(grace),
             Event::Undrain => self.on_undrain(),
             Event::BrokerUp(info) => self.on_broker_up(info),
-            Event::BrokerMoved(info) => self.local.broker.info = Some(info),
+            Event::BrokerMoved(info) => self.local.broker.on_moved(info),
             Event::BrokerDown => self.on_broker_down(),
             Event::FromBroker(message) => self.on_broker(message),
             Event::Unsubscribed { subscription } => self.local.on_unsubscribed(subscription),

@@ -44,9 +44,6 @@ enum Checked {
     Unverified(FlowKey),
 }
 
-/// Bytes that NATS headers add to a payload, without the mark's value: version line, name, line
-/// ends.
-const MARK_BYTES: usize = "NATS/1.0\r\n".len() + crate::MARK.len() + ": \r\n\r\n".len();
 /// The most targets in a message of Choria's federated client.
 const FEDERATED_TARGETS_USUAL: u64 = 200;
 
@@ -77,7 +74,7 @@ impl Gateway {
             }
             Err(reason) => Err(reason),
         };
-        let edited = match edited.and_then(|edited| self.check_size(edited, &mark)) {
+        let edited = match edited.and_then(|edited| self.local.broker.check_size(edited, &mark)) {
             Ok(edited) => edited,
             Err(reason) => return self.drop_message(Undelivered::Frame(frame), reason),
         };
@@ -114,7 +111,7 @@ impl Gateway {
             let transport = read_transport(Bytes::clone(payload))?;
             self.rules.check_reply_node(&frame.end.creator.region, &transport)?;
             let edited = self.edit_reply(transport, reply.federated.as_deref());
-            Ok((subject.clone(), self.check_size(edited, &mark)?))
+            Ok((subject.clone(), self.local.broker.check_size(edited, &mark)?))
         };
         let units = reply.payloads().map(publication).collect();
         self.publish(&frame.end, &mark, units);
@@ -275,13 +272,6 @@ impl Gateway {
                 .finish(),
             None => transport.into_payload(),
         }
-    }
-
-    /// Checks that a payload, with its NATS headers, is not too large for our broker.
-    pub(crate) fn check_size(&self, payload: Bytes, mark: &str) -> Result<Bytes, DropReason> {
-        let max = self.local.broker.info.as_ref().map_or(0, |info| info.max_payload);
-        let size = payload.len() + MARK_BYTES + mark.len();
-        if size as u64 > max { Err(DropReason::PayloadTooLarge) } else { Ok(payload) }
     }
 
     /// Checks the subject on which a reply is to be published. A node could forge the return

@@ -222,7 +222,7 @@ impl Gateway {
     pub(crate) fn publish_event(&mut self, frame: &Frame, event: &NodeEvent) {
         let mark = self.local.broker.mark(&frame.end.creator);
         let accepted = self.check_event_arrives(&frame.end, event);
-        match accepted.and_then(|()| self.check_size(event.payload.clone(), &mark)) {
+        match accepted.and_then(|()| self.local.broker.check_size(event.payload.clone(), &mark)) {
             Ok(payload) => {
                 self.publish(&frame.end, &mark, vec![Ok((event.subject.to_string(), payload))]);
             }

@@ -6,9 +6,9 @@ use std::{
 };
 
 use crate::{
-    AdvertKey, AdvertKind, AlarmView, BrokerView, DropExample, DropView, Gateway, GatewayId,
-    GatewayState, LineView, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
-    RegionView, Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
+    AdvertKey, AdvertKind, AlarmView, DropExample, DropView, Gateway, GatewayId, GatewayState,
+    LineView, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView,
+    Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
     gateway::fabric::{
         members::Known,
         peer::{Peer, Phase},
@@ -34,7 +34,7 @@ impl Gateway {
             incarnation: self.me.incarnation,
             state: self.state,
             joined: self.local.queue_groups.is_joined(),
-            broker: self.broker_view(now),
+            broker: self.local.broker.view(now),
             links: self.link_views(now),
             gateways: self.member_views(now),
             regions: self.region_views(),
@@ -122,19 +122,6 @@ impl Gateway {
     #[must_use]
     pub fn advert_stamp(&self, key: &AdvertKey) -> Option<Stamp> {
         self.fabric.database.stamp(&key.gateway, key.kind)
-    }
-
-    fn broker_view(&self, now: Now) -> BrokerView {
-        let info = self.local.broker.info.clone().unwrap_or_default();
-        BrokerView {
-            up: self.local.broker.is_up(),
-            since: now.mono.saturating_sub(self.local.broker.since),
-            url: info.url,
-            name: info.name,
-            version: info.version,
-            max_payload: info.max_payload,
-            unconfirmed: self.local.broker.unconfirmed(),
-        }
     }
 
     /// Returns one view for each peer, and one for each gateway that should be a peer.

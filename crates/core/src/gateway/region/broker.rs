@@ -4,20 +4,26 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use antiphon_wire::Collective;
+use bytes::Bytes;
 
 use crate::{
-    Action, Alarm, BarrierId, BrokerInfo, Creator, DropReason, Gateway, IdentityHash, Outcome,
-    Receipt, STARTUP_SUBJECT, SubscriptionId, UnitId,
+    Action, Alarm, BarrierId, BrokerInfo, BrokerView, Config, Creator, DropReason, Gateway,
+    IdentityHash, Now, Outcome, Receipt, STARTUP_SUBJECT, SubscriptionId, UnitId,
     gateway::{
         message::drops::Undelivered,
         region::{
             fair_queue::{FairQueue, WaitingFrame},
             lookups::Waiter,
             refusals::Refusals,
+            subscriptions::unsubscribe,
         },
     },
     model::hash,
 };
+
+/// Bytes that NATS headers add to a payload, without the mark's value: version line, name, line
+/// ends.
+const MARK_BYTES: usize = "NATS/1.0\r\n".len() + crate::MARK.len() + ": \r\n\r\n".len();
 
 /// The broker connection as the core sees it.
 ///
@@ -26,9 +32,9 @@ use crate::{
 /// the queue limit.
 #[derive(Debug)]
 pub(crate) struct Broker {
-    pub(crate) info: Option<BrokerInfo>,
+    info: Option<BrokerInfo>,
     /// When the connection came up or was lost.
-    pub(crate) since: Duration,
+    since: Duration,
     /// Frames that wait to be published here.
     pub(crate) waiting: FairQueue,
     /// Published messages that the broker has not confirmed, in order.
@@ -41,7 +47,7 @@ pub(crate) struct Broker {
     next_barrier: u64,
     next_subscription: u64,
     /// The subscription for beacons.
-    pub(crate) beacons: Option<SubscriptionId>,
+    beacons: Option<SubscriptionId>,
     /// The subscription for startup events.
     startups: Option<SubscriptionId>,
     /// The last creator and its mark. Thousands of messages in a row may have the same one.
@@ -123,11 +129,6 @@ impl Broker {
         self.waiting.is_empty() && self.unconfirmed.is_empty()
     }
 
-    /// Returns the number of messages that were published and are not confirmed.
-    pub(crate) fn unconfirmed(&self) -> u64 {
-        self.unconfirmed_messages
-    }
-
     pub(crate) fn new_subscription(&mut self) -> SubscriptionId {
         let id = SubscriptionId(self.next_subscription);
         self.next_subscription += 1;
@@ -182,6 +183,72 @@ impl Broker {
         self.unconfirmed_bytes -= confirmed.iter().map(|message| message.bytes).sum::<u64>();
         confirmed
     }
+
+    /// Returns when the connection came up or was lost.
+    pub(crate) fn since(&self) -> Duration {
+        self.since
+    }
+
+    /// Handles a new connection. Returns the subscriptions that need no queue group.
+    fn on_up(&mut self, info: BrokerInfo, config: &Config, now: Duration) -> Vec<Action> {
+        self.info = Some(info);
+        self.since = now;
+        self.beacons = Some(self.new_subscription());
+        self.startups = config.hints.lifecycle.then(|| self.new_subscription());
+        let subjects =
+            [format!("antiphon.beacon.{}.*.*", config.fabric), STARTUP_SUBJECT.to_owned()];
+        let all = self.beacons.into_iter().chain(self.startups).zip(subjects);
+        all.map(|(subscription, subject)| Action::Subscribe { subscription, subject, group: None })
+            .collect()
+    }
+
+    /// Handles the move to another server of the cluster, which loses nothing.
+    pub(crate) fn on_moved(&mut self, info: BrokerInfo) {
+        self.info = Some(info);
+    }
+
+    /// Handles the loss of the connection. Returns the subscriptions that must not be restored, and
+    /// the messages that were not confirmed.
+    fn on_down(&mut self, now: Duration) -> (Vec<SubscriptionId>, Vec<Unconfirmed>) {
+        self.info = None;
+        self.since = now;
+        self.barrier = None;
+        self.unconfirmed_messages = 0;
+        self.unconfirmed_bytes = 0;
+        let ended = self.beacons.take().into_iter().chain(self.startups.take()).collect();
+        (ended, std::mem::take(&mut self.unconfirmed).into())
+    }
+
+    /// Opens a barrier if none is open, and a message or the caller needs one.
+    fn open_barrier(&mut self, is_wanted: bool) -> Option<BarrierId> {
+        if self.barrier.is_some() || (self.unconfirmed.is_empty() && !is_wanted) {
+            return None;
+        }
+        let barrier = BarrierId(self.next_barrier);
+        self.next_barrier += 1;
+        self.barrier = Some((barrier, self.unconfirmed.len()));
+        Some(barrier)
+    }
+
+    /// Checks that a payload, with its NATS headers, is not too large for our broker.
+    pub(crate) fn check_size(&self, payload: Bytes, mark: &str) -> Result<Bytes, DropReason> {
+        let max = self.info.as_ref().map_or(0, |info| info.max_payload);
+        let size = payload.len() + MARK_BYTES + mark.len();
+        if size as u64 > max { Err(DropReason::PayloadTooLarge) } else { Ok(payload) }
+    }
+
+    pub(crate) fn view(&self, now: Now) -> BrokerView {
+        let info = self.info.clone().unwrap_or_default();
+        BrokerView {
+            up: self.is_up(),
+            since: now.mono.saturating_sub(self.since),
+            url: info.url,
+            name: info.name,
+            version: info.version,
+            max_payload: info.max_payload,
+            unconfirmed: self.unconfirmed_messages,
+        }
+    }
 }
 
 impl Unconfirmed {
@@ -207,40 +274,25 @@ impl Gateway {
         if self.local.broker.is_up() {
             self.on_broker_down(); // The driver did not report the loss.
         }
-        self.local.broker.info = Some(info);
-        self.local.broker.since = self.now.mono;
         self.fabric.stale.ours = true;
-        self.forget_denials();
-        let subscription = self.local.broker.new_subscription();
-        self.local.broker.beacons = Some(subscription);
-        let subject = format!("antiphon.beacon.{}.*.*", self.config.fabric);
-        self.actions.push(Action::Subscribe { subscription, subject, group: None });
-        if self.config.hints.lifecycle {
-            let subscription = self.local.broker.new_subscription();
-            self.local.broker.startups = Some(subscription);
-            let subject = STARTUP_SUBJECT.to_owned();
-            self.actions.push(Action::Subscribe { subscription, subject, group: None });
-        }
+        // A new connection may have more permissions.
+        let is_denial = |alarm: &Alarm| matches!(alarm, Alarm::PermissionDenied { .. });
+        self.actions.extend(self.alarms.clear_if(is_denial));
+        self.actions.extend(self.local.broker.on_up(info, &self.config, self.now.mono));
         self.on_broker_for_hints(true);
         self.local.beacons.hasten();
         self.local.joins.listen(self.now.mono);
     }
 
     pub(crate) fn on_broker_down(&mut self) {
-        if self.local.broker.info.take().is_none() {
+        if !self.local.broker.is_up() {
             return;
         }
-        self.local.broker.since = self.now.mono;
-        let plain = [self.local.broker.beacons.take(), self.local.broker.startups.take()];
-        let gone =
-            self.local.queue_groups.on_broker_lost().into_iter().chain(plain.into_iter().flatten());
-        self.actions.extend(gone.map(|subscription| Action::Unsubscribe { subscription }));
+        let (plain, lost) = self.local.broker.on_down(self.now.mono);
+        self.actions.extend(unsubscribe(self.local.queue_groups.on_broker_lost()));
+        self.actions.extend(unsubscribe(plain));
         self.on_broker_for_hints(false);
-        self.local.broker.barrier = None;
-        self.local.broker.unconfirmed_messages = 0;
-        self.local.broker.unconfirmed_bytes = 0;
-        let lost = std::mem::take(&mut self.local.broker.unconfirmed);
-        self.conclude(lost.into(), Outcome::InDoubt);
+        self.conclude(lost, Outcome::InDoubt);
         self.reroute_unreported();
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
             if let Some(credit) = credit {
@@ -250,12 +302,6 @@ impl Gateway {
         }
         self.fabric.stale.ours = true;
         self.on_probe_broker_down();
-    }
-
-    /// Clears the alarms about denied permissions, because a new connection may have more of them.
-    fn forget_denials(&mut self) {
-        self.actions
-            .extend(self.alarms.clear_if(|alarm| matches!(alarm, Alarm::PermissionDenied { .. })));
     }
 
     /// Publishes waiting frames, as far as the limits on unconfirmed messages allow.
@@ -276,15 +322,8 @@ impl Gateway {
 
     /// Requests a barrier if something waits for one and none is open.
     pub(crate) fn ask_barrier(&mut self) {
-        let wanted = !self.local.broker.unconfirmed.is_empty()
-            || self.probes.want_barrier()
-            || self.local.queue_groups.wants_barrier();
-        if self.local.broker.barrier.is_some() || !wanted {
-            return;
-        }
-        let barrier = BarrierId(self.local.broker.next_barrier);
-        self.local.broker.next_barrier += 1;
-        self.local.broker.barrier = Some((barrier, self.local.broker.unconfirmed.len()));
+        let is_wanted = self.probes.want_barrier() || self.local.queue_groups.wants_barrier();
+        let Some(barrier) = self.local.broker.open_barrier(is_wanted) else { return };
         self.probes.on_barrier_asked(barrier, self.now.mono);
         self.local.queue_groups.on_barrier_asked(barrier);
         self.actions.push(Action::Barrier { barrier });
@@ -361,4 +400,28 @@ fn denied_family(subject: &str) -> String {
     let mut tokens = subject.splitn(3, '.');
     let (first, second) = (tokens.next().unwrap_or(""), tokens.next().unwrap_or(""));
     format!("{first}.{second}.>")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::reply_frame;
+
+    #[test]
+    fn barrier_confirms_only_earlier_messages() {
+        let creator = &reply_frame("us", "eu", 0).end.creator;
+        let publication =
+            |unit| Publication { creator, unit: UnitId(unit), subject: "a", bytes: 10, node: None };
+        let mut broker = Broker::new();
+        assert_eq!(broker.open_barrier(false), None);
+        broker.await_confirmation(publication(1));
+        let barrier = broker.open_barrier(false).unwrap();
+        broker.await_confirmation(publication(2));
+        assert_eq!(broker.open_barrier(true), None, "one at a time");
+
+        let units =
+            |runs: Vec<Unconfirmed>| Vec::from_iter(runs.iter().map(|it| (it.unit.0, it.count)));
+        assert_eq!(units(broker.take_confirmed(barrier)), [(1, 1)]);
+        assert_eq!(units(broker.on_down(Duration::ZERO).1), [(2, 1)]);
+    }
 }

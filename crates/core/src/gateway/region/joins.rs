@@ -118,7 +118,7 @@ impl Gateway {
         if !self.local.joins.is_listening() {
             return;
         }
-        let (periods, since) = (&self.config.periods, self.local.broker.since);
+        let (periods, since) = (&self.config.periods, self.local.broker.since());
         let answered_by = since + BEACON_WAIT;
         // The answer to our beacon may be lost. Then its sender still advertises that it hears ours,
         // and its next one follows within a period.

@@ -177,7 +177,7 @@ impl Gateway {
         if !waits || self.is_synchronised() {
             return None;
         }
-        let due = self.local.broker.since + self.join_wait();
+        let due = self.local.broker.since() + self.join_wait();
         // A gateway that stays out in favour of a sibling need not be woken.
         self.join_conditions(Now { mono: due, ..Now::default() }).should_be_in(false).then_some(due)
     }
@@ -233,7 +233,7 @@ impl Gateway {
             synchronised: self.is_synchronised()
                 && !is_listening
                 && !self.fabric.start.is_waiting(),
-            waited: now.mono.saturating_sub(self.local.broker.since),
+            waited: now.mono.saturating_sub(self.local.broker.since()),
             join_alone: self.join_wait(),
             cut_off,
             sibling_connected: cut_off

@@ -57,7 +57,7 @@ fn each_reply_of_a_frame_is_published_and_confirmed_separately() {
     let actions = bench.frame(0, frame);
     assert_eq!(published(&actions).len(), 4);
     assert_eq!(dropped(&actions), [DropReason::NotTransport], "the other replies are not affected");
-    assert_eq!(bench.gateway.local.broker.unconfirmed(), 4);
+    assert_eq!(bench.gateway.local.broker.view(at(0)).unconfirmed, 4);
     for _ in 0..2 {
         let (subject, reason) = (published(&actions)[0].0.clone(), DropReason::PublishDenied);
         bench.handle(Event::PublishRefused { subject, reason });
