@@ -68,6 +68,52 @@ impl Lookups {
         let give_up = self.sent.front().map(|query| query.since + ANSWER_TIME);
         send.into_iter().chain(give_up).min()
     }
+
+    fn has_room(&self) -> bool {
+        self.len < LOOKUPS_MAX
+    }
+
+    fn add(
+        &mut self,
+        sibling: GatewayId,
+        collective: &Collective,
+        node: (IdentityHash, Waiter),
+        now: Duration,
+    ) {
+        self.len += 1;
+        let same = |query: &&mut Query| query.sibling == sibling && query.collective == *collective;
+        match self.unsent.iter_mut().rfind(same) {
+            Some(query) if query.nodes.len() < QUERIED_NODES_MAX => query.nodes.push(node),
+            Some(_) | None => {
+                let collective = collective.clone();
+                self.unsent.push_back(Query { sibling, collective, since: now, nodes: vec![node] });
+            }
+        }
+    }
+
+    /// Returns the next query that has to be sent now, and waits for its answer.
+    fn next_query(&mut self, now: Duration) -> Option<(GatewayId, Collective, Vec<QueriedNode>)> {
+        self.unsent.front().filter(|query| query.since + GATHER <= now)?;
+        let query = self.unsent.pop_front()?;
+        let asked = |identity| QueriedNode { identity, name: String::new(), held: false };
+        let nodes = query.nodes.iter().map(|(identity, _)| asked(*identity)).collect();
+        let message = (query.sibling.clone(), query.collective.clone(), nodes);
+        self.sent.push_back(Query { since: now, ..query });
+        Some(message)
+    }
+
+    /// Removes the first sent query for which `is_over` returns true, and returns its waiters.
+    fn end(&mut self, is_over: impl Fn(&Query) -> bool) -> Option<Vec<Waiter>> {
+        let query = self.sent.remove(self.sent.iter().position(is_over)?)?;
+        self.len -= query.nodes.len();
+        Some(query.nodes.into_iter().map(|(_, waiter)| waiter).collect())
+    }
+
+    /// Gives up the oldest query if it took too long, and returns its waiters.
+    fn expire(&mut self, now: Duration) -> Option<Vec<Waiter>> {
+        self.sent.front().filter(|query| query.since + ANSWER_TIME <= now)?;
+        self.end(|_| true)
+    }
 }
 
 impl Query {
@@ -96,76 +142,43 @@ impl Gateway {
 
     /// Finds out whether our region lists a node, and then does the work that waits for this.
     pub(crate) fn look_up(&mut self, collective: &Collective, node: IdentityHash, waiter: Waiter) {
-        let sibling = match self.listing(collective, node) {
-            Listing::KnownTo(sibling) if self.local.lookups.len < LOOKUPS_MAX => sibling.clone(),
-            Listing::KnownTo(_) | Listing::Unlisted => return self.on_unlisted(waiter),
-            Listing::Listed => return self.on_listed(waiter),
-        };
-        let lookups = &mut self.local.lookups;
-        lookups.len += 1;
-        let same = |query: &&mut Query| query.sibling == sibling && query.collective == *collective;
-        match lookups.unsent.iter_mut().rfind(same) {
-            Some(query) if query.nodes.len() < QUERIED_NODES_MAX => {
-                query.nodes.push((node, waiter))
+        match self.listing(collective, node) {
+            Listing::KnownTo(sibling) if self.local.lookups.has_room() => {
+                let sibling = sibling.clone();
+                self.local.lookups.add(sibling, collective, (node, waiter), self.now.mono);
             }
-            Some(_) | None => {
-                let (collective, nodes) = (collective.clone(), vec![(node, waiter)]);
-                let query = Query { sibling, collective, since: self.now.mono, nodes };
-                lookups.unsent.push_back(query);
-            }
+            Listing::KnownTo(_) | Listing::Unlisted => self.resume(waiter, false),
+            Listing::Listed => self.resume(waiter, true),
         }
     }
 
     /// Sends the queries that are due, and gives up those that took too long.
     pub(crate) fn update_lookups(&mut self) {
-        let now = self.now.mono;
-        while self.local.lookups.unsent.front().is_some_and(|query| query.since + GATHER <= now) {
-            let Some(mut query) = self.local.lookups.unsent.pop_front() else { break };
-            let nodes = query.nodes.iter().map(|(identity, _)| QueriedNode {
-                identity: *identity,
-                name: String::new(),
-                held: false,
-            });
-            let message = self.node_query(&query.sibling, &query.collective, nodes.collect());
-            self.send_towards(&query.sibling, Control::NodeQuery(message));
-            query.since = now;
-            self.local.lookups.sent.push_back(query);
-        }
-        while self.local.lookups.sent.front().is_some_and(|query| query.since + ANSWER_TIME <= now)
+        while let Some((sibling, collective, nodes)) = self.local.lookups.next_query(self.now.mono)
         {
-            let Some(query) = self.local.lookups.sent.pop_front() else { break };
-            self.local.lookups.len -= query.nodes.len();
-            query.nodes.into_iter().for_each(|(_, waiter)| self.on_unlisted(waiter));
+            let message = self.node_query(&sibling, &collective, nodes);
+            self.send_towards(&sibling, Control::NodeQuery(message));
+        }
+        while let Some(waiters) = self.local.lookups.expire(self.now.mono) {
+            waiters.into_iter().for_each(|waiter| self.resume(waiter, false));
         }
     }
 
     /// Handles the answer of a sibling.
     pub(crate) fn on_looked_up(&mut self, answer: &NodeQuery) {
-        let lookups = &mut self.local.lookups;
-        let at = lookups.sent.iter().position(|query| query.is_answered_by(answer));
-        let Some(query) = at.and_then(|at| lookups.sent.remove(at)) else { return };
-        lookups.len -= query.nodes.len();
-        for ((_, waiter), node) in query.nodes.into_iter().zip(&answer.nodes) {
-            if node.held {
-                self.on_listed(waiter);
-            } else {
-                self.on_unlisted(waiter);
-            }
+        let waiters = self.local.lookups.end(|query| query.is_answered_by(answer));
+        for (waiter, node) in waiters.into_iter().flatten().zip(&answer.nodes) {
+            self.resume(waiter, node.held);
         }
     }
 
-    fn on_listed(&mut self, waiter: Waiter) {
-        match waiter {
-            Waiter::Receipt(creator, receipt) => self.report_outcome(&creator, receipt),
-            Waiter::Fallback(copy) => self.traffic.fallbacks.discard(copy),
-        }
-    }
-
-    fn on_unlisted(&mut self, waiter: Waiter) {
+    fn resume(&mut self, waiter: Waiter, is_listed: bool) {
         match waiter {
             Waiter::Receipt(creator, receipt) => {
-                self.report_outcome(&creator, Receipt { outcome: Outcome::Unlisted, ..receipt });
+                let outcome = if is_listed { receipt.outcome } else { Outcome::Unlisted };
+                self.report_outcome(&creator, Receipt { outcome, ..receipt });
             }
+            Waiter::Fallback(copy) if is_listed => self.traffic.fallbacks.discard(copy),
             Waiter::Fallback(copy) => self.traffic.fallbacks.on_absent(copy, &self.me.region),
         }
     }
