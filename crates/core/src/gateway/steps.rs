@@ -86,7 +86,7 @@ const STEPS: &[Step] = &[
     step(Gateway::send_fallbacks, Changed(|it| it.traffic.fallbacks.has_ready())),
     step(Gateway::publish_reported, Due(|it| it.traffic.replays.next_deadline())),
     step(Gateway::publish_waiting, Changed(|it| !it.local.broker.waiting.is_empty())),
-    step(Gateway::report_arrivals, Event),
+    step(|it| it.actions.extend(it.traffic.replays.report(it.now)), Event),
     step(Gateway::publish_events, Event),
     step(Gateway::send_queued, Event),
     step(Gateway::ask_barrier, Event),

@@ -149,7 +149,9 @@ impl Gateway {
         self.request_pace(link);
         self.send_spoke_notice(link);
         self.send_digest(link);
-        self.begin_reports(link);
+        if self.peers.is_from_sibling(link, &self.me.region) {
+            self.actions.push(self.traffic.replays.begin_reports(link, self.now));
+        }
         self.compare_lists(link);
     }
 
@@ -259,7 +261,7 @@ impl Gateway {
             Control::Goodbye => self.on_goodbye(link),
             Control::Registered(received) => self.on_registered(link, received),
             Control::Arrived(requests) => self.on_arrived(link, &requests),
-            Control::ArrivedAck => self.on_arrived_ack(link),
+            Control::ArrivedAck => self.traffic.replays.on_confirmed(link),
             Control::List(message) => self.on_list_message(link, message),
             Control::Orders(message) => self.on_orders_message(link, message),
             Control::Relayed(relayed) => self.on_relayed(relayed),

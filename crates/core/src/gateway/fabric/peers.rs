@@ -9,7 +9,7 @@ use std::{
 use rand_chacha::ChaCha8Rng;
 use rand_core::RngCore;
 
-use crate::{Config, Epoch, GatewayId, LinkId, gateway::fabric::peer::Peer};
+use crate::{Config, Epoch, GatewayId, LinkId, RegionId, gateway::fabric::peer::Peer};
 
 /// The peers, by name. Limit: [`crate::Limits::gateways_max`], each until its session is given up.
 #[derive(Debug)]
@@ -171,6 +171,11 @@ impl Peers {
     pub(crate) fn new_epoch(&mut self) -> Epoch {
         self.next_epoch += 1;
         Epoch(self.next_epoch - 1)
+    }
+
+    /// Returns true if the peer on this link is a gateway of our region.
+    pub(crate) fn is_from_sibling(&self, link: LinkId, ours: &RegionId) -> bool {
+        self.speaking(link).is_some_and(|peer| peer.hello.region == *ours)
     }
 }
 

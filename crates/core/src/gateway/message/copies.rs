@@ -54,7 +54,7 @@ impl Gateway {
         let first = self.traffic.parsed_requests.find(&payload).filter(|first| {
             first.head.collective == *collective
                 && self.check_exported(collective, &payload).is_ok()
-                && self.check_replay(&first.head).is_ok()
+                && self.traffic.replays.check(&first.head, self.now).is_ok()
         });
         if let Some(IncomingRequest { head, reply_to, payload, .. }) = first {
             return Ok(IncomingRequest {

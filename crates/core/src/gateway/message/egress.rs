@@ -181,7 +181,11 @@ impl Gateway {
             return Ok(match self.rules.policing.check_accept(end, &head, proof, self.now)? {
                 CallerCheck::Needed => Checked::Unverified(flow),
                 CallerCheck::NotNeeded => {
-                    self.note_arrival(&end.creator.region, &head);
+                    // A federated client publishes the same request once for each region, ours among
+                    // them.
+                    if end.creator.region != self.me.region {
+                        self.traffic.replays.note_arrival(&head, self.now);
+                    }
                     Checked::Ready(Box::new(transport))
                 }
             });
@@ -221,7 +225,7 @@ impl Gateway {
                     seen_as: &seen.caller,
                 };
                 self.traffic.record(request.request.as_str(), outcome, self.now);
-                self.note_arrival(&end.creator.region, &seen);
+                self.traffic.replays.note_arrival(&seen, self.now);
                 Ok(Checked::Ready(Box::new(signed)))
             }
         }

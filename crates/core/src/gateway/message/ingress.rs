@@ -183,7 +183,7 @@ impl Gateway {
         Arrived { subject, purpose, service }: Arrived<'_>,
         to: Destinations<'_>,
     ) -> Result<Option<RequestFacts>, DropReason> {
-        self.note_entry(request.head);
+        self.traffic.replays.note_entry(request.head);
         let flow = FlowKey { creator: None, flow: flow_of(&self.me.gateway, request.reply_to) };
         let proof = self.recall_proof(request);
         let mut facts = RequestFacts { service, ..RequestFacts::head(proof, self.now) };

@@ -267,7 +267,7 @@ impl Gateway {
 
     /// Handles a sibling's report that regions have received registration data.
     pub(crate) fn on_registered(&mut self, link: LinkId, received: Vec<Registered>) {
-        if !self.is_from_sibling(link) {
+        if !self.peers.is_from_sibling(link, &self.me.region) {
             return;
         }
         for data in received {

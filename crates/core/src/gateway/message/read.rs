@@ -71,7 +71,7 @@ impl Gateway {
         let transport = read_transport(payload)?;
         let head = read_head(&transport)?;
         let reject = |reason| MessageRejection::of(&head, reason);
-        self.check_replay(&head).map_err(reject)?;
+        self.traffic.replays.check(&head, self.now).map_err(reject)?;
         if transport.federation().is_some() {
             return Err(reject(DropReason::AlreadyFederated));
         }
@@ -115,7 +115,7 @@ impl Gateway {
         let transport = read_transport(payload)?;
         let head = read_head(&transport)?;
         let reject = |reason| MessageRejection::of(&head, reason);
-        self.check_replay(&head).map_err(reject)?;
+        self.traffic.replays.check(&head, self.now).map_err(reject)?;
         check_caller(&head).map_err(reject)?;
         let federation = transport.federation().cloned().unwrap_or_default();
         let reply_to = transport.reply_to().unwrap_or_default().to_owned();

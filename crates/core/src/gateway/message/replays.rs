@@ -14,7 +14,7 @@ use antiphon_wire::RequestHead;
 use bytes::Bytes;
 
 use crate::{
-    ArrivedRequest, Control, DropReason, Gateway, Limits, LinkId, RECEIPTS_MAX, RegionId,
+    Action, ArrivedRequest, Control, DropReason, Gateway, Limits, LinkId, Now, RECEIPTS_MAX,
     delivery::queued::Queued,
     gateway::fabric::links::send,
     rules::arrivals::{Arrivals, Publisher},
@@ -96,47 +96,98 @@ impl Replays {
         self.held_bytes -= held.queued.weight;
         Some(held)
     }
-}
 
-impl Gateway {
     /// Checks that a request from our broker did not come from another region.
-    pub(crate) fn check_replay(&self, head: &RequestHead) -> Result<(), DropReason> {
-        let has_arrived = self.traffic.replays.arrivals.contains(head.fingerprint, self.now.mono);
+    pub(crate) fn check(&self, head: &RequestHead, now: Now) -> Result<(), DropReason> {
+        let has_arrived = self.arrivals.contains(head.fingerprint, now.mono);
         if has_arrived { Err(DropReason::Replayed) } else { Ok(()) }
     }
 
     /// Notes a request of our own region.
     pub(crate) fn note_entry(&mut self, head: &RequestHead) {
-        self.traffic.replays.arrivals.add_entered(head.fingerprint);
+        self.arrivals.add_entered(head.fingerprint);
     }
 
-    /// Notes a request that is about to be published here.
-    pub(crate) fn note_arrival(&mut self, from: &RegionId, head: &RequestHead) {
-        // A federated client publishes the same request once for each region, ours among them.
-        if *from == self.me.region {
-            return;
-        }
+    /// Notes a request of another region that is about to be published here.
+    pub(crate) fn note_arrival(&mut self, head: &RequestHead, now: Now) {
         // Nodes accept a request from `ttl` before its time until `ttl` after it.
         let expiry = head.time.saturating_add(head.ttl).saturating_add(SKEW_MAX);
-        let lasts = expiry.saturating_sub(self.now.unix).min(head.ttl.saturating_mul(2));
+        let lasts = expiry.saturating_sub(now.unix).min(head.ttl.saturating_mul(2));
         let seconds = u32::try_from(lasts.as_secs()).unwrap_or(u32::MAX);
         let request = ArrivedRequest { fingerprint: head.fingerprint, seconds };
-        let replays = &mut self.traffic.replays;
-        if replays.arrivals.add(request, Publisher::This, self.now.mono) {
-            replays.own_end = replays.arrivals.end();
+
+        if self.arrivals.add(request, Publisher::This, now.mono) {
+            self.own_end = self.arrivals.end();
         }
     }
 
+    /// Removes and returns the held requests, because our broker is gone.
+    pub(crate) fn take_held(&mut self) -> impl Iterator<Item = Queued> + use<> {
+        self.held_bytes = 0;
+        std::mem::take(&mut self.held).into_iter().map(|held| held.queued)
+    }
+
+    /// Returns a request that may be published at once. Otherwise holds it.
+    fn pass(&mut self, queued: Queued, edited: &Bytes, now: Duration) -> Option<Queued> {
+        let needs = self.own_end;
+        if self.held.is_empty() && self.is_confirmed(needs) {
+            return Some(queued);
+        }
+        self.held_bytes += queued.weight;
+        self.held.push_back(HeldRequest {
+            queued,
+            edited: edited.clone(),
+            needs,
+            until: now + PATIENCE,
+        });
+        None
+    }
+
+    /// Begins to report on a new link with a sibling. The sibling may have restarted, so it gets all
+    /// known requests. Even an empty report shows whether it answers.
+    pub(crate) fn begin_reports(&mut self, link: LinkId, now: Now) -> Action {
+        let Replays { arrivals, siblings, .. } = self;
+        let linked = arrivals.end();
+        let (requests, next) = arrivals.report(0, linked, now.mono);
+        siblings
+            .insert(link, Reports { linked, confirmed: 0, open: Some(next), is_awaited: false });
+        send(link, Control::Arrived(requests))
+    }
+
+    /// Reports new requests to each sibling that has confirmed the previous report.
+    pub(crate) fn report(&mut self, now: Now) -> Vec<Action> {
+        let mut actions = Vec::new();
+        let Replays { arrivals, siblings, .. } = self;
+        for (link, reports) in siblings {
+            if reports.open.is_some() || reports.confirmed == arrivals.end() {
+                continue;
+            }
+            let (requests, next) = arrivals.report(reports.confirmed, reports.linked, now.mono);
+            if requests.is_empty() {
+                reports.confirmed = next;
+            } else {
+                reports.open = Some(next);
+                actions.push(send(*link, Control::Arrived(requests)));
+            }
+        }
+        actions
+    }
+
+    pub(crate) fn on_confirmed(&mut self, link: LinkId) {
+        let Replays { siblings, own_end, .. } = self;
+        let Some(reports) = siblings.get_mut(&link) else { return };
+        reports.confirmed = reports.open.take().unwrap_or(reports.confirmed);
+        // Requests do not wait for a sibling that is still catching up.
+        reports.is_awaited |= own_end.saturating_sub(reports.confirmed) < RECEIPTS_MAX as u64;
+    }
+}
+
+impl Gateway {
     /// Publishes a request as soon as the siblings know of it, and after all earlier requests.
     pub(crate) fn publish_or_hold(&mut self, queued: Queued, edited: Bytes) {
-        let replays = &mut self.traffic.replays;
-        let needs = replays.own_end;
-        if replays.held.is_empty() && replays.is_confirmed(needs) {
-            return self.publish_request(&queued.frame.end, &edited);
+        if let Some(queued) = self.traffic.replays.pass(queued, &edited, self.now.mono) {
+            self.publish_request(&queued.frame.end, &edited);
         }
-        replays.held_bytes += queued.weight;
-        let until = self.now.mono + PATIENCE;
-        replays.held.push_back(HeldRequest { queued, edited, needs, until });
     }
 
     /// Publishes the held requests that the siblings have confirmed, or that have waited too long.
@@ -154,49 +205,9 @@ impl Gateway {
         }
     }
 
-    /// Routes the held requests again, because our broker is gone.
-    pub(crate) fn reroute_unreported(&mut self) {
-        self.traffic.replays.held_bytes = 0;
-        for held in std::mem::take(&mut self.traffic.replays.held) {
-            self.forward(held.queued);
-        }
-    }
-
-    /// Begins to report on a new link, if it leads to a sibling. The sibling may have restarted, so
-    /// it gets all known requests. Even an empty report shows whether it answers.
-    pub(crate) fn begin_reports(&mut self, link: LinkId) {
-        if !self.is_from_sibling(link) {
-            return;
-        }
-        let Replays { arrivals, siblings, .. } = &mut self.traffic.replays;
-        let linked = arrivals.end();
-        let (requests, next) = arrivals.report(0, linked, self.now.mono);
-        siblings
-            .insert(link, Reports { linked, confirmed: 0, open: Some(next), is_awaited: false });
-        self.actions.push(send(link, Control::Arrived(requests)));
-    }
-
-    /// Reports new requests to each sibling that has confirmed the previous report.
-    pub(crate) fn report_arrivals(&mut self) {
-        let Replays { arrivals, siblings, .. } = &mut self.traffic.replays;
-        for (link, reports) in siblings {
-            if reports.open.is_some() || reports.confirmed == arrivals.end() {
-                continue;
-            }
-            let (requests, next) =
-                arrivals.report(reports.confirmed, reports.linked, self.now.mono);
-            if requests.is_empty() {
-                reports.confirmed = next;
-            } else {
-                reports.open = Some(next);
-                self.actions.push(send(*link, Control::Arrived(requests)));
-            }
-        }
-    }
-
     /// Handles a sibling's report of the requests that it publishes.
     pub(crate) fn on_arrived(&mut self, link: LinkId, requests: &[ArrivedRequest]) {
-        if !self.is_from_sibling(link) {
+        if !self.peers.is_from_sibling(link, &self.me.region) {
             return;
         }
         for request in requests {
@@ -206,17 +217,43 @@ impl Gateway {
             self.actions.push(send(link, Control::ArrivedAck));
         }
     }
+}
 
-    pub(crate) fn on_arrived_ack(&mut self, link: LinkId) {
-        let Replays { siblings, own_end, .. } = &mut self.traffic.replays;
-        let Some(reports) = siblings.get_mut(&link) else { return };
-        reports.confirmed = reports.open.take().unwrap_or(reports.confirmed);
-        // Requests do not wait for a sibling that is still catching up.
-        reports.is_awaited |= own_end.saturating_sub(reports.confirmed) < RECEIPTS_MAX as u64;
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{at, reply_frame};
+
+    const SIBLING: LinkId = LinkId(1);
+
+    /// Returns the state after a request has arrived, which waits for a sibling.
+    fn holding() -> Replays {
+        let mut replays = Replays::default();
+        replays.begin_reports(SIBLING, at(0));
+        replays.on_confirmed(SIBLING);
+        let request = ArrivedRequest { fingerprint: Default::default(), seconds: 60 };
+        replays.arrivals.add(request, Publisher::This, at(0).mono);
+        replays.own_end = replays.arrivals.end();
+        let queued = Queued::new(reply_frame("us", "eu", 1), at(0).mono, at(60).mono);
+        assert!(replays.pass(queued, &Bytes::new(), at(0).mono).is_none());
+        replays
     }
 
-    /// Returns true if the peer on this link is a gateway of our region.
-    pub(crate) fn is_from_sibling(&self, link: LinkId) -> bool {
-        self.peers.speaking(link).is_some_and(|peer| peer.hello.region == self.me.region)
+    #[test]
+    fn request_waits_for_the_confirmation_of_its_report() {
+        let mut replays = holding();
+        assert_eq!([replays.report(at(0)).len(), replays.report(at(0)).len()], [1, 0]);
+        assert!(replays.pop_confirmed().is_none());
+        replays.on_confirmed(SIBLING);
+        assert!(replays.pop_confirmed().is_some());
+    }
+
+    #[test]
+    fn silent_sibling_delays_a_request_only_briefly() {
+        let mut replays = holding();
+        replays.give_up_late(PATIENCE / 2);
+        assert!(replays.pop_confirmed().is_none());
+        replays.give_up_late(PATIENCE);
+        assert!(replays.pop_confirmed().is_some());
     }
 }

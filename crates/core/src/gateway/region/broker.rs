@@ -293,7 +293,7 @@ impl Gateway {
         self.actions.extend(unsubscribe(plain));
         self.on_broker_for_hints(false);
         self.conclude(lost, Outcome::InDoubt);
-        self.reroute_unreported();
+        self.traffic.replays.take_held().for_each(|queued| self.forward(queued));
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
             if let Some(credit) = credit {
                 self.release(&credit);
