@@ -9,9 +9,9 @@ use antiphon_wire::Subject;
 use bytes::Bytes;
 
 use crate::{
-    Gateway, Target,
+    Target,
     delivery::request_batches::{OPEN_MAX, PAYLOAD_BYTES_MAX},
-    gateway::message::read::{IncomingRequest, MessageRejection},
+    gateway::message::read::{IncomingRequest, MessageRejection, Reader},
 };
 
 /// Requests of which further copies may follow, the oldest first.
@@ -38,23 +38,22 @@ impl ParsedRequests {
         }
         self.0.push_back(request.clone());
     }
-}
 
-impl Gateway {
-    /// Returns the result of [`Gateway::read_request`], without parsing a copy of a recent request.
-    pub(crate) fn read_request_or_copy(
+    /// Returns the result of [`Reader::request`], without parsing a copy of a recent request.
+    pub(crate) fn read(
         &mut self,
+        reader: Reader<'_>,
         subject: &Subject,
         payload: Bytes,
     ) -> Result<IncomingRequest, MessageRejection> {
         let Subject::Node { collective, identity } = subject else {
-            return self.read_request(subject, payload);
+            return reader.request(subject, payload);
         };
         // These checks depend on the subject, or on state that may have changed since the first copy.
-        let first = self.traffic.parsed_requests.find(&payload).filter(|first| {
+        let first = self.find(&payload).filter(|first| {
             first.head.collective == *collective
-                && self.check_exported(collective, &payload).is_ok()
-                && self.traffic.replays.check(&first.head, self.now).is_ok()
+                && reader.check_exported(collective, &payload).is_ok()
+                && reader.replays.check(&first.head, reader.now).is_ok()
         });
         if let Some(IncomingRequest { head, reply_to, payload, .. }) = first {
             return Ok(IncomingRequest {
@@ -64,8 +63,8 @@ impl Gateway {
                 payload: payload.clone(),
             });
         }
-        let request = self.read_request(subject, payload)?;
-        self.traffic.parsed_requests.add(&request);
+        let request = reader.request(subject, payload)?;
+        self.add(&request);
         Ok(request)
     }
 }

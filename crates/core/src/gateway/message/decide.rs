@@ -4,7 +4,7 @@
 //!
 //! Deciding changes no state. It takes these steps:
 //!
-//! 1. [`Gateway::read_request`] checks the subject, the export, the size, the transport, the signed
+//! 1. `Reader::request` checks the subject, the export, the size, the transport, the signed
 //!    head, whether subject and head agree, and the reply subject. A message that fails here is not
 //!    a valid request.
 //! 2. [`Gateway::decide`] applies `Rules::check_departure` to the request as a whole. Then it makes a

@@ -9,7 +9,7 @@ use antiphon_wire::{
 use bytes::Bytes;
 
 use crate::{
-    Action, Body, Creator, DropReason, EndToEnd, Frame, Gateway, IdentityHash, ReplyBody,
+    Action, Body, Config, Creator, DropReason, EndToEnd, Frame, Gateway, IdentityHash, ReplyBody,
     RequestBody, Target, UnitId,
     delivery::{
         queued::Queued,
@@ -102,7 +102,7 @@ impl Gateway {
         if !self.may_deliver() {
             return self.drop_message(Undelivered::Frame(frame), DropReason::NotAccepted);
         }
-        let subject = match self.client_subject(&reply.subject) {
+        let subject = match client_subject(&reply.subject, &self.config) {
             Ok(subject) => subject,
             Err(reason) => return self.drop_message(Undelivered::Frame(frame), reason),
         };
@@ -277,22 +277,6 @@ impl Gateway {
             None => transport.into_payload(),
         }
     }
-
-    /// Checks the subject on which a reply is to be published. A node could forge the return
-    /// address, so only the exact form of a client's reply subject and configured subjects are
-    /// allowed.
-    fn client_subject(&self, subject: &str) -> Result<String, DropReason> {
-        if ReplySubject::is_legal(subject) {
-            return Ok(subject.to_owned());
-        }
-        check_reply_subject(subject)?;
-        let mut configured = self.config.reply_subjects.iter();
-        if configured.any(|pattern| subject_pattern::matches(pattern, subject)) {
-            Ok(subject.to_owned())
-        } else {
-            Err(DropReason::ReplySubjectRefused)
-        }
-    }
 }
 
 /// Returns true if the copies of a federated request are larger, compared with its one message, than
@@ -346,4 +330,20 @@ fn agent_subject(
     let collective = Collective::try_from(collective).map_err(|_| DropReason::TokenInvalid)?;
     let agent = Agent::try_from(agent).map_err(|_| DropReason::TokenInvalid)?;
     Ok(build(collective, agent).to_string())
+}
+
+/// Checks the subject on which a reply is to be published. A node could forge the return
+/// address, so only the exact form of a client's reply subject and configured subjects are
+/// allowed.
+fn client_subject(subject: &str, config: &Config) -> Result<String, DropReason> {
+    if ReplySubject::is_legal(subject) {
+        return Ok(subject.to_owned());
+    }
+    check_reply_subject(subject)?;
+    let mut configured = config.reply_subjects.iter();
+    if configured.any(|pattern| subject_pattern::matches(pattern, subject)) {
+        Ok(subject.to_owned())
+    } else {
+        Err(DropReason::ReplySubjectRefused)
+    }
 }

@@ -83,7 +83,7 @@ impl Gateway {
         let Some(region) = self.config.federation.get(name).cloned() else {
             return Err(DropReason::NotExported.into());
         };
-        let request = self.read_federated(payload)?;
+        let request = self.reader().federated(payload)?;
         let head = &request.head;
         let reject = |reason| MessageRejection::of(head, reason);
         self.serves(&region).map_err(reject)?;

@@ -17,7 +17,7 @@ use crate::{
             decide::DecisionInput,
             drops::{LocalRequest, Undelivered},
             fallback::Decided,
-            read::{IncomingRequest, MessageRejection, SignedRequest},
+            read::{IncomingRequest, MessageRejection, Reader, SignedRequest},
         },
         rules::{
             facts::{CallerCheck, RequestFacts},
@@ -136,7 +136,8 @@ impl Gateway {
         parsed: &Subject,
         payload: Bytes,
     ) -> Result<(), MessageRejection> {
-        let request = self.read_request_or_copy(parsed, payload)?;
+        let reader = Reader { config: &self.config, replays: &self.traffic.replays, now: self.now };
+        let request = self.traffic.parsed_requests.read(reader, parsed, payload)?;
         let IncomingRequest { head, target, payload, .. } = &request;
         let reject = |reason| MessageRejection::of(head, reason);
         let facts = self.gather_facts_or_hold(request.signed(), arrived, Destinations::Holders);

@@ -8,7 +8,9 @@ use antiphon_wire::{
 use bytes::Bytes;
 
 use crate::{
-    DropReason, Gateway, Target,
+    Config, DropReason, Gateway, Now, RegionId, Target,
+    fabric::database::Database,
+    gateway::message::replays::Replays,
     model::return_address::{ClientKind, ReturnAddress, Unpacked},
 };
 
@@ -58,10 +60,18 @@ pub(crate) struct EchoedAddress {
     pub(crate) address: ReturnAddress,
 }
 
-impl Gateway {
+/// The settings and the recent requests against which messages from the broker are checked.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reader<'a> {
+    pub(crate) config: &'a Config,
+    pub(crate) replays: &'a Replays,
+    pub(crate) now: Now,
+}
+
+impl Reader<'_> {
     /// Parses a message on a request subject, and checks that it is a request that may leave this
     /// region.
-    pub(crate) fn read_request(
+    pub(crate) fn request(
         &self,
         parsed: &Subject,
         payload: Bytes,
@@ -71,7 +81,7 @@ impl Gateway {
         let transport = read_transport(payload)?;
         let head = read_head(&transport)?;
         let reject = |reason| MessageRejection::of(&head, reason);
-        self.traffic.replays.check(&head, self.now).map_err(reject)?;
+        self.replays.check(&head, self.now).map_err(reject)?;
         if transport.federation().is_some() {
             return Err(reject(DropReason::AlreadyFederated));
         }
@@ -98,24 +108,16 @@ impl Gateway {
         if !self.config.export.contains(collective) {
             return Err(DropReason::NotExported);
         }
-        if payload.len() as u64 > self.config.limits.frame_bytes_max {
-            return Err(DropReason::FrameTooLarge);
-        }
-        Ok(())
+        self.check_size(payload)
     }
 
     /// Parses a message on a federated subject that this gateway serves.
-    pub(crate) fn read_federated(
-        &self,
-        payload: Bytes,
-    ) -> Result<IncomingFederated, MessageRejection> {
-        if payload.len() as u64 > self.config.limits.frame_bytes_max {
-            return Err(DropReason::FrameTooLarge.into());
-        }
+    pub(crate) fn federated(&self, payload: Bytes) -> Result<IncomingFederated, MessageRejection> {
+        self.check_size(&payload)?;
         let transport = read_transport(payload)?;
         let head = read_head(&transport)?;
         let reject = |reason| MessageRejection::of(&head, reason);
-        self.traffic.replays.check(&head, self.now).map_err(reject)?;
+        self.replays.check(&head, self.now).map_err(reject)?;
         check_caller(&head).map_err(reject)?;
         let federation = transport.federation().cloned().unwrap_or_default();
         let reply_to = transport.reply_to().unwrap_or_default().to_owned();
@@ -128,19 +130,25 @@ impl Gateway {
     }
 
     /// Parses a message on one of our region's reply subjects.
-    pub(crate) fn read_reply(&self, payload: Bytes) -> Result<Transport, MessageRejection> {
-        if payload.len() as u64 > self.config.limits.frame_bytes_max {
-            return Err(DropReason::FrameTooLarge.into());
-        }
+    pub(crate) fn reply(&self, payload: Bytes) -> Result<Transport, MessageRejection> {
+        self.check_size(&payload)?;
         Ok(read_transport(payload)?)
     }
 
+    fn check_size(&self, payload: &Bytes) -> Result<(), DropReason> {
+        let fits = payload.len() as u64 <= self.config.limits.frame_bytes_max;
+        if fits { Ok(()) } else { Err(DropReason::FrameTooLarge) }
+    }
+}
+
+impl EchoedAddress {
     /// Parses the return address of a reply. Returns `None` if the reply is not for a request of
     /// this fabric.
-    pub(crate) fn read_echoed_address(
-        &self,
+    pub(crate) fn read(
         federation: &Federation,
-    ) -> Result<Option<EchoedAddress>, MessageRejection> {
+        ours: &RegionId,
+        database: &Database,
+    ) -> Result<Option<Self>, MessageRejection> {
         let address = match ReturnAddress::unpack(&federation.reply_to) {
             Unpacked::Ours(address) => Some(address),
             Unpacked::Invalid => None,
@@ -155,17 +163,23 @@ impl Gateway {
             ..reason.into()
         };
         let address = address.ok_or_else(|| reject(DropReason::ReturnAddressInvalid))?;
-        let home = address.region == self.me.region;
+        let home = address.region == *ours;
         if home && address.client == ClientKind::Plain {
             // Clients of our own region get replies from our nodes directly, not through a gateway.
             return Err(reject(DropReason::ReturnAddressInvalid));
         }
-        let database = &self.fabric.database;
+
         if !home && database.gateways_of(&address.region).all(|it| database.topology(it).is_none())
         {
             return Err(reject(DropReason::OriginUnknown));
         }
-        Ok(Some(EchoedAddress { request, address }))
+        Ok(Some(Self { request, address }))
+    }
+}
+
+impl Gateway {
+    pub(crate) fn reader(&self) -> Reader<'_> {
+        Reader { config: &self.config, replays: &self.traffic.replays, now: self.now }
     }
 }
 

@@ -4,15 +4,18 @@ use antiphon_wire::{Collective, Transport};
 use bytes::Bytes;
 
 use crate::{
-    Body, Gateway, ReplyBody, UnitKind,
+    Body, Config, Gateway, ReplyBody, UnitKind,
     delivery::{
         records::MessageOutcome,
         reply_batches::{BatchLimits, ReplyBatch},
     },
-    gateway::message::{
-        create::{Draft, flow_of},
-        drops::Undelivered,
-        read::{EchoedAddress, MessageRejection},
+    gateway::{
+        message::{
+            create::{Draft, flow_of},
+            drops::Undelivered,
+            read::{EchoedAddress, MessageRejection},
+        },
+        region::broker::Broker,
     },
     model::return_address::ClientKind,
 };
@@ -24,6 +27,19 @@ pub(crate) struct ReplyDestination {
     collective: Option<Collective>,
     /// For a client of Choria Federation: the URL of our broker, where the nodes are.
     federated: Option<String>,
+}
+
+impl ReplyDestination {
+    fn new(echoed: EchoedAddress, config: &Config, broker: &Broker) -> Self {
+        let federated = match echoed.address.client {
+            ClientKind::Federated => Some(broker.url().to_owned()),
+            ClientKind::Plain => None,
+        };
+        // Accounts are kept only for the collectives that we export.
+        let first = echoed.address.reply_to.split('.').next();
+        let collective = first.and_then(|first| config.export.get(first)).cloned();
+        Self { echoed, collective, federated }
+    }
 }
 
 impl Gateway {
@@ -39,7 +55,7 @@ impl Gateway {
     /// Parses a reply and collects it with others that have the same destination. The destination
     /// is parsed only from the first of them.
     fn collect_reply(&mut self, payload: Bytes) -> Result<(), MessageRejection> {
-        let transport = self.read_reply(payload)?;
+        let transport = self.reader().reply(payload)?;
         let Some(mut batch) = self.batch_of(&transport)? else {
             self.traffic.drops.foreign += 1;
             return Ok(());
@@ -66,17 +82,10 @@ impl Gateway {
         if let Some(batch) = self.traffic.reply_batches.take(echoed) {
             return Ok(Some(batch));
         }
-        let destination = self.read_echoed_address(echoed)?.map(|read| self.destination(read));
+        let read = EchoedAddress::read(echoed, self.region(), &self.fabric.database)?;
+        let destination =
+            read.map(|read| ReplyDestination::new(read, &self.config, &self.local.broker));
         Ok(destination.map(|destination| ReplyBatch::new(echoed, destination, self.now.mono)))
-    }
-
-    fn destination(&self, echoed: EchoedAddress) -> ReplyDestination {
-        let federated = match echoed.address.client {
-            ClientKind::Federated => Some(self.local.broker.url().to_owned()),
-            ClientKind::Plain => None,
-        };
-        let collective = self.exported_collective_of(&echoed.address.reply_to);
-        ReplyDestination { echoed, collective, federated }
     }
 
     /// Sends all collected replies.
@@ -115,12 +124,5 @@ impl Gateway {
             }),
         };
         self.create(draft, address.region);
-    }
-
-    /// Returns the first token of a reply subject, if it is a collective that we export and so keep
-    /// accounts for.
-    fn exported_collective_of(&self, subject: &str) -> Option<Collective> {
-        let first = subject.split('.').next()?;
-        self.config.export.get(first).cloned()
     }
 }

@@ -1,6 +1,6 @@
 //! Explanations of what would happen to a message. They use the functions that handle real
-//! messages: [`Gateway::read_request`], [`Gateway::decide`], [`Gateway::read_federated`],
-//! [`Gateway::read_target`], [`Gateway::read_reply`] and
+//! messages: `Reader::request`, [`Gateway::decide`], `Reader::federated`,
+//! [`Gateway::read_target`], `Reader::reply` and
 //! [`next_step`](crate::fabric::routes::next_step).
 
 mod arrival;
@@ -194,7 +194,7 @@ impl Gateway {
             checks.push(no_message());
             return assumed_request(asked, collective, target).map(Ok);
         };
-        Ok(match self.read_request(parsed, payload.clone()) {
+        Ok(match self.reader().request(parsed, payload.clone()) {
             Ok(entering) => {
                 passed(checks, "message", "a well-formed request".to_owned());
                 Ok(entering)

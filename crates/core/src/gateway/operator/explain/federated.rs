@@ -97,7 +97,7 @@ impl Gateway {
             checks.push(no_message());
             return self.assumed_federated(asking.asked).map(Ok);
         };
-        Ok(match self.read_federated(payload.clone()) {
+        Ok(match self.reader().federated(payload.clone()) {
             Ok(federated) => {
                 let count = federated.targets.len();
                 passed(checks, "message", format!("a well-formed request for {count} targets"));

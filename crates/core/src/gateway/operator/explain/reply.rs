@@ -37,10 +37,13 @@ impl Gateway {
             self.bring(asking, others, None, explanation);
             return Ok(());
         };
-        let read = self.read_reply(payload.clone()).and_then(|reply| match reply.federation() {
-            Some(federation) => self.read_echoed_address(federation),
-            None => Ok(None),
-        });
+        let read =
+            self.reader().reply(payload.clone()).and_then(|reply| match reply.federation() {
+                Some(federation) => {
+                    EchoedAddress::read(federation, self.region(), &self.fabric.database)
+                }
+                None => Ok(None),
+            });
         match read {
             Err(rejection) => {
                 let wrong = what_is_wrong_with_answer(payload, self.config.limits.frame_bytes_max);
