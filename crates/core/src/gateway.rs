@@ -74,12 +74,12 @@ impl Gateway {
     #[must_use]
     pub fn new(config: Config, seed: u64, now: Now) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let me = Creator {
+            region: config.region.clone(),
+            gateway: config.gateway.clone(),
+            incarnation: config.incarnation,
+        };
         Self {
-            me: Creator {
-                region: config.region.clone(),
-                gateway: config.gateway.clone(),
-                incarnation: config.incarnation,
-            },
             state: GatewayState::Starting,
             local: LocalRegion::new(&config, now),
             gossip: Gossip::new(now.mono),
@@ -87,7 +87,7 @@ impl Gateway {
             peers: Peers::new(&config, &mut rng),
             fabric: Fabric::new(&config, now.mono),
             hints: Hinting::new(&config, now.mono),
-            traffic: Traffic::new(&config),
+            traffic: Traffic::new(me.clone(), &config),
             rules: Rules::new(&config, now),
             alarms: Alarms::default(),
             drain: None,
@@ -98,6 +98,7 @@ impl Gateway {
             actions: Vec::new(),
             rng,
             config,
+            me,
         }
     }
 

@@ -92,7 +92,7 @@ use self::{
     replies::ReplyDestination, request_batches::FirstCopy,
 };
 use crate::{
-    Config,
+    Config, Creator,
     delivery::{
         account::Account, observations::Observations, priority_queues::PriorityQueues,
         reply_batches::ReplyBatches, request_batches::RequestBatches,
@@ -102,6 +102,7 @@ use crate::{
 /// The messages that this gateway handles, and the outcome of each.
 #[derive(Debug)]
 pub(crate) struct Traffic {
+    me: Creator,
     pub(crate) parsed_requests: ParsedRequests,
     /// Directed requests whose copies are being gathered.
     pub(crate) request_batches: RequestBatches<FirstCopy>,
@@ -129,11 +130,12 @@ pub(crate) struct Traffic {
 }
 
 impl Traffic {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub(crate) fn new(me: Creator, config: &Config) -> Self {
         let (limits, periods) = (&config.limits, &config.periods);
         let mut account = Account::new(limits.accounts_max, periods.doubt_memory);
         account.records_mut().set_audit(config.audit);
         Self {
+            me,
             parsed_requests: ParsedRequests::default(),
             request_batches: RequestBatches::new(),
             fallbacks: Fallbacks::new(config),

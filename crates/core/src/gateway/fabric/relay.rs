@@ -152,9 +152,9 @@ impl Gateway {
         }
         if let Control::Receipts(receipts) = message {
             if receipts.to == self.me.gateway {
-                self.on_receipts(receipts, &sender);
+                self.traffic.on_receipts(receipts, &sender, self.now.mono);
             } else {
-                self.relay_receipts(receipts, &sender, &carrier.region);
+                self.traffic.receipts.relay(receipts, &sender, &carrier.region, self.now.mono);
             }
         } else {
             self.on_message_from(message, sender);
@@ -164,7 +164,9 @@ impl Gateway {
     /// Handles a message whose sender is known, as far as that is possible.
     fn on_message_from(&mut self, message: Control, sender: Sender) {
         match message {
-            Control::Receipts(receipts) => self.on_receipts(receipts, &sender),
+            Control::Receipts(receipts) => {
+                self.traffic.on_receipts(receipts, &sender, self.now.mono)
+            }
             Control::Question(question) => self.on_question(question, &sender),
             Control::Answer(answer) => self.on_answer(answer),
             Control::NodeQuery(call) => self.on_node_query(call),

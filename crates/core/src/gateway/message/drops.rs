@@ -146,6 +146,22 @@ impl Drops {
         }
         self.examples.push_back((now, dropped.clone()));
     }
+
+    /// Counts a request that stays in our region, because no other region needs it, and reports it
+    /// to the driver.
+    pub(crate) fn keep_local(
+        &mut self,
+        request: LocalRequest<'_>,
+        reason: DropReason,
+        now: Now,
+    ) -> Action {
+        let LocalRequest { subject, request, size } = request;
+        self.local.add(reason, 1, now.mono);
+        let request = request.map(str::to_owned);
+        let subject = cut(subject);
+        let local = Dropped { reason, to: None, subject, request, size, count: 1 };
+        Action::StaysLocal(Box::new(local))
+    }
 }
 
 impl Gateway {
@@ -195,17 +211,6 @@ impl Gateway {
         self.actions.push(Action::Dropped(Box::new(dropped)));
     }
 
-    /// Counts a request that stays in our region, because no other region needs it, and reports it
-    /// to the driver.
-    pub(crate) fn keep_local(&mut self, request: LocalRequest<'_>, reason: DropReason) {
-        let LocalRequest { subject, request, size } = request;
-        self.traffic.drops.local.add(reason, 1, self.now.mono);
-        let request = request.map(str::to_owned);
-        let subject = cut(subject);
-        let local = Dropped { reason, to: None, subject, request, size, count: 1 };
-        self.actions.push(Action::StaysLocal(Box::new(local)));
-    }
-
     /// Returns true if the creator of a dropped frame gets a receipt.
     fn is_reported(&self, frame: &Frame, reason: DropReason) -> bool {
         // Our own frame that has come back may be forged, or its units have ended elsewhere.
@@ -219,7 +224,7 @@ impl Gateway {
     }
 
     fn report_drop(&mut self, end: &EndToEnd, unit: UnitId, count: u64, reason: DropReason) {
-        self.record_units(end, Units::Dropped(count, reason));
+        self.traffic.record_units(end, Units::Dropped(count, reason), self.now);
         let outcome = Outcome::Dropped(reason);
         self.report_outcome(&end.creator, Receipt { unit, count, outcome });
     }

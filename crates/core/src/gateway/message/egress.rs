@@ -143,7 +143,7 @@ impl Gateway {
                 Err(reason) => self.drop_message(Undelivered::Unit(end, unit), reason),
             }
         }
-        self.record_units(end, Units::Published(published));
+        self.traffic.record_units(end, Units::Published(published), self.now);
     }
 
     /// Checks whether a request may be published here: its form, the halts in force, and our

@@ -53,6 +53,29 @@ struct Gathered {
     identities: BTreeMap<RegionId, Vec<String>>,
 }
 
+impl Fallbacks {
+    /// Returns the request to keep. Copies of one request share it.
+    fn kept_request(
+        &self,
+        Decided { request, facts, record, .. }: Decided<'_>,
+    ) -> Arc<KeptRequest> {
+        let is_same = |kept: &&Arc<KeptRequest>| {
+            kept.record == record
+                && (kept.facts.proof, &kept.facts.action) == (facts.proof, &facts.action)
+                && kept.payload == request.payload
+        };
+        self.latest().filter(is_same).cloned().unwrap_or_else(|| {
+            Arc::new(KeptRequest {
+                head: request.head.clone(),
+                reply_to: request.reply_to.clone(),
+                payload: request.payload.clone(),
+                facts: facts.clone(),
+                record,
+            })
+        })
+    }
+}
+
 impl Gateway {
     /// Keeps a request if its decision relies on hints that may be wrong. The caller must pass the
     /// returned id on to the frames of the request.
@@ -79,33 +102,13 @@ impl Gateway {
             FirstAttempt::Sent(reached(&request.target, &decision.candidates))
         };
         let (target, since) = (request.target.clone(), self.now.mono);
-        let request = self.kept_request(decided);
+        let request = self.traffic.fallbacks.kept_request(decided);
         let fallback = Fallback { request, target, since, expected, left_out, first };
         let copy = self.traffic.fallbacks.keep(fallback, since)?;
         if let Some(node) = unconfirmed {
             self.look_up(collective, node, Waiter::Fallback(copy));
         }
         Some(copy)
-    }
-
-    fn kept_request(
-        &self,
-        Decided { request, facts, record, .. }: Decided<'_>,
-    ) -> Arc<KeptRequest> {
-        let is_same = |kept: &&Arc<KeptRequest>| {
-            kept.record == record
-                && (kept.facts.proof, &kept.facts.action) == (facts.proof, &facts.action)
-                && kept.payload == request.payload
-        };
-        self.traffic.fallbacks.latest().filter(is_same).cloned().unwrap_or_else(|| {
-            Arc::new(KeptRequest {
-                head: request.head.clone(),
-                reply_to: request.reply_to.clone(),
-                payload: request.payload.clone(),
-                facts: facts.clone(),
-                record,
-            })
-        })
     }
 
     /// Makes the second attempt for all requests whose target was not where hints expected it.

@@ -99,7 +99,12 @@ impl Gateway {
         self.rules.policing.count_exports(&facts, head, leaves.into_iter(), messages);
         if accepted.is_empty() {
             // `send_to_target` records the content of the request, but will not run.
-            self.record_undecided(arrived.subject, head.id.as_str(), &request.payload);
+            self.traffic.record_undecided(
+                arrived.subject,
+                head.id.as_str(),
+                &request.payload,
+                self.now,
+            );
         } else {
             self.rules.policing.charge_caller(&facts, head, messages);
         }

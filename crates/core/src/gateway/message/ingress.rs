@@ -64,7 +64,7 @@ impl Gateway {
         if message.mark.is_some() {
             // A gateway published it. Forwarding it again would double it, or make a loop.
             self.traffic.drops.marked += 1;
-            self.record_claim(&message);
+            self.traffic.record_claim(&message, &self.config, self.now);
             return;
         }
         let event = self.local.event_to_send(&message, &self.config);
@@ -237,18 +237,22 @@ impl Gateway {
         if let Some(request) = request {
             // Without its content, the record would show a reason but no caller or agent.
             if !is_recorded {
-                self.record_undecided(subject, request, payload);
+                self.traffic.record_undecided(subject, request, payload, self.now);
             }
             let outcome =
                 if is_local { MessageOutcome::StaysLocal } else { MessageOutcome::Rejected };
             self.traffic.record(request, outcome(reason), self.now);
         } else if !is_local {
             // Registration data has no request id either, but does not belong in the audit log.
-            self.record_unreadable(subject, reason);
+            self.traffic.record_unreadable(subject, reason, self.now);
         }
         let size = payload.len() as u64;
         if is_local {
-            self.keep_local(LocalRequest { subject, request, size }, reason);
+            self.actions.push(self.traffic.drops.keep_local(
+                LocalRequest { subject, request, size },
+                reason,
+                self.now,
+            ));
         } else {
             self.drop_message(Undelivered::Message { subject, request, size }, reason);
         }

@@ -89,7 +89,11 @@ impl Gateway {
         let regions = self.event_destinations(&event.subject, routing);
         let local = LocalRequest { subject, request: None, size };
         if regions.is_empty() {
-            return self.keep_local(local, DropReason::NoRegion);
+            return self.actions.push(self.traffic.drops.keep_local(
+                local,
+                DropReason::NoRegion,
+                self.now,
+            ));
         }
         let registration = match self.read_event(event) {
             Ok(registration) => registration,
@@ -99,7 +103,11 @@ impl Gateway {
             }
         };
         let Some(mut regions) = self.needing_regions(registration, regions) else {
-            return self.keep_local(local, DropReason::Registration);
+            return self.actions.push(self.traffic.drops.keep_local(
+                local,
+                DropReason::Registration,
+                self.now,
+            ));
         };
         regions.retain(|(to, _)| match self.check_event_leaves(event, to) {
             Ok(()) => true,

@@ -11,7 +11,10 @@ use crate::{
     Control, Creator, EndToEnd, Gateway, GatewayId, Incarnation, Outcome, RECEIPTS_MAX, Receipt,
     Receipts, RegionId,
     delivery::account::ReporterRole,
-    gateway::fabric::{links::send, relay::Sender},
+    gateway::{
+        fabric::{links::send, relay::Sender},
+        message::Traffic,
+    },
     rules::share,
 };
 
@@ -117,6 +120,23 @@ impl PendingReceipts {
         used < WAITING_MAX
             && (carrier.is_none() || !share::is_used_up(WAITING_MAX, used, of_carrier))
     }
+
+    /// Passes receipts on towards the gateway that created the units. `carrier` is the region of
+    /// the peer that sent them.
+    pub(crate) fn relay(
+        &mut self,
+        receipts: Receipts,
+        sender: &Sender,
+        carrier: &RegionId,
+        now: Duration,
+    ) {
+        let Some(limit) = receipts.limit.checked_sub(1) else { return };
+        let reporter = Reporter::Other(reporter_of(&receipts, sender));
+        let Receipts { to, incarnation, receipts, .. } = receipts;
+        let key = BatchKey { to, incarnation, limit, reporter };
+        let receipts = receipts.into_iter().take(RECEIPTS_MAX);
+        self.push(key, receipts, Some(carrier), now);
+    }
 }
 
 impl Batch {
@@ -130,6 +150,26 @@ impl Batch {
         } else if self.carrier.is_none() || self.receipts.len() < 2 * RECEIPTS_MAX {
             // With a route, a batch is sent before it is full.
             self.receipts.push(receipt);
+        }
+    }
+}
+
+impl Traffic {
+    /// Settles units that this gateway created, according to a report of our region, of their
+    /// destination, or of a region that claims to have dropped them on the way.
+    pub(crate) fn on_receipts(&mut self, receipts: Receipts, sender: &Sender, now: Duration) {
+        if receipts.to != self.me.gateway || receipts.incarnation != self.me.incarnation {
+            return; // The units of an earlier start stay in doubt.
+        }
+        let Some(reporter) = reporter_of(&receipts, sender) else { return };
+        let is_ours = *sender == Sender::Region(self.me.region.clone());
+        let role = |to: &RegionId| {
+            if is_ours || reporter == *to { ReporterRole::End } else { ReporterRole::Carrier }
+        };
+        let (mut idle, mut kept_idle) = (IDLE_MAX, IDLE_MAX);
+        for receipt in receipts.receipts.into_iter().take(RECEIPTS_MAX) {
+            self.account.settle(receipt, now, &mut idle, role);
+            self.fallbacks.on_receipt(receipt, &reporter, &self.me.region, &mut kept_idle);
         }
     }
 }
@@ -150,40 +190,6 @@ impl Gateway {
             self.traffic.account.settle(receipt, self.now.mono, &mut idle, |_| ReporterRole::End);
             let ours = &self.me.region;
             self.traffic.fallbacks.on_receipt(receipt, ours, ours, &mut idle);
-        }
-    }
-
-    /// Passes receipts on towards the gateway that created the units. `carrier` is the region of
-    /// the peer that sent them.
-    pub(crate) fn relay_receipts(
-        &mut self,
-        receipts: Receipts,
-        sender: &Sender,
-        carrier: &RegionId,
-    ) {
-        let Some(limit) = receipts.limit.checked_sub(1) else { return };
-        let reporter = Reporter::Other(reporter_of(&receipts, sender));
-        let Receipts { to, incarnation, receipts, .. } = receipts;
-        let key = BatchKey { to, incarnation, limit, reporter };
-        let receipts = receipts.into_iter().take(RECEIPTS_MAX);
-        self.traffic.receipts.push(key, receipts, Some(carrier), self.now.mono);
-    }
-
-    /// Settles units that this gateway created, according to a report of our region, of their
-    /// destination, or of a region that claims to have dropped them on the way.
-    pub(crate) fn on_receipts(&mut self, receipts: Receipts, sender: &Sender) {
-        if receipts.to != self.me.gateway || receipts.incarnation != self.me.incarnation {
-            return; // The units of an earlier start stay in doubt.
-        }
-        let Some(reporter) = reporter_of(&receipts, sender) else { return };
-        let is_ours = *sender == Sender::Region(self.me.region.clone());
-        let role = |to: &RegionId| {
-            if is_ours || reporter == *to { ReporterRole::End } else { ReporterRole::Carrier }
-        };
-        let (mut idle, mut kept_idle) = (IDLE_MAX, IDLE_MAX);
-        for receipt in receipts.receipts.into_iter().take(RECEIPTS_MAX) {
-            self.traffic.account.settle(receipt, self.now.mono, &mut idle, role);
-            self.traffic.fallbacks.on_receipt(receipt, &reporter, &self.me.region, &mut kept_idle);
         }
     }
 
