@@ -102,7 +102,8 @@ impl Gateway {
         let mut service = None;
         if matches!(parsed, Ok(Subject::Service { .. })) {
             if self.asks_brokers(subject, &payload, self.now.mono) {
-                return self.wait_for_interest(subject, purpose, payload);
+                let question = self.local.services.hold(subject, purpose, payload, self.now.mono);
+                return self.actions.extend(question);
             }
             service = self.known_interest(subject, self.now.mono);
         }

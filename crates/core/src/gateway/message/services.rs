@@ -18,8 +18,8 @@ use antiphon_wire::Subject;
 use bytes::Bytes;
 
 use crate::{
-    Action, Candidate, DropReason, Gateway, Interest, InterestAnswer, QuestionId, Rejection,
-    Target, Verdict,
+    Action, Candidate, Config, DropReason, Gateway, Interest, InterestAnswer, QuestionId,
+    Rejection, Target, Verdict,
     delivery::queued::Queued,
     gateway::message::{
         decide::DecisionInput,
@@ -107,29 +107,50 @@ impl Services {
         self.bytes -= total_weight(&open.waiting);
         Some(open)
     }
+
+    /// Holds a request of our region until the brokers have answered. [`Self::can_ask`] must allow it.
+    pub(crate) fn hold(
+        &mut self,
+        subject: &str,
+        purpose: Purpose,
+        payload: Bytes,
+        now: Duration,
+    ) -> Option<Action> {
+        self.ask(subject, vec![(payload, Waiting::Entering(purpose))], now)
+    }
+
+    /// Lets requests wait for the open question about their subject, or returns a new question.
+    fn ask(
+        &mut self,
+        subject: &str,
+        waiting: Vec<(Bytes, Waiting)>,
+        now: Duration,
+    ) -> Option<Action> {
+        self.bytes += total_weight(&waiting);
+        if let Some(open) = self.open.values_mut().find(|open| open.subject == subject) {
+            open.waiting.extend(waiting);
+            return None;
+        }
+        self.next += 1;
+        let question = QuestionId(self.next);
+        let (subject, until) = (subject.to_owned(), now + ANSWER_TIME);
+        let open =
+            OpenQuestion { subject: subject.clone(), until, earlier: waiting.len(), waiting };
+        self.open.insert(question, open);
+        Some(Action::AskInterest { question, subject })
+    }
+
+    /// Returns true if the brokers can be asked about a subject, and a request has room to wait.
+    fn can_ask(&self, subject: &str, payload: &Bytes, config: &Config) -> bool {
+        let fits = self.bytes + weight(payload) <= config.limits.service_bytes_max;
+        let room = || {
+            self.open.len() < SUBJECTS_MAX || self.open.values().any(|open| open.subject == subject)
+        };
+        config.hints.monitors && fits && room()
+    }
 }
 
 impl Gateway {
-    /// Holds a request until the brokers have answered. [`Self::asks_brokers`] must allow it.
-    pub(crate) fn wait_for_interest(&mut self, subject: &str, purpose: Purpose, payload: Bytes) {
-        self.ask_brokers(subject, vec![(payload, Waiting::Entering(purpose))]);
-    }
-
-    fn ask_brokers(&mut self, subject: &str, waiting: Vec<(Bytes, Waiting)>) {
-        let services = &mut self.local.services;
-        services.bytes += total_weight(&waiting);
-        if let Some(open) = services.open.values_mut().find(|open| open.subject == subject) {
-            return open.waiting.extend(waiting);
-        }
-        services.next += 1;
-        let question = QuestionId(services.next);
-        let (subject, until) = (subject.to_owned(), self.now.mono + ANSWER_TIME);
-        let open =
-            OpenQuestion { subject: subject.clone(), until, earlier: waiting.len(), waiting };
-        services.open.insert(question, open);
-        self.actions.push(Action::AskInterest { question, subject });
-    }
-
     /// Returns the answer for a new request on this subject, if it needs no question: a recent one
     /// that keeps it in our region, or the operator's word that the service is remote.
     pub(crate) fn known_interest(&self, subject: &str, now: Duration) -> Option<Interest> {
@@ -153,18 +174,7 @@ impl Gateway {
     pub(crate) fn asks_brokers(&self, subject: &str, payload: &Bytes, now: Duration) -> bool {
         self.config.hints.services == ServicePolicy::Ask
             && self.known_interest(subject, now).is_none()
-            && self.can_ask(subject, payload)
-    }
-
-    /// Returns true if the brokers can be asked about a subject, and a request has room to wait.
-    fn can_ask(&self, subject: &str, payload: &Bytes) -> bool {
-        let services = &self.local.services;
-        let fits = services.bytes + weight(payload) <= self.config.limits.service_bytes_max;
-        let room = || {
-            services.open.len() < SUBJECTS_MAX
-                || services.open.values().any(|open| open.subject == subject)
-        };
-        self.config.hints.monitors && fits && room()
+            && self.local.services.can_ask(subject, payload, &self.config)
     }
 
     /// Publishes the service request of another region, unless the brokers report that the service
@@ -172,8 +182,9 @@ impl Gateway {
     pub(crate) fn publish_if_served(&mut self, queued: Queued, edited: Bytes) {
         let subject = queued.frame.end.body.describe();
         let interest = self.local.services.answer(&subject, self.now.mono);
-        if interest.is_none() && self.can_ask(&subject, &edited) {
-            return self.ask_brokers(&subject, vec![(edited, Waiting::Leaving(Box::new(queued)))]);
+        if interest.is_none() && self.local.services.can_ask(&subject, &edited, &self.config) {
+            let waiting = vec![(edited, Waiting::Leaving(Box::new(queued)))];
+            return self.actions.extend(self.local.services.ask(&subject, waiting, self.now.mono));
         }
         self.publish_or_decline(queued, edited, interest.unwrap_or(Interest::Unknown));
     }
@@ -206,7 +217,7 @@ impl Gateway {
             }
         }
         if !again.is_empty() {
-            self.ask_brokers(subject, again);
+            self.actions.extend(self.local.services.ask(subject, again, self.now.mono));
         }
     }
 
@@ -251,7 +262,7 @@ impl Gateway {
             return if is_taken { Err(Rejection::ServiceLocal) } else { Ok(()) };
         };
         if ours {
-            self.may_serve_elsewhere(asked)?;
+            may_serve_elsewhere(self.config.hints.services, asked.facts.service)?;
         }
         let through = candidates.get(chosen).map(|candidate| candidate.region.clone());
         for (index, candidate) in candidates.iter_mut().enumerate() {
@@ -262,21 +273,6 @@ impl Gateway {
         }
         Ok(())
     }
-
-    fn may_serve_elsewhere(&self, asked: &DecisionInput<'_>) -> Result<(), Rejection> {
-        match self.config.hints.services {
-            ServicePolicy::Never => return Err(Rejection::ServiceStays),
-            ServicePolicy::Always => return Ok(()),
-            ServicePolicy::Ask => {}
-        }
-        match asked.facts.service {
-            Some(Interest::Absent) => Ok(()),
-            Some(Interest::Present) => Err(Rejection::ServiceLocal),
-            Some(Interest::Unknown | Interest::Left) | None => {
-                Err(Rejection::ServiceInterestUnknown)
-            }
-        }
-    }
 }
 
 fn total_weight(waiting: &[(Bytes, Waiting)]) -> u64 {
@@ -285,4 +281,34 @@ fn total_weight(waiting: &[(Bytes, Waiting)]) -> u64 {
 
 fn weight(payload: &Bytes) -> u64 {
     payload.len() as u64 + OVERHEAD_BYTES
+}
+
+fn may_serve_elsewhere(policy: ServicePolicy, local: Option<Interest>) -> Result<(), Rejection> {
+    match policy {
+        ServicePolicy::Never => return Err(Rejection::ServiceStays),
+        ServicePolicy::Always => return Ok(()),
+        ServicePolicy::Ask => {}
+    }
+    match local {
+        Some(Interest::Absent) => Ok(()),
+        Some(Interest::Present) => Err(Rejection::ServiceLocal),
+        Some(Interest::Unknown | Interest::Left) | None => Err(Rejection::ServiceInterestUnknown),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_for_one_service_share_a_question() {
+        let mut services = Services::default();
+        let mut hold = |subject| {
+            services.hold(subject, Purpose::Forward, Bytes::new(), Duration::ZERO).is_some()
+        };
+        assert_eq!([hold("a"), hold("a"), hold("b")], [true, false, true]);
+        let open = services.close(QuestionId(1)).unwrap();
+        assert_eq!((open.waiting.len(), open.earlier), (2, 1));
+        assert_eq!((services.waiting(), services.bytes), (1, OVERHEAD_BYTES));
+    }
 }
