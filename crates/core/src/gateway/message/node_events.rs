@@ -10,6 +10,8 @@
 //! - They never hold credit, which requests need. What finds no room in the queue is dropped.
 //! - They go to the regions that advertise that they want them.
 
+use std::time::Duration;
+
 use antiphon_wire::{EventKind, EventSubject, NodeChange, Registration, Transport};
 
 use crate::{
@@ -72,6 +74,69 @@ impl EventRouting<'_> {
     }
 }
 
+impl NodeEvents {
+    /// Checks that an event of our region matches its subject. Returns its registration data.
+    fn read(
+        &mut self,
+        event: &NodeEvent,
+        now: Duration,
+    ) -> Result<Option<Registration>, DropReason> {
+        if event.subject.kind() != EventKind::Registration {
+            return check_event_content(event).map(|()| None);
+        }
+
+        let free = event.payload.len() as u64 * UNPACKED_RATIO;
+        let max = if self.unpacking.has(UNPACKED, UNPACKED_RATE, now) { u64::MAX } else { free };
+        let data = Registration::read(&event.payload, max).ok_or(DropReason::SubjectMismatch)?;
+        self.unpacking.spend(UNPACKED, UNPACKED_RATE, data.unpacked.saturating_sub(free), now);
+        Ok(Some(data))
+    }
+
+    /// Returns the regions that need an event, each with the registration data that it then
+    /// receives. Returns `None` if all of them have received the same data.
+    fn needing_regions(
+        &mut self,
+        registration: Option<Registration>,
+        regions: Vec<RegionId>,
+        now: Duration,
+    ) -> Option<Vec<(RegionId, Option<Registered>)>> {
+        let Some(Registration { node, digest, .. }) = registration else {
+            return Some(regions.into_iter().map(|region| (region, None)).collect());
+        };
+        let node = IdentityHash::of(&node);
+        let data = regions.into_iter().map(|region| Registered { region, node, digest });
+
+        let needed: Vec<_> = data
+            .filter(|data| self.registrations.is_needed(data, now))
+            .map(|data| (data.region.clone(), Some(data)))
+            .collect();
+        (!needed.is_empty()).then_some(needed)
+    }
+
+    /// Charges an event to the rate of a region. Returns an error if the rate is used up.
+    fn charge(
+        &mut self,
+        event: &NodeEvent,
+        to: &RegionId,
+        per_second: u32,
+        now: Duration,
+    ) -> Result<(), DropReason> {
+        let rate = Rate { per_second, burst: per_second.saturating_mul(BURST_SECONDS) };
+        // Registration data is repeated, and there may be much of it. It leaves half of the burst
+        // to the other events.
+        let limit = match event.subject.kind() {
+            EventKind::Registration => Rate { burst: rate.burst / 2, ..rate },
+            EventKind::Lifecycle | EventKind::Machine => rate,
+        };
+
+        if !self.rates.has(to.as_str(), limit, now) {
+            return Err(DropReason::RateLimited);
+        }
+        self.rates.spend(to.as_str(), rate, event.payload.len() as u64, now);
+        Ok(())
+    }
+}
+
 impl Gateway {
     /// Sends an event of our region to the regions that want it.
     pub(crate) fn send_event(&mut self, event: &NodeEvent) {
@@ -95,14 +160,16 @@ impl Gateway {
                 self.now,
             ));
         }
-        let registration = match self.read_event(event) {
+        let registration = match self.traffic.events.read(event, self.now.mono) {
             Ok(registration) => registration,
             Err(reason) => {
                 let message = Undelivered::Message { subject, request: None, size };
                 return self.drop_message(message, reason);
             }
         };
-        let Some(mut regions) = self.needing_regions(registration, regions) else {
+        let Some(mut regions) =
+            self.traffic.events.needing_regions(registration, regions, self.now.mono)
+        else {
             return self.actions.push(self.traffic.drops.keep_local(
                 local,
                 DropReason::Registration,
@@ -163,58 +230,12 @@ impl Gateway {
         regions
     }
 
-    /// Checks that an event of our region matches its subject. Returns its registration data.
-    fn read_event(&mut self, event: &NodeEvent) -> Result<Option<Registration>, DropReason> {
-        if event.subject.kind() != EventKind::Registration {
-            return check_event_content(event).map(|()| None);
-        }
-        let (unpacking, now) = (&mut self.traffic.events.unpacking, self.now.mono);
-        let free = event.payload.len() as u64 * UNPACKED_RATIO;
-        let max = if unpacking.has(UNPACKED, UNPACKED_RATE, now) { u64::MAX } else { free };
-        let data = Registration::read(&event.payload, max).ok_or(DropReason::SubjectMismatch)?;
-        unpacking.spend(UNPACKED, UNPACKED_RATE, data.unpacked.saturating_sub(free), now);
-        Ok(Some(data))
-    }
-
-    /// Returns the regions that need an event, each with the registration data that it then
-    /// receives. Returns `None` if all of them have received the same data.
-    fn needing_regions(
-        &mut self,
-        registration: Option<Registration>,
-        regions: Vec<RegionId>,
-    ) -> Option<Vec<(RegionId, Option<Registered>)>> {
-        let Some(Registration { node, digest, .. }) = registration else {
-            return Some(regions.into_iter().map(|region| (region, None)).collect());
-        };
-        let node = IdentityHash::of(&node);
-        let data = regions.into_iter().map(|region| Registered { region, node, digest });
-        let registrations = &mut self.traffic.events.registrations;
-        let needed: Vec<_> = data
-            .filter(|data| registrations.is_needed(data, self.now.mono))
-            .map(|data| (data.region.clone(), Some(data)))
-            .collect();
-        (!needed.is_empty()).then_some(needed)
-    }
-
     /// Checks whether our rules and the rate limit let an event go to a region, and charges it to
     /// the limit.
     fn check_event_leaves(&mut self, event: &NodeEvent, to: &RegionId) -> Result<(), DropReason> {
         let asked = as_request(Direction::Export, &self.me.region, to, &event.subject);
         self.rules.policing.check(&asked, 1, self.now.mono)?;
-        let per_second = self.config.events.bytes_per_second;
-        let rate = Rate { per_second, burst: per_second.saturating_mul(BURST_SECONDS) };
-        // Registration data is repeated, and there may be much of it. It leaves half of the burst
-        // to the other events.
-        let limit = match event.subject.kind() {
-            EventKind::Registration => Rate { burst: rate.burst / 2, ..rate },
-            EventKind::Lifecycle | EventKind::Machine => rate,
-        };
-        let (rates, now) = (&mut self.traffic.events.rates, self.now.mono);
-        if !rates.has(to.as_str(), limit, now) {
-            return Err(DropReason::RateLimited);
-        }
-        rates.spend(to.as_str(), rate, event.payload.len() as u64, now);
-        Ok(())
+        self.traffic.events.charge(event, to, self.config.events.bytes_per_second, self.now.mono)
     }
 
     /// Publishes the waiting events, as long as no request or reply waits and the broker keeps up.
