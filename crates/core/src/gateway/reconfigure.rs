@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use crate::{Config, Gateway, GatewayId};
+use crate::{Config, Gateway, GatewayId, gateway::fabric::health::request_pace};
 
 impl Gateway {
     /// Returns the signed topology advert of each other gateway. After a change of trust, the driver
@@ -34,7 +34,7 @@ impl Gateway {
         self.recheck_agreement();
         if self.config.periods != before.periods {
             let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
-            links.collect::<Vec<_>>().into_iter().for_each(|link| self.request_pace(link));
+            self.actions.extend(links.filter_map(|link| request_pace(link, &self.config.periods)));
         }
         if self.config.audit != before.audit {
             // The open entries belong in the log as it was configured when they began.

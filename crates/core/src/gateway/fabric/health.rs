@@ -11,17 +11,18 @@
 //! use it only if there is no other, and a new link is dialled beside it.
 //!
 //! Each end pings on both connections. On an idle link they share that work, because a ping and its
-//! answer show both ends that a connection works: see [`Gateway::ping`].
+//! answer show both ends that a connection works: see [`Peers::ping`].
 
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{
-    Action, Connection, Control, Gateway, GatewayId, LinkId, LinkOrder, Pace, Periods, Release,
-    Route,
+    Action, Config, Connection, Control, Gateway, GatewayId, LinkId, LinkOrder, Pace, Periods,
+    Release, Route,
     gateway::fabric::{
         line::{Line, Segments},
         links::{close, send},
         peer::Link,
+        peers::Peers,
     },
 };
 
@@ -145,41 +146,88 @@ impl Health {
     }
 }
 
+impl Peers {
+    /// Returns the time that an operator's question gets in addition to its timeout, because the
+    /// first link of its route is slow. It is in whole seconds, so a near gateway gets none.
+    pub(crate) fn travel_time(&self, route: Option<&Route>) -> Duration {
+        let peers = route.into_iter().flat_map(|route| &route.next_hops);
+        let rtt = peers.filter_map(|peer| self.get(peer)?.line.rtt()).max();
+        let millis = u64::try_from(rtt.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
+        Duration::from_secs((millis.saturating_mul(QUESTION_TRIPS) / 1000).min(TRAVEL_SECONDS_MAX))
+    }
+
+    pub(crate) fn on_pace(&mut self, link: LinkId, pace: Pace) {
+        if let Some(link) = self.at_mut(link).and_then(|peer| peer.link.as_mut()) {
+            let ping = pace.ping.min(PACE_MAX.ping);
+            let timeout = pace.timeout.max(ping * 2).min(PACE_MAX.timeout);
+            link.health.requested = Some(Pace { ping, timeout });
+        }
+    }
+
+    /// Handles TCP's counts of the segments that were sent over a link so far.
+    pub(crate) fn on_segments(&mut self, link: LinkId, segments: Segments, now: Duration) {
+        let Some(peer) = self.at_mut(link) else { return };
+        let Some(health) = peer.link.as_mut().map(|link| &mut link.health) else { return };
+        if !health.silent
+            && let Some(before) = health.segments.replace(segments)
+        {
+            peer.line.loss.measure(before, segments, now);
+        }
+    }
+
+    /// Sends a ping to a peer on both connections of its link.
+    ///
+    /// If the link is idle, each end pings only on the connection that it looks after, which halves
+    /// the packets. Both ends still hear both connections and measure a round trip in each period.
+    /// A line with recent trouble gets all pings, because loss is measured by counting packets.
+    fn ping(
+        &mut self,
+        gateway: &GatewayId,
+        config: &Config,
+        now: Duration,
+        actions: &mut Vec<Action>,
+    ) {
+        // The peer reads our clock from the nonce; see `PeerClock`.
+        let nonce = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
+        let Some(link) = self.get(gateway).and_then(|peer| peer.link.as_ref()) else {
+            return;
+        };
+        let period = link.health.pace(&config.periods).ping;
+        let next = self.next_beat(now, period);
+        let is_slower = link.health.requested.or(slower_pace(&config.periods)).is_some();
+        let Some(peer) = self.get_mut(gateway) else { return };
+        let Some(Link { id, health, .. }) = &mut peer.link else { return };
+        peer.line.round_trip.samples_min = if is_slower { SLOW_SAMPLES } else { 0 };
+        health.next_ping = next;
+        let frames = peer.frames_in + peer.frames_out;
+        let is_idle = std::mem::replace(&mut health.frames, frames) == frames;
+        health.is_shared = is_idle
+            && peer.outbox.is_empty()
+            && peer.line.is_clean(now)
+            && health.is_pinged(period, now)
+            // In 0.2.0, a ping on the data connection waits behind the frames of all other links.
+            && [config.release(), peer.hello.release()] == [Release::Current; 2];
+        let measured = if health.is_shared {
+            looked_after(&config.gateway, gateway)
+        } else {
+            Connection::Control
+        };
+        // A pong can arrive after the next ping has left, so several pings are remembered.
+        if health.pings.len() < PINGS_MAX {
+            health.pings.push_back((measured, nonce, now));
+        }
+        let other = (!health.is_shared).then_some(Connection::Data);
+        for connection in [measured].into_iter().chain(other) {
+            actions.push(Action::Link(LinkOrder::Ping { link: *id, connection, nonce }));
+        }
+    }
+}
+
 impl Gateway {
     /// Returns true if the link with this gateway is open, but one end does not hear the other.
     #[must_use]
     pub fn is_suspect(&self, gateway: &GatewayId) -> bool {
         self.peers.get(gateway).is_some_and(|peer| peer.is_suspect())
-    }
-
-    /// Returns the time that an operator's question gets in addition to its timeout, because the
-    /// first link of its route is slow. It is in whole seconds, so a near gateway gets none.
-    pub(crate) fn travel_time(&self, route: Option<&Route>) -> Duration {
-        let peers = route.into_iter().flat_map(|route| &route.next_hops);
-        let rtt = peers.filter_map(|peer| self.peers.get(peer)?.line.rtt()).max();
-        let millis = u64::try_from(rtt.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
-        Duration::from_secs((millis.saturating_mul(QUESTION_TRIPS) / 1000).min(TRAVEL_SECONDS_MAX))
-    }
-
-    /// Returns the pace that this gateway asks its peers for. The default is not requested, because
-    /// it would slow down a peer whose operator wants to notice failures sooner.
-    fn slower_pace(&self) -> Option<Pace> {
-        let Periods { ping, link_timeout, .. } = self.config.periods;
-        let is_slower = ping > Periods::default().ping;
-        is_slower.then_some(Pace { ping, timeout: link_timeout })
-    }
-
-    /// Asks the peer of a link to ping as rarely as this gateway does, and to wait as long.
-    pub(crate) fn request_pace(&mut self, link: LinkId) {
-        self.actions.extend(self.slower_pace().map(|pace| send(link, Control::Pace(pace))));
-    }
-
-    pub(crate) fn on_pace(&mut self, link: LinkId, pace: Pace) {
-        if let Some(link) = self.peers.at_mut(link).and_then(|peer| peer.link.as_mut()) {
-            let ping = pace.ping.min(PACE_MAX.ping);
-            let timeout = pace.timeout.max(ping * 2).min(PACE_MAX.timeout);
-            link.health.requested = Some(Pace { ping, timeout });
-        }
     }
 
     pub(crate) fn on_heard(&mut self, link: LinkId, connection: Connection) {
@@ -224,23 +272,6 @@ impl Gateway {
         }
     }
 
-    /// Handles TCP's counts of the segments that were sent over a link so far.
-    pub(crate) fn on_segments(&mut self, link: LinkId, segments: Segments) {
-        let Some(peer) = self.peers.at_mut(link) else { return };
-        let Some(health) = peer.link.as_mut().map(|link| &mut link.health) else { return };
-        if !health.silent
-            && let Some(before) = health.segments.replace(segments)
-        {
-            peer.line.loss.measure(before, segments, self.now.mono);
-        }
-    }
-
-    /// Handles a peer's advert, which reports whether it hears this gateway. If only large packets
-    /// vanish, or only in one direction, the sender still hears the receiver and notices nothing.
-    pub(crate) fn on_hearing_reported(&mut self, gateway: &GatewayId, unheard: bool) {
-        self.review_health(gateway, Some(unheard));
-    }
-
     /// Closes a link that has been silent for too long, and sends a ping if one is due.
     pub(crate) fn update_health(&mut self, gateway: &GatewayId) {
         self.review_health(gateway, None);
@@ -252,13 +283,14 @@ impl Gateway {
             self.actions.push(close(link, &reason));
             self.on_link_down(link, reason);
         } else if link.health.next_ping <= self.now.mono {
-            self.ping(gateway);
+            self.peers.ping(gateway, &self.config, self.now.mono, &mut self.actions);
         }
     }
 
-    /// Finds out whether a link has become suspect or has recovered. `unheard` is news from the
-    /// peer, if there is any.
-    fn review_health(&mut self, gateway: &GatewayId, unheard: Option<bool>) {
+    /// Finds out whether a link has become suspect or has recovered. `unheard` is the peer's
+    /// report on whether it hears this gateway. If only large packets vanish, or only in one
+    /// direction, the sender still hears the receiver and notices nothing itself.
+    pub(crate) fn review_health(&mut self, gateway: &GatewayId, unheard: Option<bool>) {
         let now = self.now.mono;
         let Some(peer) = self.peers.get_mut(gateway) else { return };
         let Some(link) = &mut peer.link else { return };
@@ -303,51 +335,21 @@ impl Gateway {
         let targets = self.members.dialer.attempts_for(gateway, endpoint);
         self.actions.extend(targets.into_iter().map(|target| Action::AbandonDial { target }));
     }
-
-    /// Sends a ping to a peer on both connections of its link.
-    ///
-    /// If the link is idle, each end pings only on the connection that it looks after, which halves
-    /// the packets. Both ends still hear both connections and measure a round trip in each period.
-    /// A line with recent trouble gets all pings, because loss is measured by counting packets.
-    fn ping(&mut self, gateway: &GatewayId) {
-        let now = self.now.mono;
-        // The peer reads our clock from the nonce; see `PeerClock`.
-        let nonce = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
-        let Some(link) = self.peers.get(gateway).and_then(|peer| peer.link.as_ref()) else {
-            return;
-        };
-        let period = link.health.pace(&self.config.periods).ping;
-        let next = self.peers.next_beat(now, period);
-        let is_slower = link.health.requested.or(self.slower_pace()).is_some();
-        let Some(peer) = self.peers.get_mut(gateway) else { return };
-        let Some(Link { id, health, .. }) = &mut peer.link else { return };
-        peer.line.round_trip.samples_min = if is_slower { SLOW_SAMPLES } else { 0 };
-        health.next_ping = next;
-        let frames = peer.frames_in + peer.frames_out;
-        let is_idle = std::mem::replace(&mut health.frames, frames) == frames;
-        health.is_shared = is_idle
-            && peer.outbox.is_empty()
-            && peer.line.is_clean(now)
-            && health.is_pinged(period, now)
-            // In 0.2.0, a ping on the data connection waits behind the frames of all other links.
-            && [self.config.release(), peer.hello.release()] == [Release::Current; 2];
-        let measured = if health.is_shared {
-            looked_after(&self.me.gateway, gateway)
-        } else {
-            Connection::Control
-        };
-        // A pong can arrive after the next ping has left, so several pings are remembered.
-        if health.pings.len() < PINGS_MAX {
-            health.pings.push_back((measured, nonce, now));
-        }
-        let other = (!health.is_shared).then_some(Connection::Data);
-        for connection in [measured].into_iter().chain(other) {
-            self.actions.push(Action::Link(LinkOrder::Ping { link: *id, connection, nonce }));
-        }
-    }
 }
 
 /// Returns the connection on which a gateway pings even if its link with this peer is idle.
 fn looked_after(gateway: &GatewayId, peer: &GatewayId) -> Connection {
     if gateway < peer { Connection::Control } else { Connection::Data }
+}
+
+/// Returns the pace that this gateway asks its peers for. The default is not requested, because it
+/// would slow down a peer whose operator wants to notice failures sooner.
+fn slower_pace(periods: &Periods) -> Option<Pace> {
+    let is_slower = periods.ping > Periods::default().ping;
+    is_slower.then_some(Pace { ping: periods.ping, timeout: periods.link_timeout })
+}
+
+/// Asks the peer of a link to ping as rarely as this gateway does, and to wait as long.
+pub(crate) fn request_pace(link: LinkId, periods: &Periods) -> Option<Action> {
+    slower_pace(periods).map(|pace| send(link, Control::Pace(pace)))
 }

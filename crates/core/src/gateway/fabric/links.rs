@@ -11,7 +11,7 @@ use crate::{
     },
     gateway::fabric::{
         exchange::Exchange,
-        health::Health,
+        health::{Health, request_pace},
         line::Segments,
         names::{NAME_TAKEN, NameUse},
         peer::{Link, Peer, Phase},
@@ -30,11 +30,11 @@ impl Gateway {
             LinkFact::Ping { link, connection, nonce } => self.on_ping(link, connection, nonce),
             LinkFact::Pong { link, connection, nonce } => self.on_pong(link, connection, nonce),
             LinkFact::Segments { link, sent, repeated } => {
-                self.on_segments(link, Segments { sent, repeated });
+                self.peers.on_segments(link, Segments { sent, repeated }, self.now.mono);
             }
             LinkFact::FromPeer { link, message } => self.on_control(link, message),
             LinkFact::Frame { link, arrived } => self.on_frame(link, arrived),
-            LinkFact::Compressed { link, frames } => self.on_compressed(link, frames),
+            LinkFact::Compressed { link, frames } => self.peers.on_compressed(link, frames),
         }
     }
 
@@ -50,7 +50,7 @@ impl Gateway {
         if let Some(target) = &dialed {
             self.members.dialer.on_linked(target, &hello.gateway);
         }
-        if !self.prefers(&hello.gateway, &hello, dialed.is_some()) {
+        if !self.peers.prefers(&self.me.gateway, &hello, dialed.is_some()) {
             return self.actions.push(close(link, "another link to this gateway is kept"));
         }
         if self.is_suspect(&hello.gateway) {
@@ -146,7 +146,7 @@ impl Gateway {
         self.peers.link(link, gateway);
         self.fabric.stale.ours = true;
         self.actions.push(send(link, Control::Open(open)));
-        self.request_pace(link);
+        self.actions.extend(request_pace(link, &self.config.periods));
         self.send_spoke_notice(link);
         self.send_digest(link);
         if self.peers.is_from_sibling(link, &self.me.region) {
@@ -166,30 +166,6 @@ impl Gateway {
             Some("too many peers")
         } else {
             self.list_rejection(hello)
-        }
-    }
-
-    /// Returns true if a new link to this gateway is better than the current one.
-    ///
-    /// If both sides have dialled, the link that the gateway with the lower id dialled stays. A
-    /// newer link from the same side replaces the older one, and a newer incarnation of the peer
-    /// replaces any link.
-    ///
-    /// A link that has been suspect gives way to any new one, even if it has recovered. Both ends
-    /// have to make the same choice, and they do not notice a recovery at the same moment.
-    fn prefers(&self, gateway: &GatewayId, hello: &Hello, by_us: bool) -> bool {
-        let Some(peer) = self.peers.get(gateway) else { return true };
-        let Some(current) = &peer.link else { return true };
-        match hello.incarnation.cmp(&peer.hello.incarnation) {
-            // The peer may have restarted with an earlier clock, without closing its link.
-            std::cmp::Ordering::Less => peer.is_suspect(),
-            std::cmp::Ordering::Greater => true,
-            std::cmp::Ordering::Equal => {
-                let lower_is_us = self.me.gateway < *gateway;
-                current.dialed.is_some() == by_us
-                    || by_us == lower_is_us
-                    || current.health.was_suspect()
-            }
         }
     }
 
@@ -220,15 +196,6 @@ impl Gateway {
         }
     }
 
-    /// Reviews the costs of all links together, so that one advert contains every change.
-    fn review_costs(&mut self) {
-        let next = self.peers.next_beat(self.now.mono, self.config.periods.cost_review);
-        self.peers.next_cost_review = next;
-        for peer in self.peers.values_mut().filter(|peer| peer.link.is_some()) {
-            self.fabric.stale.ours |= peer.review_cost(&self.config.costs, self.now.mono);
-        }
-    }
-
     pub(crate) fn on_control(&mut self, link: LinkId, message: Control) {
         self.on_heard(link, Connection::Control);
         match message {
@@ -253,7 +220,7 @@ impl Gateway {
             }
             Control::Checksum(checksum) => self.on_checksum(link, checksum),
             Control::Renew(keys) => self.on_renew(link, keys),
-            Control::Pace(pace) => self.on_pace(link, pace),
+            Control::Pace(pace) => self.peers.on_pace(link, pace),
             Control::Probe(probe) => self.on_probe(*probe),
             Control::DrainRequest => self.on_drain_request(link),
             Control::LastFrame { epoch, next } => self.on_last_frame(link, epoch, next),
@@ -336,8 +303,9 @@ impl Gateway {
     /// Ends the session with a gateway for good, and reserves the gateway's name.
     pub(crate) fn forget_peer(&mut self, gateway: &GatewayId) {
         self.end_epoch(gateway);
-        self.reserve_name(gateway);
-        self.remember_round_trip(gateway);
+        let Some(peer) = self.peers.get(gateway) else { return };
+        self.fabric.reserved_names.on_ended(peer, self.config.limits.gateways_max, self.now.mono);
+        self.traffic.former_trips.remember(peer, &self.fabric.database);
         self.peers.forget(gateway);
     }
 
@@ -364,7 +332,7 @@ impl Gateway {
             self.update_link(&gateway);
         }
         if self.peers.next_cost_review <= self.now.mono {
-            self.review_costs();
+            self.fabric.stale.ours |= self.peers.review_costs(&self.config, self.now.mono);
         }
     }
 

@@ -19,8 +19,10 @@
 use std::time::Duration;
 
 use crate::{
-    Alarm, Gateway, GatewayId, RegionId, gateway::fabric::links::close,
-    model::expiring_map::ExpiringMap, rules::share,
+    Alarm, Gateway, GatewayId, RegionId,
+    gateway::fabric::{links::close, peer::Peer},
+    model::expiring_map::ExpiringMap,
+    rules::share,
 };
 
 /// Limit on the time for which a name stays reserved after the session with its gateway has ended.
@@ -79,6 +81,14 @@ impl ReservedNames {
 
     fn region_of(&self, gateway: &GatewayId, now: Duration) -> Option<&RegionId> {
         self.0.get(gateway, now).map(|reservation| &reservation.region)
+    }
+
+    /// Reserves the name of a peer whose session has ended.
+    pub(crate) fn on_ended(&mut self, peer: &Peer, max: usize, now: Duration) {
+        let used = peer.down_since.unwrap_or(now).saturating_sub(peer.since);
+        let reservation =
+            Reservation { region: peer.hello.region.clone(), until: now + used.min(RESERVED_MAX) };
+        self.reserve(&peer.hello.gateway, reservation, max, now);
     }
 }
 
@@ -159,16 +169,6 @@ impl Gateway {
                     .raise_transient(Alarm::DuplicateGateway { gateway, region }, self.now.mono),
             );
         }
-    }
-
-    /// Reserves the name of a peer whose session has ended.
-    pub(crate) fn reserve_name(&mut self, gateway: &GatewayId) {
-        let Some(peer) = self.peers.get(gateway) else { return };
-        let used = peer.down_since.unwrap_or(self.now.mono).saturating_sub(peer.since);
-        let until = self.now.mono + used.min(RESERVED_MAX);
-        let reservation = Reservation { region: peer.hello.region.clone(), until };
-        let max = self.config.limits.gateways_max;
-        self.fabric.reserved_names.reserve(gateway, reservation, max, self.now.mono);
     }
 
     /// Ends the link and the session with a gateway whose name belongs to another region.

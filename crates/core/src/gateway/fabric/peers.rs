@@ -9,7 +9,7 @@ use std::{
 use rand_chacha::ChaCha8Rng;
 use rand_core::RngCore;
 
-use crate::{Config, Epoch, GatewayId, LinkId, RegionId, gateway::fabric::peer::Peer};
+use crate::{Config, Epoch, GatewayId, Hello, LinkId, RegionId, gateway::fabric::peer::Peer};
 
 /// The peers, by name. Limit: [`crate::Limits::gateways_max`], each until its session is given up.
 #[derive(Debug)]
@@ -176,6 +176,38 @@ impl Peers {
     /// Returns true if the peer on this link is a gateway of our region.
     pub(crate) fn is_from_sibling(&self, link: LinkId, ours: &RegionId) -> bool {
         self.speaking(link).is_some_and(|peer| peer.hello.region == *ours)
+    }
+
+    /// Reviews the costs of all links together, so that one advert contains every change. Returns
+    /// true if a cost has changed.
+    pub(crate) fn review_costs(&mut self, config: &Config, now: Duration) -> bool {
+        self.next_cost_review = self.next_beat(now, config.periods.cost_review);
+        let linked = self.values_mut().filter(|peer| peer.link.is_some());
+        linked.fold(false, |any, peer| any | peer.review_cost(&config.costs, now))
+    }
+
+    /// Returns true if a new link to this gateway is better than the current one.
+    ///
+    /// If both sides have dialled, the link that the gateway with the lower id dialled stays. A
+    /// newer link from the same side replaces the older one, and a newer incarnation of the peer
+    /// replaces any link.
+    ///
+    /// A link that has been suspect gives way to any new one, even if it has recovered. Both ends
+    /// have to make the same choice, and they do not notice a recovery at the same moment.
+    pub(crate) fn prefers(&self, us: &GatewayId, hello: &Hello, by_us: bool) -> bool {
+        let Some(peer) = self.get(&hello.gateway) else { return true };
+        let Some(current) = &peer.link else { return true };
+        match hello.incarnation.cmp(&peer.hello.incarnation) {
+            // The peer may have restarted with an earlier clock, without closing its link.
+            std::cmp::Ordering::Less => peer.is_suspect(),
+            std::cmp::Ordering::Greater => true,
+            std::cmp::Ordering::Equal => {
+                let lower_is_us = *us < hello.gateway;
+                current.dialed.is_some() == by_us
+                    || by_us == lower_is_us
+                    || current.health.was_suspect()
+            }
+        }
     }
 }
 

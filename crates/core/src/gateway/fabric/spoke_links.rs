@@ -125,7 +125,7 @@ impl Gateway {
 
     pub(crate) fn on_unheard(&mut self, link: LinkId, unheard: bool) {
         if let Some((hub, _)) = self.peers.of(link) {
-            self.on_hearing_reported(&hub, unheard);
+            self.review_health(&hub, Some(unheard));
         }
     }
 

@@ -75,7 +75,7 @@ impl Gateway {
             // A hub reports that on the link itself, if its topology leaves the link out.
             if !topology.hub || topology.adjacencies.contains_key(&self.me.gateway) {
                 let unheard = topology.silent.contains(&self.me.gateway);
-                self.on_hearing_reported(&draft.gateway, unheard);
+                self.review_health(&draft.gateway, Some(unheard));
             }
         }
         if draft.gateway != self.me.gateway && draft.content.kind() == AdvertKind::SpokeLinks {

@@ -4,14 +4,16 @@ use std::time::Duration;
 
 use crate::{
     Connection, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId,
-    Malformed, RegionId, Sequenced,
+    Malformed, Periods, RegionId, Sequenced,
     delivery::{
         queue::Discarded,
         queued::Queued,
         session::{Arrival, Breach},
     },
     fabric::routes::{Here, Step, next_step},
-    gateway::{message::drops::Undelivered, region::fair_queue::WaitingFrame},
+    gateway::{
+        fabric::peers::Peers, message::drops::Undelivered, region::fair_queue::WaitingFrame,
+    },
 };
 
 /// Limit on the unknown regions for which frames of peers wait. A peer can invent any number of them.
@@ -24,6 +26,19 @@ pub(crate) struct Credit {
     pub(crate) incarnation: Incarnation,
     pub(crate) epoch: Epoch,
     pub(crate) weight: u64,
+}
+
+impl Peers {
+    /// Returns the credit for a frame to the peer that sent it.
+    pub(crate) fn release(&mut self, credit: &Credit, periods: &Periods, now: Duration) {
+        let peer = self.get_mut(&credit.peer);
+        let peer = peer.filter(|peer| peer.hello.incarnation == credit.incarnation);
+        let inbox = peer.and_then(|peer| peer.inbox.as_mut());
+        if let Some(inbox) = inbox.filter(|inbox| inbox.epoch() == credit.epoch) {
+            inbox.release(credit.weight, now + periods.ack_delay);
+            self.arm_ack(&credit.peer, now);
+        }
+    }
 }
 
 impl Gateway {
@@ -61,7 +76,7 @@ impl Gateway {
                 self.take_frame(*frame, credit);
             }
             Err(malformed) => {
-                self.release(&credit);
+                self.peers.release(&credit, &self.config.periods, self.now.mono);
                 let (subject, request) = (malformed.reason.as_str(), None);
                 let message = Undelivered::Message { subject, request, size: weight };
                 self.drop_message(message, DropReason::Malformed);
@@ -133,7 +148,7 @@ impl Gateway {
             Step::Drop(reason) => Err(reason),
         };
         if let Some(credit) = credit {
-            self.release(&credit);
+            self.peers.release(&credit, &self.config.periods, self.now.mono);
         }
         match lane {
             Err(reason) => self.drop_queued(queued, reason),
@@ -181,18 +196,6 @@ impl Gateway {
         self.fabric.database.topology(gateway).is_some_and(|(region, topology)| {
             *region == end.to && topology.broker && topology.state.takes_frames()
         })
-    }
-
-    /// Returns the credit for a frame to the peer that sent it.
-    pub(crate) fn release(&mut self, credit: &Credit) {
-        let due = self.now.mono + self.config.periods.ack_delay;
-        let peer = self.peers.get_mut(&credit.peer);
-        let peer = peer.filter(|peer| peer.hello.incarnation == credit.incarnation);
-        let inbox = peer.and_then(|peer| peer.inbox.as_mut());
-        if let Some(inbox) = inbox.filter(|inbox| inbox.epoch() == credit.epoch) {
-            inbox.release(credit.weight, due);
-            self.peers.arm_ack(&credit.peer, self.now.mono);
-        }
     }
 
     /// Returns a frame with its payloads, which a queue may have compressed. Drops the frame if they

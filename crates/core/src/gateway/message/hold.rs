@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::{Gateway, GatewayId, RegionId};
+use crate::{Gateway, RegionId, fabric::database::Database, gateway::fabric::peer::Peer};
 
 /// Round trips that a frame waits for a route. A link needs about eight until it carries frames,
 /// so there is time for a second attempt.
@@ -15,6 +15,16 @@ const TRIPS: u32 = 16;
 /// database.
 #[derive(Debug, Default)]
 pub(crate) struct FormerTrips(BTreeMap<RegionId, Duration>);
+
+impl FormerTrips {
+    /// Keeps the round trip of a peer whose session ends.
+    pub(crate) fn remember(&mut self, peer: &Peer, database: &Database) {
+        if !peer.window.round_trip().is_zero() {
+            self.0.insert(peer.hello.region.clone(), peer.window.round_trip());
+        }
+        self.0.retain(|region, _| database.knows(region));
+    }
+}
 
 impl Gateway {
     /// Returns how long a frame for this region waits while there is no route.
@@ -33,15 +43,5 @@ impl Gateway {
             direct.filter(|trip| !trip.is_zero()).or_else(|| former.get(region).copied());
         let trip = measured.or(direct).or_else(farthest).unwrap_or_default();
         (trip * TRIPS).min(periods.lifetime_max).max(periods.hold)
-    }
-
-    /// Keeps the round trip of a peer whose session ends.
-    pub(crate) fn remember_round_trip(&mut self, gateway: &GatewayId) {
-        let Some(peer) = self.peers.get(gateway) else { return };
-        let former = &mut self.traffic.former_trips.0;
-        if !peer.window.round_trip().is_zero() {
-            former.insert(peer.hello.region.clone(), peer.window.round_trip());
-        }
-        former.retain(|region, _| self.fabric.database.knows(region));
     }
 }

@@ -141,7 +141,7 @@ impl Gateway {
     }
 
     fn drop_unverified_frame(&mut self, frame: &UnverifiedFrame) {
-        self.release(&frame.credit);
+        self.peers.release(&frame.credit, &self.config.periods, self.now.mono);
         let frame = Undelivered::Frame(&frame.queued.frame);
         self.drop_message(frame, DropReason::OriginUnproved);
     }

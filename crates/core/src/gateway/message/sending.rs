@@ -4,11 +4,22 @@ use std::sync::Arc;
 
 use crate::{
     Action, Body, Compressed, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, LinkId,
-    LinkOrder, delivery::queued::Queued, gateway::fabric::peer::Peer,
+    LinkOrder,
+    delivery::queued::Queued,
+    gateway::fabric::{peer::Peer, peers::Peers},
 };
 
 /// Round trips of a link that a unit waits for its receipt, in addition to the configured time.
 const RECEIPT_TRIPS: u32 = 4;
+
+impl Peers {
+    pub(crate) fn on_compressed(&mut self, link: LinkId, frames: Compressed) {
+        let peer = self.at_mut(link).filter(|peer| peer.outbox.epoch() == frames.epoch);
+        if let Some(peer) = peer {
+            peer.window.on_compressed(frames.next, frames.plain_bytes, frames.wire_bytes);
+        }
+    }
+}
 
 impl Gateway {
     /// Sends queued frames to every peer, as far as its credit and its window allow.
@@ -97,13 +108,6 @@ impl Gateway {
         for frame in peer.outbox.retained_before(next).filter(|frame| frame.end.creator == self.me)
         {
             self.traffic.account.await_receipt(frame.end.unit, self.now.mono + timeout);
-        }
-    }
-
-    pub(crate) fn on_compressed(&mut self, link: LinkId, frames: Compressed) {
-        let peer = self.peers.at_mut(link).filter(|peer| peer.outbox.epoch() == frames.epoch);
-        if let Some(peer) = peer {
-            peer.window.on_compressed(frames.next, frames.plain_bytes, frames.wire_bytes);
         }
     }
 }

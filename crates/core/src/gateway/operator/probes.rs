@@ -77,7 +77,7 @@ impl Gateway {
     /// Traces the path to a region. [`Action::Traced`] follows within the timeout.
     pub(crate) fn on_trace(&mut self, asked: QuestionKey, to: RegionId, timeout: Duration) {
         let table = self.fabric.routes.peek(&self.me.region);
-        let timeout = timeout + self.travel_time(table.and_then(|table| table.region(&to)));
+        let timeout = timeout + self.peers.travel_time(table.and_then(|table| table.region(&to)));
         let first = self.probe_hop(false, self.now);
         let id = self.probes.next;
         self.probes.next += 1;

@@ -120,7 +120,7 @@ impl Gateway {
             return self.actions.push(ended(ticket, Err(AskFailure::NoRoute)));
         }
         let table = self.fabric.routes.peek(&self.me.region);
-        let travel = self.travel_time(table.and_then(|table| table.gateway(&question.to)));
+        let travel = self.peers.travel_time(table.and_then(|table| table.gateway(&question.to)));
         let deadline = self.now.mono + timeout.min(PATIENCE_MAX) + travel;
         let open = OpenQuestion { ticket, question, deadline, parts: Vec::new(), refusal: None };
         self.questions.open.insert(number, open);

@@ -296,7 +296,7 @@ impl Gateway {
         self.traffic.replays.take_held().for_each(|queued| self.forward(queued));
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {
             if let Some(credit) = credit {
-                self.release(&credit);
+                self.peers.release(&credit, &self.config.periods, self.now.mono);
             }
             self.forward(queued);
         }
@@ -314,7 +314,7 @@ impl Gateway {
                 return;
             };
             if let Some(credit) = credit {
-                self.release(&credit);
+                self.peers.release(&credit, &self.config.periods, self.now.mono);
             }
             self.egress(queued);
         }
