@@ -53,7 +53,10 @@ const STEPS: &[Step] = &[
     step(Gateway::update_listening, Due(|it| it.local.joins.next_deadline())),
     step(Gateway::expire_verification, Due(|it| it.rules.verification.next_deadline())),
     step(Gateway::expire_members, Due(|it| it.members.next_deadline())),
-    step(Gateway::expire_questions, Due(|it| it.questions.next_deadline())),
+    step(
+        |it| it.actions.extend(it.questions.expire(it.now.mono)),
+        Due(|it| it.questions.next_deadline()),
+    ),
     step(Gateway::expire_services, Due(|it| it.local.services.next_deadline())),
     step(Gateway::expire_probes, Due(|it| it.probes.next_deadline())),
     step(

@@ -12,8 +12,8 @@ use std::{collections::BTreeMap, time::Duration};
 use bytes::Bytes;
 
 use crate::{
-    Action, Answer, AnswerPart, AskFailure, Control, Gateway, GatewayId, PART_BYTES_MAX, PARTS_MAX,
-    Question, QuestionKey, TOPIC_BYTES_MAX, gateway::fabric::relay::Sender,
+    Action, Answer, AnswerPart, AskFailure, Config, Control, Gateway, GatewayId, PART_BYTES_MAX,
+    PARTS_MAX, Question, QuestionKey, RegionId, TOPIC_BYTES_MAX, gateway::fabric::relay::Sender,
     model::expiring_map::ExpiringMap, rules::share,
 };
 
@@ -73,31 +73,133 @@ pub(crate) struct Ask {
     pub(crate) timeout: Duration,
 }
 
+/// The next step of a question.
+#[derive(Debug, PartialEq)]
+enum Next {
+    /// The driver works out an answer, or gets one.
+    Driver(Action),
+    /// A part of an answer, or a refusal, goes to the gateway that asked.
+    Answer(QuestionKey, AnswerPart),
+    /// This gateway asks for a further part.
+    Ask(Question),
+}
+
 impl Questions {
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let ours = self.open.values().map(|open| open.deadline);
         ours.chain(self.answers.next_deadline()).min()
     }
 
-    /// Forgets what has expired. Returns our own questions among it.
-    fn expire(&mut self, now: Duration) -> Vec<OpenQuestion> {
+    /// Gives up questions that were not answered in time, and answers that were not fetched.
+    pub(crate) fn expire(&mut self, now: Duration) -> Vec<Action> {
         self.answers.expire(now);
-        let late = self.open.iter().filter(|(_, open)| open.deadline <= now);
-        let late: Vec<u64> = late.map(|(number, _)| *number).collect();
-        late.iter().filter_map(|number| self.open.remove(number)).collect()
+        let late = self.open.extract_if(.., |_, open| open.deadline <= now).map(|(_, open)| {
+            ended(open.ticket, Err(open.refusal.map_or(AskFailure::Late, AskFailure::Refused)))
+        });
+        late.collect()
+    }
+
+    /// Returns true if the limit on questions is reached: for this gateway, for its region, or for
+    /// all.
+    fn is_busy_for<'a>(
+        &self,
+        gateway: &GatewayId,
+        region_of: impl Fn(&GatewayId) -> Option<&'a RegionId>,
+    ) -> bool {
+        let asking = || self.answers.iter().map(|(asked, _)| &asked.from);
+        let region = region_of(gateway);
+        let of_region = || asking().filter(|from| region_of(from) == region).count();
+        let used = self.answers.len();
+        used >= ANSWERS_MAX
+            || asking().filter(|from| *from == gateway).count() >= ANSWERS_OF_ONE_MAX
+            || share::is_used_up(ANSWERS_MAX, used, of_region)
+    }
+
+    /// Handles a question of another gateway for this one.
+    fn on_question(&mut self, question: Question, is_busy: bool, now: Duration) -> Option<Next> {
+        let Question { asked, part, topic, body, .. } = question;
+        match self.answers.get(&asked, now) {
+            Some(PendingAnswer::Requested) => None,
+            Some(PendingAnswer::Ready(_)) => self.part(asked, part, now),
+            None if part > 0 => Some(self.refuse(asked, "the answer has expired")),
+            None if is_busy => Some(self.refuse(asked, "too many questions at a time")),
+            None => {
+                self.answers.insert(asked.clone(), PendingAnswer::Requested, now + KEEP);
+                Some(Next::Driver(Action::Answer { asked, topic, body }))
+            }
+        }
+    }
+
+    /// Handles the driver's answer to a question of another gateway.
+    fn on_ready(
+        &mut self,
+        asked: QuestionKey,
+        answer: Result<Bytes, String>,
+        now: Duration,
+    ) -> Option<Next> {
+        // The question is forgotten if the driver took too long.
+        self.answers.get(&asked, now)?;
+        match answer.map(split) {
+            Ok(Some(parts)) => {
+                self.answers.insert(asked.clone(), PendingAnswer::Ready(parts), now + KEEP);
+                self.part(asked, 0, now)
+            }
+            Ok(None) => Some(self.refuse(asked, "the answer is too large")),
+            Err(reason) => Some(self.refuse(asked, &reason)),
+        }
+    }
+
+    /// Returns one part of an answer. After the last part, the answer is forgotten.
+    fn part(&mut self, asked: QuestionKey, part: u32, now: Duration) -> Option<Next> {
+        let PendingAnswer::Ready(all) = self.answers.get(&asked, now)? else { return None };
+        let parts = u32::try_from(all.len()).unwrap_or(PARTS_MAX);
+        let body = all.get(part as usize)?.clone();
+        if part + 1 == parts {
+            self.answers.remove(&asked);
+        }
+        Some(Next::Answer(asked, AnswerPart::Part { part, parts, body }))
+    }
+
+    fn refuse(&mut self, asked: QuestionKey, why: &str) -> Next {
+        self.answers.remove(&asked);
+        let why = why.char_indices().take_while(|(at, c)| at + c.len_utf8() <= TOPIC_BYTES_MAX);
+        Next::Answer(asked, AnswerPart::Refused(why.map(|(_, c)| c).collect()))
+    }
+
+    /// Handles a part of the answer to a question of this gateway.
+    fn on_answer(&mut self, answer: Answer) -> Option<Next> {
+        let open = self.open.get_mut(&answer.asked.number)?;
+        let end = match answer.content {
+            AnswerPart::Refused(why) if answer.from == open.question.to => {
+                Err(AskFailure::Refused(why))
+            }
+            AnswerPart::Refused(why) => {
+                let refusal = format!("no answer in time; {} reports: {why}", answer.from);
+                open.refusal.get_or_insert(refusal);
+                return None;
+            }
+            AnswerPart::Part { part, parts, body } => {
+                let next = u32::try_from(open.parts.len()).unwrap_or(PARTS_MAX);
+                if answer.from != open.question.to || part != next || next >= PARTS_MAX {
+                    return None;
+                }
+                open.parts.push(body);
+                if next + 1 < parts {
+                    return Some(Next::Ask(Question { part: next + 1, ..open.question.clone() }));
+                }
+                Ok(open.parts.concat().into())
+            }
+        };
+        self.end(answer.asked.number, end).map(Next::Driver)
+    }
+
+    /// Ends a question of this gateway, if it is still open.
+    fn end(&mut self, number: u64, answer: Result<Bytes, AskFailure>) -> Option<Action> {
+        Some(ended(self.open.remove(&number)?.ticket, answer))
     }
 }
 
 impl Gateway {
-    /// Gives up questions that were not answered in time, and answers that were not fetched.
-    pub(crate) fn expire_questions(&mut self) {
-        let late = self.questions.expire(self.now.mono).into_iter().map(|open| {
-            let failure = open.refusal.map_or(AskFailure::Late, AskFailure::Refused);
-            ended(open.ticket, Err(failure))
-        });
-        self.actions.extend(late);
-    }
-
     /// Sends a question of an operator, or has it answered here if it is for this gateway.
     pub(crate) fn on_ask(&mut self, ask: Ask) {
         let Ask { ticket, to, topic, body, timeout } = ask;
@@ -132,11 +234,13 @@ impl Gateway {
             return; // Our own question: a loop, or a forged message.
         }
         if question.to == self.me.gateway {
-            if !self.answers(&question.topic, sender) {
+            if !answers(&self.config, &question.topic, sender) {
                 let why = "its region answers this only for the regions in `admin.answer`";
                 return self.refuse_question(question.asked, why);
             }
-            return self.on_question_for_us(question);
+            let is_busy = self.questions.is_busy_for(&question.asked.from, |it| self.region_of(it));
+            let next = self.questions.on_question(question, is_busy, self.now.mono);
+            return self.continue_question(next);
         }
         let asked = question.asked.clone();
         let (to, limit) = (question.to.clone(), question.limit);
@@ -146,101 +250,35 @@ impl Gateway {
         }
     }
 
-    /// Returns true if this sender may get an answer about this topic.
-    fn answers(&self, topic: &str, sender: &Sender) -> bool {
-        let Some(regions) = self.config.answer.get(topic) else { return true };
-        match sender {
-            Sender::Region(region) => *region == self.me.region || regions.contains(region),
-            Sender::Unverified => false,
-        }
-    }
-
     /// Returns true if the region of a gateway may learn the names of our nodes.
     pub(crate) fn shows_nodes_to(&self, gateway: &GatewayId) -> bool {
         let region = self.region_of(gateway).filter(|region| !self.rules.shuts_out(region));
-        region.is_some_and(|region| self.answers(NODES_TOPIC, &Sender::Region(region.clone())))
-    }
-
-    fn on_question_for_us(&mut self, question: Question) {
-        let Question { asked, part, topic, body, .. } = question;
-        match self.questions.answers.get(&asked, self.now.mono) {
-            Some(PendingAnswer::Requested) => {}
-            Some(PendingAnswer::Ready(_)) => self.send_part(asked, part),
-            None if part > 0 => self.refuse_question(asked, "the answer has expired"),
-            None if self.is_busy_for(&asked.from) => {
-                self.refuse_question(asked, "too many questions at a time");
-            }
-            None => {
-                let until = self.now.mono + KEEP;
-                self.questions.answers.insert(asked.clone(), PendingAnswer::Requested, until);
-                self.actions.push(Action::Answer { asked, topic, body });
-            }
-        }
-    }
-
-    /// Returns true if the limit on questions is reached: for this gateway, for its region, or for
-    /// all.
-    fn is_busy_for(&self, gateway: &GatewayId) -> bool {
-        let asking = || self.questions.answers.iter().map(|(asked, _)| &asked.from);
-        let region = self.region_of(gateway);
-        let of_region = || asking().filter(|from| self.region_of(from) == region).count();
-        let used = self.questions.answers.len();
-        used >= ANSWERS_MAX
-            || asking().filter(|from| *from == gateway).count() >= ANSWERS_OF_ONE_MAX
-            || share::is_used_up(ANSWERS_MAX, used, of_region)
+        region.is_some_and(|region| {
+            answers(&self.config, NODES_TOPIC, &Sender::Region(region.clone()))
+        })
     }
 
     /// Handles an answer that the driver has worked out.
     pub(crate) fn on_answer_ready(&mut self, asked: QuestionKey, answer: Result<Bytes, String>) {
-        if asked.from == self.me.gateway {
-            let Some(open) = self.questions.open.remove(&asked.number) else { return };
-            return self.actions.push(ended(open.ticket, answer.map_err(AskFailure::Refused)));
-        }
-        if self.questions.answers.get(&asked, self.now.mono).is_none() {
-            return; // It took too long.
-        }
-        match answer.map(split) {
-            Ok(Some(parts)) => {
-                let (ready, until) = (PendingAnswer::Ready(parts), self.now.mono + KEEP);
-                self.questions.answers.insert(asked.clone(), ready, until);
-                self.send_part(asked, 0);
-            }
-            Ok(None) => self.refuse_question(asked, "the answer is too large"),
-            Err(reason) => self.refuse_question(asked, &reason),
-        }
-    }
-
-    /// Sends one part of an answer. After the last part, the answer is forgotten.
-    fn send_part(&mut self, asked: QuestionKey, part: u32) {
-        let answer = self.questions.answers.get(&asked, self.now.mono);
-        let Some(PendingAnswer::Ready(all)) = answer else { return };
-        let parts = u32::try_from(all.len()).unwrap_or(PARTS_MAX);
-        let Some(body) = all.get(part as usize).cloned() else { return };
-        if part + 1 == parts {
-            self.questions.answers.remove(&asked);
-        }
-        self.send_answer(asked, AnswerPart::Part { part, parts, body });
+        let next = if asked.from == self.me.gateway {
+            self.questions.end(asked.number, answer.map_err(AskFailure::Refused)).map(Next::Driver)
+        } else {
+            self.questions.on_ready(asked, answer, self.now.mono)
+        };
+        self.continue_question(next);
     }
 
     pub(crate) fn refuse_question(&mut self, asked: QuestionKey, why: &str) {
-        self.questions.answers.remove(&asked);
-        let why = why.char_indices().take_while(|(at, c)| at + c.len_utf8() <= TOPIC_BYTES_MAX);
-        self.send_answer(asked, AnswerPart::Refused(why.map(|(_, c)| c).collect()));
-    }
-
-    fn send_answer(&mut self, asked: QuestionKey, content: AnswerPart) {
-        let to = asked.from.clone();
-        let from = self.me.gateway.clone();
-        let answer = Answer { asked, from, limit: self.config.limits.hops, content };
-        // Without a route, the question ends at the other gateway with its timeout.
-        self.send_towards(&to, Control::Answer(answer));
+        let refusal = self.questions.refuse(asked, why);
+        self.continue_question(Some(refusal));
     }
 
     /// Handles a part of an answer for this gateway, or passes it on.
     pub(crate) fn on_answer(&mut self, answer: Answer) {
         if answer.asked.from == self.me.gateway {
             if answer.asked.incarnation == self.me.incarnation {
-                self.on_answer_to_us(answer);
+                let next = self.questions.on_answer(answer);
+                self.continue_question(next);
             }
         } else {
             let (to, limit) = (answer.asked.from.clone(), answer.limit);
@@ -248,42 +286,22 @@ impl Gateway {
         }
     }
 
-    fn on_answer_to_us(&mut self, answer: Answer) {
-        let number = answer.asked.number;
-        let Some(open) = self.questions.open.get_mut(&number) else { return };
-        let end = match answer.content {
-            AnswerPart::Refused(why) if answer.from == open.question.to => {
-                Err(AskFailure::Refused(why))
+    fn continue_question(&mut self, next: Option<Next>) {
+        match next {
+            None => {}
+            Some(Next::Driver(action)) => self.actions.push(action),
+            Some(Next::Answer(asked, content)) => {
+                let (to, from) = (asked.from.clone(), self.me.gateway.clone());
+                let answer = Answer { asked, from, limit: self.config.limits.hops, content };
+                // Without a route, the question ends at the other gateway with its timeout.
+                self.send_towards(&to, Control::Answer(answer));
             }
-            AnswerPart::Refused(why) => {
-                let refusal = format!("no answer in time; {} reports: {why}", answer.from);
-                open.refusal.get_or_insert(refusal);
-                return;
-            }
-            AnswerPart::Part { part, parts, body } => {
-                let next = u32::try_from(open.parts.len()).unwrap_or(PARTS_MAX);
-                if answer.from != open.question.to || part != next || next >= PARTS_MAX {
-                    return;
+            Some(Next::Ask(question)) => {
+                let (to, number) = (question.to.clone(), question.asked.number);
+                if !self.send_towards(&to, Control::Question(question)) {
+                    self.actions.extend(self.questions.end(number, Err(AskFailure::NoRoute)));
                 }
-                open.parts.push(body);
-                if next + 1 < parts {
-                    return self.ask_for_part(number, next + 1);
-                }
-                Ok(open.parts.concat().into())
             }
-        };
-        if let Some(open) = self.questions.open.remove(&number) {
-            self.actions.push(ended(open.ticket, end));
-        }
-    }
-
-    fn ask_for_part(&mut self, number: u64, part: u32) {
-        let Some(open) = self.questions.open.get(&number) else { return };
-        let (ticket, question) = (open.ticket, Question { part, ..open.question.clone() });
-        let to = question.to.clone();
-        if !self.send_towards(&to, Control::Question(question)) {
-            self.questions.open.remove(&number);
-            self.actions.push(ended(ticket, Err(AskFailure::NoRoute)));
         }
     }
 }
@@ -301,4 +319,43 @@ fn split(answer: Bytes) -> Option<Vec<Bytes>> {
     let end = |start: usize| answer.len().min(start + PART_BYTES_MAX);
     let parts: Vec<Bytes> = starts.map(|start| answer.slice(start..end(start))).collect();
     (parts.len() <= PARTS_MAX as usize).then_some(parts)
+}
+
+/// Returns true if this sender may get an answer about this topic.
+fn answers(config: &Config, topic: &str, sender: &Sender) -> bool {
+    let Some(regions) = config.answer.get(topic) else { return true };
+    match sender {
+        Sender::Region(region) => *region == config.region || regions.contains(region),
+        Sender::Unverified => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answer_is_fetched_in_parts_and_then_forgotten() {
+        let from = "us-1".parse().unwrap();
+        let asked = QuestionKey { from, incarnation: crate::Incarnation(1), number: 1 };
+        let question = |part| Question {
+            asked: asked.clone(),
+            to: "eu-1".parse().unwrap(),
+            limit: 1,
+            part,
+            topic: String::new(),
+            body: Bytes::new(),
+        };
+        let (mut questions, now) = (Questions::default(), Duration::ZERO);
+        assert!(matches!(questions.on_question(question(0), false, now), Some(Next::Driver(_))));
+        assert_eq!(questions.on_question(question(0), false, now), None, "a repetition");
+
+        let answer = Bytes::from(vec![0; PART_BYTES_MAX + 1]);
+        let first = questions.on_ready(asked.clone(), Ok(answer), now);
+        assert!(matches!(first, Some(Next::Answer(_, AnswerPart::Part { part: 0, parts: 2, .. }))));
+        let last = questions.on_question(question(1), false, now);
+        assert!(matches!(last, Some(Next::Answer(_, AnswerPart::Part { part: 1, .. }))));
+        let again = questions.on_question(question(1), false, now);
+        assert!(matches!(again, Some(Next::Answer(_, AnswerPart::Refused(_)))));
+    }
 }
