@@ -58,7 +58,10 @@ const STEPS: &[Step] = &[
         Due(|it| it.questions.next_deadline()),
     ),
     step(Gateway::expire_services, Due(|it| it.local.services.next_deadline())),
-    step(Gateway::expire_probes, Due(|it| it.probes.next_deadline())),
+    step(
+        |it| it.actions.extend(it.probes.expire(it.now.mono)),
+        Due(|it| it.probes.next_deadline()),
+    ),
     step(
         |it| it.actions.extend(it.alarms.expire(it.now.mono)),
         Due(|it| it.alarms.next_deadline()),

@@ -71,6 +71,24 @@ impl Probes {
             probe.asked = Some((barrier, now));
         }
     }
+
+    /// Handles a probe of this gateway that has come back. Returns the result if the trace ends.
+    fn on_returned(&mut self, probe: Probe, now: Now) -> Option<Action> {
+        let tracing = self.tracing.get_mut(&probe.id)?;
+        let (id, is_over) = (probe.id, probe.ended != Some(ProbeEnd::Turned));
+        let reach = |probe: &Probe| probe.hops.iter().filter(|hop| !hop.back).count();
+        if tracing.farthest.as_ref().is_none_or(|(best, _)| reach(best) < reach(&probe)) {
+            tracing.farthest = Some((probe, now));
+        }
+        if is_over { self.tracing.remove(&id).map(traced) } else { None }
+    }
+
+    /// Ends the traces that have reached their timeout.
+    pub(crate) fn expire(&mut self, now: Duration) -> Vec<Action> {
+        let late =
+            self.tracing.extract_if(.., |_, trace| trace.started.mono + trace.timeout <= now);
+        late.map(|(_, trace)| traced(trace)).collect()
+    }
 }
 
 impl Gateway {
@@ -78,7 +96,7 @@ impl Gateway {
     pub(crate) fn on_trace(&mut self, asked: QuestionKey, to: RegionId, timeout: Duration) {
         let table = self.fabric.routes.peek(&self.me.region);
         let timeout = timeout + self.peers.travel_time(table.and_then(|table| table.region(&to)));
-        let first = self.probe_hop(false, self.now);
+        let first = entry(&self.me, self.now, self.now);
         let id = self.probes.next;
         self.probes.next += 1;
         let tracing =
@@ -117,7 +135,7 @@ impl Gateway {
     pub(crate) fn on_probe(&mut self, probe: Probe) {
         let home = probe.creator == self.me.gateway;
         if home && probe.incarnation == self.me.incarnation && probe.ended.is_some() {
-            return self.on_returned(probe);
+            return self.actions.extend(self.probes.on_returned(probe, self.now));
         }
         if !home && probe.hops.len() < PROBE_HOPS_MAX {
             self.pass(probe, self.now);
@@ -168,12 +186,10 @@ impl Gateway {
 
     /// Ends the outward path of a probe with the entry of this gateway, and sends the probe back.
     fn turn(&mut self, mut probe: Probe, end: ProbeEnd, came: Now) {
-        let mut hop = self.probe_hop(false, came);
-        hop.stayed = self.now.mono.saturating_sub(came.mono);
-        probe.hops.push(hop);
+        probe.hops.push(entry(&self.me, came, self.now));
         probe.ended = Some(end);
         if probe.creator == self.me.gateway {
-            return self.on_returned(probe);
+            return self.actions.extend(self.probes.on_returned(probe, self.now));
         }
         self.pass_back(probe, self.now);
     }
@@ -195,8 +211,7 @@ impl Gateway {
     /// Adds the entry of this gateway to a probe, and sends the probe to a peer.
     fn hop(&mut self, probe: &mut Probe, peer: GatewayId, came: Now) {
         let Some(link) = self.peers.get(&peer).and_then(|peer| peer.open_link()) else { return };
-        let mut hop = self.probe_hop(probe.ended.is_some(), came);
-        hop.stayed = self.now.mono.saturating_sub(came.mono);
+        let mut hop = ProbeHop { back: probe.ended.is_some(), ..entry(&self.me, came, self.now) };
         hop.rtt = self.peers.get(&peer).and_then(|peer| peer.line.rtt());
         let queues = self.traffic.queues.of(Priority::Message);
         hop.queued = queues.lane_size(&peer);
@@ -213,76 +228,23 @@ impl Gateway {
         self.actions.push(send(link, Control::Probe(Box::new(probe.clone()))));
     }
 
-    fn probe_hop(&self, back: bool, came: Now) -> ProbeHop {
-        ProbeHop {
-            gateway: self.me.gateway.clone(),
-            region: self.me.region.clone(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            back,
-            at: came.unix,
-            stayed: Duration::ZERO,
-            next: None,
-            rtt: None,
-            waited: Duration::ZERO,
-            queued: 0,
-            broker: None,
-        }
-    }
-
     /// Handles a passed barrier: the probes that waited for it turn around.
     pub(crate) fn on_probe_barrier(&mut self, barrier: BarrierId) {
         let here =
             |probe: &mut WaitingProbe| probe.asked.is_some_and(|(asked, _)| asked == barrier);
         let done: Vec<WaitingProbe> = self.probes.waiting.extract_if(.., here).collect();
-        for WaitingProbe { probe, came, asked } in done {
+        for WaitingProbe { mut probe, came, asked } in done {
             let broker = asked.map(|(_, at)| self.now.mono.saturating_sub(at));
-            self.arrive(probe, broker, came);
+            probe.hops.push(ProbeHop { broker, ..entry(&self.me, came, self.now) });
+            probe.ended = Some(ProbeEnd::Arrived);
+            self.pass_back(probe, self.now);
         }
-    }
-
-    fn arrive(&mut self, mut probe: Probe, broker: Option<Duration>, came: Now) {
-        let mut hop = self.probe_hop(false, came);
-        hop.stayed = self.now.mono.saturating_sub(came.mono);
-        hop.broker = broker;
-        probe.hops.push(hop);
-        probe.ended = Some(ProbeEnd::Arrived);
-        self.pass_back(probe, self.now);
     }
 
     /// Turns around the probes that waited for the broker, because it is gone.
     pub(crate) fn on_probe_broker_down(&mut self) {
         for WaitingProbe { probe, came, .. } in std::mem::take(&mut self.probes.waiting) {
             self.turn(probe, ProbeEnd::Dropped(DropReason::BrokerAway), came);
-        }
-    }
-
-    /// Handles a probe of this gateway that has come back.
-    fn on_returned(&mut self, probe: Probe) {
-        let Some(tracing) = self.probes.tracing.get_mut(&probe.id) else { return };
-        let (id, over) = (probe.id, probe.ended != Some(ProbeEnd::Turned));
-        let reach = |probe: &Probe| probe.hops.iter().filter(|hop| !hop.back).count();
-        if tracing.farthest.as_ref().is_none_or(|(best, _)| reach(best) < reach(&probe)) {
-            tracing.farthest = Some((probe, self.now));
-        }
-        if over && let Some(tracing) = self.probes.tracing.remove(&id) {
-            self.actions.push(traced(tracing));
-        }
-    }
-
-    /// Ends the traces that have reached their timeout.
-    pub(crate) fn expire_probes(&mut self) {
-        let late = |trace: &Tracing| trace.started.mono + trace.timeout <= self.now.mono;
-        let ids: Vec<u64> = self
-            .probes
-            .tracing
-            .iter()
-            .filter(|(_, trace)| late(trace))
-            .map(|(id, _)| *id)
-            .collect();
-        for tracing in
-            ids.iter().filter_map(|id| self.probes.tracing.remove(id)).collect::<Vec<_>>()
-        {
-            self.actions.push(traced(tracing));
         }
     }
 }
@@ -375,5 +337,22 @@ impl Journey<'_> {
         };
         let hop = Hop::new(u8::MAX, visited);
         Frame { hop, end, verbatim: None, origin: None }
+    }
+}
+
+/// Returns the entry of this gateway for a probe that arrived at `came`, and leaves now.
+fn entry(me: &Creator, came: Now, now: Now) -> ProbeHop {
+    ProbeHop {
+        gateway: me.gateway.clone(),
+        region: me.region.clone(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        back: false,
+        at: came.unix,
+        stayed: now.mono.saturating_sub(came.mono),
+        next: None,
+        rtt: None,
+        waited: Duration::ZERO,
+        queued: 0,
+        broker: None,
     }
 }
