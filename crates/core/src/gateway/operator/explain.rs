@@ -19,12 +19,11 @@ use bytes::Bytes;
 use self::{
     assumptions::Assumptions,
     checks::{check, describe, failed, hint_detail, malformed, no_message, passed, rules, unheard},
-    path::{EntryPoint, SampleMessage},
+    path::{EntryPoint, SampleMessage, transit_note},
 };
 use crate::{
     CandidateView, CheckResult, DropReason, ExplainError, ExplainQuery, Explanation, Gateway,
-    GatewayId, Interest, MessageKind, NodeHint, Now, RegionId, Rejection, STARTUP_SUBJECT, Target,
-    Verdict,
+    Interest, MessageKind, NodeHint, Now, RegionId, Rejection, STARTUP_SUBJECT, Target, Verdict,
     gateway::{
         message::{
             create::flow_of,
@@ -51,6 +50,8 @@ struct Asking<'a> {
     asked: &'a ExplainQuery,
     parsed: &'a Subject,
     assumptions: &'a Assumptions<'a>,
+    /// The assumed policy and orders, or else those in force.
+    intent: OperatorIntent<'a>,
     now: Now,
 }
 
@@ -77,7 +78,7 @@ impl Gateway {
         let orders = |policy: &Policy| self.rules.orders.under(policy);
         let assumptions =
             Assumptions::new(self.fabric.routes.graph(), self.region(), &asked.what_if, orders)?;
-        let entry = self.entry(&from, &assumptions)?;
+        let entry = assumptions.entry(&from, &self.me)?;
         let parsed = Subject::parse(&asked.subject);
         let parsed = parsed.map_err(|error| ExplainError::Illegal(error.to_string()))?;
         let (caller, request) = named_in(asked);
@@ -95,7 +96,8 @@ impl Gateway {
             from,
             entry,
         };
-        let asking = Asking { asked, parsed: &parsed, assumptions: &assumptions, now };
+        let intent = assumptions.assumed_intent().unwrap_or(self.rules.intent());
+        let asking = Asking { asked, parsed: &parsed, assumptions: &assumptions, intent, now };
         let came = match explanation.kind {
             MessageKind::Request => self.explain_request(asking, &mut explanation)?,
             MessageKind::Federated => self.explain_federated(asking, &mut explanation)?,
@@ -108,20 +110,6 @@ impl Gateway {
         let holds = waiting.map(|candidate| self.hold_for(&candidate.region));
         explanation.hold = holds.fold(explanation.hold, Ord::max);
         Ok(explanation)
-    }
-
-    /// Returns the gateway that is assumed to take the message from the broker.
-    fn entry(
-        &self,
-        from: &RegionId,
-        assumptions: &Assumptions<'_>,
-    ) -> Result<GatewayId, ExplainError> {
-        if from == self.region() && !assumptions.is_gone(&self.me.gateway) {
-            return Ok(self.me.gateway.clone());
-        }
-        let mut entries = assumptions.graph().entries(from);
-        let entry = entries.find(|gateway| !assumptions.is_gone(gateway));
-        entry.cloned().ok_or_else(|| ExplainError::NoEntry(from.clone()))
     }
 
     fn kind(&self, subject: &str, parsed: &Subject, from: &RegionId) -> MessageKind {
@@ -238,7 +226,7 @@ impl Gateway {
         checks: &mut Vec<crate::Check>,
     ) -> Result<RequestFacts, DropReason> {
         let Asking { asked, now, .. } = asking;
-        let policy = self.intent_in(asking).policy;
+        let policy = asking.intent.policy;
         let mut unproved = |detail: String| {
             checks.push(check("signature", CheckResult::Unknown, detail));
         };
@@ -272,11 +260,6 @@ impl Gateway {
         Ok(facts)
     }
 
-    /// Returns the assumed policy and orders, or else those in force.
-    fn intent_in<'a>(&'a self, asking: Asking<'a>) -> OperatorIntent<'a> {
-        asking.assumptions.assumed_intent().unwrap_or(self.rules.intent())
-    }
-
     fn exports(&self, region: &RegionId, collective: &Collective) -> bool {
         if region == self.region() {
             return self.config.export.contains(collective);
@@ -296,7 +279,7 @@ impl Gateway {
         let (head, target) = (&entering.head, &entering.target);
         let origin = explanation.from.clone();
         let entry_point = EntryPoint::new(assumptions, explanation);
-        let (intent, table) = (self.intent_in(asking), Some(&entry_point.table));
+        let (intent, table) = (asking.intent, Some(&entry_point.table));
         let asked = DecisionInput { head, origin: &origin, target, facts, intent, table };
         let decision = self.decide(&asked);
         let ours = origin == *self.region();
@@ -321,7 +304,8 @@ impl Gateway {
                 arrival: arrives.then(|| self.explain_arrival(asking, entering, &origin)),
                 region: region.clone(),
                 why: rejection.as_ref().map_or("", |rejection| rejection.label()).to_owned(),
-                detail: detail + &self.transit_note(&origin, region, way.as_ref()),
+                detail: detail
+                    + &transit_note(&self.fabric.database, &origin, region, way.as_ref()),
                 hint,
                 way,
                 rejection,

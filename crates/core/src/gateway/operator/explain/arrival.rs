@@ -29,14 +29,14 @@ impl Gateway {
             let detail = format!("it does not accept the collective {}", head.collective);
             return refuse(DropReason::NotAccepted, detail);
         }
-        if self.intent_in(asking).policy.shuts_out(from, self.region()) {
+        if asking.intent.policy.shuts_out(from, self.region()) {
             return refuse(DropReason::ShutOut, format!("its policy shuts out {from}"));
         }
         if self.list_disputes().remove(from) {
             let detail = format!("a sibling holds a removal of {from} that it cannot verify");
             return refuse(DropReason::ShutOut, detail);
         }
-        let orders = self.intent_in(asking).orders;
+        let orders = asking.intent.orders;
         let halted =
             check_halts(orders, head).and_then(|()| check_halted_pair(orders, from, self.region()));
         if let Err(rejection) = halted {

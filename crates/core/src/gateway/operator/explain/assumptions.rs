@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use crate::{
-    Assumption, ExplainError, Frame, GatewayId, Leg, RegionId,
+    Assumption, Creator, ExplainError, Frame, GatewayId, Leg, RegionId,
     fabric::routes::Graph,
     gateway::message::decide::OperatorIntent,
     model::policy::{Carriers, Policy},
@@ -71,7 +71,7 @@ impl<'a> Assumptions<'a> {
     }
 
     /// Returns true if exactly this gateway is assumed to be down.
-    pub(super) fn is_gone(&self, gateway: &GatewayId) -> bool {
+    fn is_gone(&self, gateway: &GatewayId) -> bool {
         self.downs.iter().any(|down| down.other.is_none() && down.one == gateway.as_str())
     }
 
@@ -109,6 +109,16 @@ impl<'a> Assumptions<'a> {
             next = (*peer).clone();
         }
         legs
+    }
+
+    /// Returns the gateway that is assumed to take the message from the broker.
+    pub(super) fn entry(&self, from: &RegionId, me: &Creator) -> Result<GatewayId, ExplainError> {
+        if *from == me.region && !self.is_gone(&me.gateway) {
+            return Ok(me.gateway.clone());
+        }
+        let mut entries = self.graph().entries(from);
+        let entry = entries.find(|gateway| !self.is_gone(gateway));
+        entry.cloned().ok_or_else(|| ExplainError::NoEntry(from.clone()))
     }
 }
 

@@ -5,7 +5,7 @@ use antiphon_wire::EventSubject;
 use super::{
     Asking, CheckOutcome,
     checks::{check, passed},
-    path::{EntryPoint, SampleMessage},
+    path::{EntryPoint, SampleMessage, transit_note},
 };
 use crate::{
     Arrival, CandidateView, CheckResult, DropReason, Explanation, Gateway, Offer, RegionId,
@@ -43,7 +43,7 @@ impl Gateway {
         let detail = format!("[events] send lists {}", kind.label());
         passed(checks, "export", detail);
         let entry_point = EntryPoint::new(asking.assumptions, explanation);
-        let policy = self.intent_in(asking).policy;
+        let policy = asking.intent.policy;
         let routing = EventRouting { policy, table: Some(&entry_point.table) };
         let sample = SampleMessage::event(subject.clone());
         let offers = self.fabric.database.offers();
@@ -64,7 +64,8 @@ impl Gateway {
             CandidateView {
                 region: region.clone(),
                 why: rejection.as_ref().map_or("", Rejection::label).to_owned(),
-                detail: detail + &self.transit_note(self.region(), region, way.as_ref()),
+                detail: detail
+                    + &transit_note(&self.fabric.database, self.region(), region, way.as_ref()),
                 hint: None,
                 arrival: None,
                 way,

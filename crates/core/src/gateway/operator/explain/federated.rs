@@ -6,10 +6,10 @@ use bytes::Bytes;
 use super::{
     AGENT, Asking, CheckOutcome, REPLY_TO, assumed_request,
     checks::{check, failed, failure, malformed, no_message, passed},
-    path::{EntryPoint, SampleMessage},
+    path::{EntryPoint, SampleMessage, transit_note},
 };
 use crate::{
-    CandidateView, Check, CheckResult, DropReason, ExplainError, ExplainQuery, Explanation,
+    CandidateView, Check, CheckResult, Config, DropReason, ExplainError, ExplainQuery, Explanation,
     Gateway, RegionId, Rejection, Target,
     gateway::message::{
         federated::{TargetCheck, TargetRejection},
@@ -26,7 +26,7 @@ impl Gateway {
         asking: Asking<'_>,
         explanation: &mut Explanation,
     ) -> Result<CheckOutcome, ExplainError> {
-        let region = match self.named_region(asking, explanation) {
+        let region = match named_region(&self.config, asking, explanation) {
             Ok(region) => region,
             Err(reason) => return Ok(Err(reason)),
         };
@@ -45,7 +45,7 @@ impl Gateway {
             Ok(facts) => facts,
             Err(reason) => return Ok(Err(failed(checks, "rules", "", reason))),
         };
-        let (head, intent) = (&federated.head, self.intent_in(asking));
+        let (head, intent) = (&federated.head, asking.intent);
         let check = TargetCheck { head, facts: &facts, region: &region, intent };
         let sorted = federated
             .targets
@@ -59,33 +59,6 @@ impl Gateway {
         Ok(first.filter(|_| !good).map_or(Ok(()), |rejection| Err(rejection.reason())))
     }
 
-    /// Returns the region that the subject names.
-    fn named_region(
-        &self,
-        asking: Asking<'_>,
-        explanation: &mut Explanation,
-    ) -> Result<RegionId, DropReason> {
-        let checks = &mut explanation.checks;
-        passed(checks, "subject", "a request of a client of Choria Federation".to_owned());
-        let name = if let Subject::FederationRequest { cluster } = asking.parsed {
-            cluster.as_str()
-        } else {
-            ""
-        };
-        let Some(region) = self.config.federation.get(name) else {
-            let detail = format!("nothing is served under the name {name} here");
-            return Err(failed(checks, "federation", &detail, DropReason::NotExported));
-        };
-        let detail = format!("{name} stands for region {region}");
-        if explanation.from == *self.region() {
-            passed(checks, "federation", detail);
-        } else {
-            let detail = format!("{detail} here; that region's own names are not known");
-            checks.push(check("federation", CheckResult::Unknown, detail));
-        }
-        Ok(region.clone())
-    }
-
     /// Returns the parsed request, or one with the properties that the operator has given.
     fn federated(
         &self,
@@ -95,7 +68,7 @@ impl Gateway {
         let checks = &mut explanation.checks;
         let Some(payload) = &asking.asked.payload else {
             checks.push(no_message());
-            return self.assumed_federated(asking.asked).map(Ok);
+            return assumed_federated(&self.config, asking.asked).map(Ok);
         };
         Ok(match self.reader().federated(payload.clone()) {
             Ok(federated) => {
@@ -106,27 +79,6 @@ impl Gateway {
             Err(rejection) => {
                 Err(malformed(checks, payload, self.config.limits.frame_bytes_max, &rejection))
             }
-        })
-    }
-
-    fn assumed_federated(&self, asked: &ExplainQuery) -> Result<IncomingFederated, ExplainError> {
-        let mut targets = asked.targets.clone();
-        if targets.is_empty() {
-            let first = self.config.export.first();
-            targets.extend(first.map(|collective| format!("{collective}.broadcast.agent.{AGENT}")));
-        }
-        let parsed = targets.first().and_then(|target| Subject::parse(target).ok());
-        let addressed = parsed.as_ref().and_then(|subject| addressed(subject).ok());
-        let Some((collective, target)) = addressed else {
-            return Err(ExplainError::Illegal("the target is not a request subject".to_owned()));
-        };
-        let collective: &Collective = collective;
-        let IncomingRequest { head, .. } = assumed_request(asked, collective, target)?;
-        Ok(IncomingFederated {
-            head,
-            targets,
-            reply_to: REPLY_TO.to_owned(),
-            payload: Bytes::new(),
         })
     }
 
@@ -157,7 +109,8 @@ impl Gateway {
             Some(rejection) => rejection.to_string(),
             None => "the region that the client names".to_owned(),
         };
-        let detail = detail + &self.transit_note(&explanation.from, region, way.as_ref());
+        let detail =
+            detail + &transit_note(&self.fabric.database, &explanation.from, region, way.as_ref());
         vec![CandidateView {
             region: region.clone(),
             why: rejection.as_ref().map_or("", Rejection::label).to_owned(),
@@ -195,4 +148,50 @@ fn targets(sorted: &[(&str, Result<Target, TargetRejection>)]) -> Vec<Check> {
         _ => {}
     }
     checks
+}
+
+/// Returns the region that the subject names.
+fn named_region(
+    config: &Config,
+    asking: Asking<'_>,
+    explanation: &mut Explanation,
+) -> Result<RegionId, DropReason> {
+    let checks = &mut explanation.checks;
+    passed(checks, "subject", "a request of a client of Choria Federation".to_owned());
+    let name = if let Subject::FederationRequest { cluster } = asking.parsed {
+        cluster.as_str()
+    } else {
+        ""
+    };
+    let Some(region) = config.federation.get(name) else {
+        let detail = format!("nothing is served under the name {name} here");
+        return Err(failed(checks, "federation", &detail, DropReason::NotExported));
+    };
+    let detail = format!("{name} stands for region {region}");
+    if explanation.from == config.region {
+        passed(checks, "federation", detail);
+    } else {
+        let detail = format!("{detail} here; that region's own names are not known");
+        checks.push(check("federation", CheckResult::Unknown, detail));
+    }
+    Ok(region.clone())
+}
+
+fn assumed_federated(
+    config: &Config,
+    asked: &ExplainQuery,
+) -> Result<IncomingFederated, ExplainError> {
+    let mut targets = asked.targets.clone();
+    if targets.is_empty() {
+        let first = config.export.first();
+        targets.extend(first.map(|collective| format!("{collective}.broadcast.agent.{AGENT}")));
+    }
+    let parsed = targets.first().and_then(|target| Subject::parse(target).ok());
+    let addressed = parsed.as_ref().and_then(|subject| addressed(subject).ok());
+    let Some((collective, target)) = addressed else {
+        return Err(ExplainError::Illegal("the target is not a request subject".to_owned()));
+    };
+    let collective: &Collective = collective;
+    let IncomingRequest { head, .. } = assumed_request(asked, collective, target)?;
+    Ok(IncomingFederated { head, targets, reply_to: REPLY_TO.to_owned(), payload: Bytes::new() })
 }

@@ -9,7 +9,10 @@ use super::assumptions::Assumptions;
 use crate::{
     Body, Creator, EndToEnd, Explanation, Frame, Gateway, GatewayId, Hop, NextStep, NodeEvent,
     PathToRegion, RegionId, ReplyBody, RequestBody, Route, Target, UnitId,
-    fabric::routes::{Here, Step, Table, next_step},
+    fabric::{
+        database::Database,
+        routes::{Here, Step, Table, next_step},
+    },
     gateway::message::{create::flow_of, node_events::EVENTS},
 };
 
@@ -112,31 +115,6 @@ impl Gateway {
         PathToRegion { next, route: route.cloned(), path, queued }
     }
 
-    /// Returns a note about regions on the path whose own rules refuse some of the traffic of
-    /// others. These rules are not known here, and no route avoids a single refusal.
-    pub(super) fn transit_note(
-        &self,
-        from: &RegionId,
-        to: &RegionId,
-        way: Option<&PathToRegion>,
-    ) -> String {
-        let passed: BTreeSet<&RegionId> =
-            way.iter().flat_map(|way| &way.path).map(|leg| &leg.region).collect();
-        let between = |region: &RegionId| region != from && region != to && passed.contains(region);
-        let ruled: BTreeSet<&str> = self
-            .fabric
-            .database
-            .topologies()
-            .filter(|(_, region, topology)| topology.transit_ruled && between(region))
-            .map(|(_, region, _)| region.as_str())
-            .collect();
-        if ruled.is_empty() {
-            return String::new();
-        }
-        let names = ruled.into_iter().collect::<Vec<_>>().join(", ");
-        format!("; on the way {names} may refuse it by transit rules of its own")
-    }
-
     fn frame_to(&self, sample: &SampleMessage<'_>, to: &RegionId, entry: &GatewayId) -> Frame {
         let region = self.fabric.routes.graph().region_of(entry).unwrap_or(self.region());
         let end = EndToEnd {
@@ -156,4 +134,27 @@ impl Gateway {
         let hop = Hop::new(limit, vec![entry.clone()]);
         Frame { hop, end, verbatim: None, origin: None }
     }
+}
+
+/// Returns a note about regions on the path whose own rules refuse some of the traffic of
+/// others. These rules are not known here, and no route avoids a single refusal.
+pub(super) fn transit_note(
+    database: &Database,
+    from: &RegionId,
+    to: &RegionId,
+    way: Option<&PathToRegion>,
+) -> String {
+    let passed: BTreeSet<&RegionId> =
+        way.iter().flat_map(|way| &way.path).map(|leg| &leg.region).collect();
+    let between = |region: &RegionId| region != from && region != to && passed.contains(region);
+    let ruled: BTreeSet<&str> = database
+        .topologies()
+        .filter(|(_, region, topology)| topology.transit_ruled && between(region))
+        .map(|(_, region, _)| region.as_str())
+        .collect();
+    if ruled.is_empty() {
+        return String::new();
+    }
+    let names = ruled.into_iter().collect::<Vec<_>>().join(", ");
+    format!("; on the way {names} may refuse it by transit rules of its own")
 }
