@@ -14,7 +14,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     Action, Control, Epoch, Gateway, GatewayId, GatewayState, LinkId,
-    gateway::fabric::links::{close, send},
+    gateway::fabric::{
+        links::{close, send},
+        peers::Peers,
+    },
 };
 
 /// Time between two checks of what is still open.
@@ -47,6 +50,27 @@ enum Stage {
 impl Drain {
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         self.look
+    }
+
+    /// Notes the number after the last frame of a peer that was asked for it.
+    pub(crate) fn on_last_frame(&mut self, peer: &GatewayId, epoch: Epoch, next: u64) {
+        if let Some(last) = self.last.get_mut(peer) {
+            *last = Some((epoch, next));
+        }
+    }
+
+    /// Returns true if all frames of the peers have arrived, and they have acknowledged ours.
+    fn has_all_frames(&self, peers: &Peers) -> bool {
+        let all_in = self.last.iter().all(|(gateway, last)| {
+            let Some(peer) = peers.get(gateway) else { return true };
+            let inbox = peer.inbox.as_ref().map(|inbox| (inbox.epoch(), inbox.next_number()));
+            match (last, inbox) {
+                (Some((epoch, next)), Some((open, got))) => *epoch != open || got >= *next,
+                (Some((_, next)), None) => *next == 0,
+                (None, _) => peer.link.is_none(),
+            }
+        });
+        all_in && peers.values().all(|peer| peer.outbox.is_empty())
     }
 }
 
@@ -102,15 +126,6 @@ impl Gateway {
         self.reroute();
     }
 
-    pub(crate) fn on_last_frame(&mut self, link: LinkId, epoch: Epoch, next: u64) {
-        let Some((gateway, _)) = self.peers.of(link) else { return };
-        if let Some(drain) = &mut self.drain
-            && let Some(last) = drain.last.get_mut(&gateway)
-        {
-            *last = Some((epoch, next));
-        }
-    }
-
     /// Continues the drain as far as possible.
     pub(crate) fn advance_drain(&mut self) {
         while let Some(next) = self.next_stage() {
@@ -128,7 +143,10 @@ impl Gateway {
             Stage::Leaving => {
                 (self.local.queue_groups.is_apart() || over).then_some(Stage::Emptying)
             }
-            Stage::Emptying => (self.is_empty(drain) || over).then_some(Stage::Settling),
+            Stage::Emptying => {
+                let is_empty = drain.has_all_frames(&self.peers) && self.is_empty();
+                (is_empty || over).then_some(Stage::Settling)
+            }
             Stage::Settling => {
                 let settled =
                     self.traffic.account.pending() == 0 && self.traffic.receipts.is_empty();
@@ -181,23 +199,13 @@ impl Gateway {
         self.actions.push(send(link, message));
     }
 
-    /// Returns true if this gateway holds no messages and no more frames will arrive.
-    fn is_empty(&self, drain: &Drain) -> bool {
-        let all_in = drain.last.iter().all(|(gateway, last)| {
-            let Some(peer) = self.peers.get(gateway) else { return true };
-            let inbox = peer.inbox.as_ref().map(|inbox| (inbox.epoch(), inbox.next_number()));
-            match (last, inbox) {
-                (Some((epoch, next)), Some((open, got))) => *epoch != open || got >= *next,
-                (Some((_, next)), None) => *next == 0,
-                (None, _) => peer.link.is_none(),
-            }
-        });
-        let acknowledged = self.peers.values().all(|peer| peer.outbox.is_empty());
-        let nothing_held = self.traffic.request_batches.is_empty()
+    /// Returns true if this gateway holds no messages.
+    fn is_empty(&self) -> bool {
+        self.traffic.request_batches.is_empty()
             && self.traffic.reply_batches.is_empty()
             && self.traffic.queues.is_empty()
             && self.local.lookups.is_empty()
-            && !self.has_waiting_requests();
-        all_in && acknowledged && nothing_held && self.local.broker.is_quiet()
+            && !self.has_waiting_requests()
+            && self.local.broker.is_quiet()
     }
 }

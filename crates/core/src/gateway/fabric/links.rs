@@ -223,7 +223,11 @@ impl Gateway {
             Control::Pace(pace) => self.peers.on_pace(link, pace),
             Control::Probe(probe) => self.on_probe(*probe),
             Control::DrainRequest => self.on_drain_request(link),
-            Control::LastFrame { epoch, next } => self.on_last_frame(link, epoch, next),
+            Control::LastFrame { epoch, next } => {
+                if let Some((drain, peer)) = self.drain.as_mut().zip(self.peers.at(link)) {
+                    drain.on_last_frame(&peer.hello.gateway, epoch, next);
+                }
+            }
             Control::Undrain => self.on_peer_undrains(link),
             Control::Goodbye => self.on_goodbye(link),
             Control::Registered(received) => self.on_registered(link, received),
