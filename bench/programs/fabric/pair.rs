@@ -102,7 +102,7 @@ impl Side {
 
     async fn is_linked(&self) -> bool {
         let report = self.daemon.shell().report().await.expect("the gateway runs");
-        report.core.joined && report.core.links.iter().any(|link| link.state == "up")
+        report.core.joined && report.core.links.iter().any(|link| link.state.is_up())
     }
 }
 

@@ -28,7 +28,7 @@ impl Report {
         }
         faults.extend(self.expiry(Use::Link, daemon.certificate.lifetime()));
         faults.extend(daemon.troubles.outdated.iter().map(Fault::Outdated));
-        let down: Vec<_> = core.links.iter().filter(|link| link.state != "up").collect();
+        let down: Vec<_> = core.links.iter().filter(|link| !link.state.is_up()).collect();
         faults.extend((!down.is_empty()).then_some(Fault::LinksDown(down)));
         faults.extend(self.line_faults().map(|(peer, fault)| Fault::BadLine { peer, fault }));
         let overflows = daemon.link_overflows.saturating_add(daemon.broker.overflows);

@@ -37,6 +37,14 @@ pub struct ServerUrlError {
     pub reason: &'static str,
 }
 
+impl ServerUrl {
+    /// Returns true if the URL begins with `tls://`.
+    #[must_use]
+    pub fn wants_tls(&self) -> bool {
+        self.scheme == Scheme::Tls
+    }
+}
+
 impl FromStr for ServerUrl {
     type Err = ServerUrlError;
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use antiphon_admin::{Fault, LineFault, Report};
-use antiphon_core::{Alarm, GatewayId, LinkView, MemberView, RegionId};
+use antiphon_core::{Alarm, GatewayId, LinkStatus, LinkView, MemberView, RegionId};
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, coverage, dial_advice,
@@ -190,13 +190,13 @@ pub(super) const CHECKS: &[Check] = &[
 
 fn down(evidence: &Evidence) -> Outcome {
     let (members, reachable) = (evidence.members(), evidence.reachable_gateways());
-    let down = evidence.links().filter(|(_, link)| link.state == "down" && !link.draining);
+    let down = evidence.links().filter(|(_, link)| link.state == LinkStatus::Down && !link.draining);
     let down = down.filter(|(report, link)| {
         let expected = members.get(&link.gateway).is_some_and(|member| accepts_frames(member))
             && reachable.contains(&link.gateway);
         let up_again = evidence.report_of(&link.gateway).is_some_and(|other| {
             let back = |link: &&LinkView| link.gateway == report.core.gateway;
-            other.core.links.iter().find(back).is_some_and(|link| link.state == "up")
+            other.core.links.iter().find(back).is_some_and(|link| link.state.is_up())
         });
         expected && !up_again
     });
@@ -228,7 +228,7 @@ fn down(evidence: &Evidence) -> Outcome {
 
 fn opening(evidence: &Evidence) -> Outcome {
     let slow =
-        evidence.links().filter(|(_, link)| link.state == "opening" && link.since > OPENING_MAX);
+        evidence.links().filter(|(_, link)| link.state == LinkStatus::Opening && link.since > OPENING_MAX);
     let findings = slow.map(|(report, link)| {
         let (from, to, since) = (&report.core.gateway, &link.gateway, human::span(link.since));
         Finding::warning(format!(
@@ -287,7 +287,7 @@ fn bad_lines(evidence: &Evidence, select: fn(LineFault) -> bool) -> Outcome {
 
 /// Describes the gateways that have no measurement for a link that is up.
 fn unmeasured(evidence: &Evidence, lacks: fn(&LinkView) -> bool, why: &str) -> Option<String> {
-    let is_unmeasured = |link: &LinkView| link.state == "up" && lacks(link);
+    let is_unmeasured = |link: &LinkView| link.state.is_up() && lacks(link);
     coverage::gateways(evidence, |report| report.core.links.iter().any(is_unmeasured), why)
 }
 
@@ -403,7 +403,7 @@ fn wants(
 fn no_credit(evidence: &Evidence) -> Outcome {
     let stuck = evidence
         .links()
-        .filter(|(_, link)| link.state == "up" && link.credit == 0 && link.queued > 0);
+        .filter(|(_, link)| link.state.is_up() && link.credit == 0 && link.queued > 0);
     let findings = stuck.map(|(report, link)| {
         let (from, to, waits) = (&report.core.gateway, &link.gateway, human::bytes(link.queued));
         Finding::warning(format!(

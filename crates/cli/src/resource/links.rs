@@ -6,7 +6,7 @@ mod dials;
 use std::time::Duration;
 
 use antiphon_admin::{Connection, DialFacts, LineFault, LinkTraffic, Report};
-use antiphon_core::{GatewayId, LinkView, RegionId};
+use antiphon_core::{GatewayId, LinkStatus, LinkView, RegionId};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -86,7 +86,7 @@ fn row(link: &LinkView, report: &Report) -> Vec<Cell> {
     vec![
         link.gateway.as_str().into(),
         link.region.as_str().into(),
-        state(if link.suspect { "suspect" } else { &link.state }),
+        state(link),
         Cell::measure(human::span(link.since), millis(link.since)),
         link.rtt.map_or("-".into(), |rtt| Cell::measure(human::round_trip(rtt), micros(rtt))),
         link.line
@@ -117,15 +117,17 @@ fn certificate_left(link: &LinkView, report: &Report) -> Option<Duration> {
 /// Returns the traffic of the link's connections, if they are open.
 fn traffic<'a>(link: &LinkView, report: &'a Report) -> Option<&'a LinkTraffic> {
     let of_peer = |traffic: &&LinkTraffic| traffic.gateway == link.gateway;
-    report.daemon.links.iter().find(of_peer).filter(|_| is_up(link) || link.suspect)
+    report.daemon.links.iter().find(of_peer).filter(|_| link.state.is_up() || link.suspect)
 }
 
-fn state(state: &str) -> Cell {
-    Cell::from(state).tone(match state {
-        "up" => Tone::Good,
-        "down" => Tone::Problem,
-        _ => Tone::Warning,
-    })
+fn state(link: &LinkView) -> Cell {
+    let cell = Cell::from(link.state.label());
+    match link.state {
+        _ if link.suspect => Cell::from("suspect").tone(Tone::Warning),
+        LinkStatus::Up => cell.tone(Tone::Good),
+        LinkStatus::Opening => cell.tone(Tone::Warning),
+        LinkStatus::Down => cell.tone(Tone::Problem),
+    }
 }
 
 /// Returns the gateway that opened the link. The report contains `us` or `them`, which could also
@@ -139,7 +141,7 @@ fn dialler(link: &LinkView, report: &Report) -> Cell {
 }
 
 fn notes(link: &LinkView, report: &Report) -> Cell {
-    let away = !is_up(link);
+    let away = !link.state.is_up();
     let draining = link.draining.then(|| "draining".to_owned());
     let held = link.held_down.then(|| "held down by an operator".to_owned());
     let reason = some(&link.reason).filter(|_| away).map(human::reason);
@@ -161,11 +163,6 @@ fn line_note(fault: LineFault) -> String {
         LineFault::DropsLargePackets { .. } => "large packets vanish".to_owned(),
         LineFault::FallsSilent { times } => format!("fell silent {times} times"),
     }
-}
-
-/// Returns true if the link is open, and both ends hear each other.
-pub(super) fn is_up(link: &LinkView) -> bool {
-    link.state == "up"
 }
 
 /// The links of one gateway, including those that are down.
@@ -264,7 +261,7 @@ fn entry<'a>(link: &'a LinkView, report: &Report) -> Link<'a> {
         region: &link.region,
         version: &link.version,
         endpoint: &link.endpoint,
-        state: &link.state,
+        state: link.state.label(),
         suspect: link.suspect,
         since_ms: millis(link.since),
         dialed: some(&link.dialed),

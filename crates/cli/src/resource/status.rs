@@ -196,7 +196,7 @@ fn broker(broker: &BrokerView, daemon: &Daemon) -> Cell {
 }
 
 fn links_line(core: &Snapshot) -> Cell {
-    let up = core.links.iter().filter(|link| links::is_up(link)).count();
+    let up = core.links.iter().filter(|link| link.state.is_up()).count();
     part_of(up, core.links.len(), "up")
 }
 

@@ -160,7 +160,7 @@ fn add(report: &Report, earlier: Option<&Report>, cells: &mut BTreeMap<Key, Cros
             }
         }
     }
-    for link in report.core.links.iter().filter(|link| link.state == "up") {
+    for link in report.core.links.iter().filter(|link| link.state.is_up()) {
         let cell = cells.entry((from.clone(), link.region.clone())).or_default();
         cell.round_trip = [cell.round_trip, link.rtt].into_iter().flatten().min();
         cell.held |= link.held_down;

@@ -28,7 +28,7 @@ fn calm() -> Report {
     let core = &mut report.core;
     core.regions.retain(|region| region.route.is_some() && !region.native);
     core.gateways.iter_mut().for_each(|member| member.state = Some(GatewayState::Active));
-    core.links.retain(|link| link.state == "up");
+    core.links.retain(|link| link.state.is_up());
     core.alarms.clear();
     core.examples.clear();
     core.drops.clear();

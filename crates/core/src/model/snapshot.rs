@@ -169,6 +169,36 @@ pub struct BrokerView {
     pub unconfirmed: u64,
 }
 
+/// The state of a link, as operators see it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LinkStatus {
+    /// The link is open, and both ends hear each other.
+    Up,
+    /// The link is connected, and its ends exchange adverts.
+    Opening,
+    /// There is no link, or it is suspect.
+    Down,
+}
+
+impl LinkStatus {
+    /// Returns true if the link is open, and both ends hear each other.
+    #[must_use]
+    pub const fn is_up(self) -> bool {
+        matches!(self, Self::Up)
+    }
+
+    /// Returns the name of the state in tables and JSON.
+    #[must_use]
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Up => "up",
+            Self::Opening => "opening",
+            Self::Down => "down",
+        }
+    }
+}
+
 /// One peer, and the link with it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LinkView {
@@ -180,8 +210,8 @@ pub struct LinkView {
     pub version: String,
     /// The address where it can be dialled.
     pub endpoint: String,
-    /// The state of the link: `up`, `opening` or `down`.
-    pub state: String,
+    /// The state of the link.
+    pub state: LinkStatus,
     /// True if the link is `down` only because one end does not hear the other. Its connections are
     /// open, and carry the messages that have no other route.
     #[serde(default)]

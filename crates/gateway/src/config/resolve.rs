@@ -127,9 +127,8 @@ fn warn_of_certificates(config: &Config, root: &Table<'_>) {
 fn broker(table: &Table<'_>, files: &Files) -> Broker {
     let common = BrokerSection::read(table, str::parse);
     let monitors: Vec<MonitorUrl> = table.each("monitors").or_default();
-    let wants_tls = |server: &ServerUrl| server.to_string().starts_with("tls://");
     for (needs_tls, reason) in [
-        (common.servers.iter().any(wants_tls), "a server URL begins with tls://"),
+        (common.servers.iter().any(ServerUrl::wants_tls), "a server URL begins with tls://"),
         (monitors.iter().any(MonitorUrl::wants_tls), "a monitor URL begins with https://"),
         (common.handshake_first, "broker.handshake_first is set"),
     ] {

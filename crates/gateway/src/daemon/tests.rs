@@ -179,7 +179,7 @@ impl Fabric {
     async fn until_meshed(&self) {
         let others = self.gateways.len() - 1;
         self.until("is joined and linked to all others", |report| {
-            let up = report.core.links.iter().filter(|link| link.state == "up").count();
+            let up = report.core.links.iter().filter(|link| link.state.is_up()).count();
             report.core.joined && up == others
         })
         .await;
@@ -281,7 +281,7 @@ async fn a_drained_gateway_leaves_its_queue_groups_and_closes_its_links() {
     assert!(!is_joined(&fabric.bus("us")));
     fabric
         .until("knows that it left", |report| {
-            report.core.links.iter().all(|link| link.state != "up")
+            report.core.links.iter().all(|link| !link.state.is_up())
         })
         .await;
 }
@@ -294,7 +294,7 @@ async fn a_killed_gateway_comes_back_with_a_new_incarnation() {
     drop(fabric.gateways.remove("us-1"));
     fabric
         .until("has lost its link", |report| {
-            report.core.links.iter().all(|link| link.state != "up")
+            report.core.links.iter().all(|link| !link.state.is_up())
         })
         .await;
     fabric.start("us-1", vec!["eu-1"]).await;

@@ -174,7 +174,7 @@ fn why_not_ready(report: &Report) -> Option<&'static str> {
         Some("draining: the gateway is leaving the fabric")
     } else if !report.core.broker.up {
         Some("no connection to the region's broker")
-    } else if report.core.links.iter().any(|link| link.state == "up") {
+    } else if report.core.links.iter().any(|link| link.state.is_up()) {
         Some("no route to any other region, but another gateway of the region has one")
     } else {
         Some("waiting for adverts of another gateway")

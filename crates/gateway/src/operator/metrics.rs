@@ -148,7 +148,7 @@ fn links(page: &mut Page, report: &Report) {
         let rows = links().map(|(link, labels)| Row::new(labels, value(link)));
         page.gauge_by_region(name, help, shared, rows);
     };
-    gauge(page, "link_up", "1 while the link is up", Min, |link| flag(link.state == "up"));
+    gauge(page, "link_up", "1 while the link is up", Min, |link| flag(link.state.is_up()));
     gauge(
         page,
         "link_suspect",

@@ -130,7 +130,7 @@ impl World {
         let spokes = self.watch().spokes.clone();
         for (slot, ours) in &views {
             let links =
-                ours.links.iter().filter(|it| it.state == "up" && it.since > COMPARED_AFTER);
+                ours.links.iter().filter(|it| it.state.is_up() && it.since > COMPARED_AFTER);
             let peers =
                 links.filter_map(|link| views.iter().find(|it| it.1.gateway == link.gateway));
             for (_, theirs) in peers {

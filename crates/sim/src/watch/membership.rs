@@ -74,7 +74,7 @@ impl World {
             seen.extend(held.iter().flatten());
             let forged = held.contains(&None).then(|| "has accepted a forged entry".to_owned());
             let lost = seen.iter().find_map(|position| undone(membership, list, *position));
-            let mut links = view.links.iter().filter(|link| link.state == "up");
+            let mut links = view.links.iter().filter(|link| link.state.is_up());
             let linked = links.find(|link| {
                 (link.region != view.region && list.is_removed(&link.region))
                     || is_revoked(list, &link.region, &link.gateway)

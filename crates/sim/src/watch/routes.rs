@@ -112,7 +112,7 @@ impl World {
                 let member = view.gateways.iter().find(|member| member.gateway == *peer);
                 let link = view.links.iter().find(|link| link.gateway == *peer);
                 let link = link.filter(|link| !link.held_down && !link.draining);
-                let up = link.is_some_and(|link| link.state == "up");
+                let up = link.is_some_and(|link| link.state.is_up());
                 // A snapshot shows no route over a suspect link, although frames take it.
                 let routed = member.is_some_and(|member| member.route.is_some())
                     || link.is_some_and(|link| link.suspect);

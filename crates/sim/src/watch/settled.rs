@@ -148,7 +148,7 @@ fn live_routes(living: &BTreeSet<GatewayId>, views: &[Snapshot]) -> Vec<Found> {
         let up = |hop: &GatewayId| {
             view.links
                 .iter()
-                .any(|link| link.gateway == *hop && link.state == "up" && !link.held_down)
+                .any(|link| link.gateway == *hop && link.state.is_up() && !link.held_down)
         };
         for region in &view.regions {
             let Some(route) = &region.route else { continue };

@@ -48,7 +48,7 @@ fn lack(snapshot: &Snapshot, expected: &Expected) -> Option<String> {
         return Some("takes no messages".to_owned());
     }
     let others = expected.values().sum::<u64>().saturating_sub(1);
-    let links = snapshot.links.iter().filter(|link| link.state == "up").count() as u64;
+    let links = snapshot.links.iter().filter(|link| link.state.is_up()).count() as u64;
     if links < others {
         return Some(format!("has {links} of {others} links"));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use antiphon_core::LinkStatus;
 use antiphon_core::{GatewayId, MemberView, RegionId, Snapshot};
 
 use super::{Link, LinkState};
@@ -38,7 +39,7 @@ fn pairs<'a>(
     }
     for snapshot in snapshots {
         // A link that is still being opened is not drawn.
-        let down = snapshot.links.iter().filter(|link| link.state == "down" || link.held_down);
+        let down = snapshot.links.iter().filter(|link| link.state == LinkStatus::Down || link.held_down);
         pairs.extend(down.map(|link| sorted(&snapshot.gateway, &link.gateway)));
     }
     // Gateways do not advertise links that are held down, but the operator's order names the

@@ -249,7 +249,7 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
         endpoint: &daemon.endpoint,
         broker: broker(report),
         links: Links {
-            up: core.links.iter().filter(|link| links::is_up(link)).count(),
+            up: core.links.iter().filter(|link| link.state.is_up()).count(),
             known: core.links.len(),
         },
         queues: core.queues.iter().map(queue).collect(),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use antiphon_core::LinkStatus;
 use antiphon_admin::{
     AuditFacts, AuditProblem, AuthorityFacts, BucketStatus, CallerFacts, DialFacts, EnrolmentFacts,
     EnrolmentTrouble, OwnCertificate, RefusalFacts, Report, Use, VouchedFacts,
@@ -373,12 +374,12 @@ fn links() -> Vec<(&'static str, Break)> {
             for (us, them) in [("eu-1", "us-1"), ("us-1", "eu-1")] {
                 let links = &mut of(evidence, us).core.links;
                 let link = links.iter_mut().find(|link| link.gateway.as_str() == them).unwrap();
-                (link.state, link.reason) = ("down".to_owned(), "silent for 3s".to_owned());
+                (link.state, link.reason) = (LinkStatus::Down, "silent for 3s".to_owned());
             }
         }),
         ("LINK-002", |evidence| {
             let link = &mut first(evidence).core.links[0];
-            (link.state, link.since) = ("opening".to_owned(), Duration::from_secs(60));
+            (link.state, link.since) = (LinkStatus::Opening, Duration::from_secs(60));
         }),
         ("LINK-003", |evidence| {
             everywhere(evidence, "eu-1", |member| {
@@ -456,7 +457,7 @@ fn routing() -> Vec<(&'static str, Break)> {
                 let link = of(evidence, us).core.links[0].clone();
                 let link = antiphon_core::LinkView {
                     gateway: them.parse().unwrap(),
-                    state: "opening".to_owned(),
+                    state: LinkStatus::Opening,
                     since: Duration::from_secs(1),
                     ..link
                 };
@@ -472,7 +473,7 @@ fn routing() -> Vec<(&'static str, Break)> {
             for gateway in ["us-1", "us-2"] {
                 let mut link = report.core.links[0].clone();
                 link.gateway = gateway.parse().unwrap();
-                (link.state, link.since) = ("opening".to_owned(), Duration::from_secs(1));
+                (link.state, link.since) = (LinkStatus::Opening, Duration::from_secs(1));
                 report.core.links.push(link);
             }
         }),

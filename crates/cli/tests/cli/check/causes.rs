@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use antiphon_core::LinkStatus;
 use antiphon_admin::{RefusedPolicy, RevokedFacts};
 use antiphon_cli::{
     check::{self, Evidence, facts::Proof},
@@ -125,7 +126,7 @@ fn a_link_that_was_never_up_has_no_age() {
     for (us, them) in [("eu-1", "us-1"), ("us-1", "eu-1")] {
         let mut links = cases::of(&mut evidence, us).core.links.iter_mut();
         let link = links.find(|link| link.gateway.as_str() == them).unwrap();
-        (link.state, link.since) = ("down".to_owned(), Duration::ZERO);
+        (link.state, link.since) = (LinkStatus::Down, Duration::ZERO);
     }
     assert!(line(&evidence, "LINK-001").starts_with("eu-1 has no link with us-1"));
 }

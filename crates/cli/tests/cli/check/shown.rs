@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use antiphon_core::LinkStatus;
 use antiphon_cli::output::summary::Detail;
 use antiphon_cli::{
     check::{self, facts::Proof, junit, show::Checked},
@@ -27,7 +28,7 @@ fn checked() -> Checked {
     evidence.pairs[2].proof = Proof::Probe { took: Duration::from_millis(81) };
     evidence.pairs[3].proof = Proof::ProbeLost { reason: "us-1 <did> not \"answer\"".to_owned() };
     let report = &mut evidence.asked[0].report;
-    report.core.links[4].state = "down".to_owned();
+    report.core.links[4].state = LinkStatus::Down;
     report.core.links[4].reason =
         "data connection: TLS handshake: peer closed the connection without goodbye".to_owned();
     evidence.asked.retain(|asked| asked.report.core.gateway.as_str() != "us-2");

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_core::LinkStatus;
 use antiphon_admin::Report;
 use antiphon_cli::{
     check::{Evidence, evidence::GatewayAnswer},
@@ -87,7 +88,7 @@ impl Star {
         let links = others.map(|member| LinkView {
             gateway: member.gateway.clone(),
             region: member.region.clone(),
-            state: if member.route.is_some() { "up" } else { "down" }.to_owned(),
+            state: if member.route.is_some() { LinkStatus::Up } else { LinkStatus::Down },
             ..self.template.core.links[0].clone()
         });
         core.links = links.collect();

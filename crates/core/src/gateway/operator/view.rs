@@ -7,7 +7,7 @@ use std::{
 
 use crate::{
     AdvertKey, AdvertKind, AlarmView, DropExample, DropView, Gateway, GatewayId, GatewayState,
-    LineView, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView,
+    LineView, LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView,
     Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
     gateway::fabric::{
         members::Known,
@@ -139,7 +139,7 @@ impl Gateway {
             region: member.region.clone(),
             version: member.version.clone(),
             endpoint: member.endpoint.to_string(),
-            state: "down".to_owned(),
+            state: LinkStatus::Down,
             since: down
                 .as_ref()
                 .map_or(Duration::ZERO, |(since, _)| now.mono.saturating_sub(*since)),
@@ -164,13 +164,13 @@ impl Gateway {
 
     fn link_view(&self, gateway: &GatewayId, peer: &Peer, now: Now) -> LinkView {
         let state = match &peer.link {
-            Some(_) if peer.is_suspect() => "down",
+            Some(_) if peer.is_suspect() => LinkStatus::Down,
             Some(link) => match link.phase {
-                Phase::Opening => "opening",
+                Phase::Opening => LinkStatus::Opening,
                 // For an operator the link has been up all the time.
-                Phase::Open | Phase::Handover => "up",
+                Phase::Open | Phase::Handover => LinkStatus::Up,
             },
-            None => "down",
+            None => LinkStatus::Down,
         };
         let link = peer.link.as_ref();
         let since = peer.out_since().or(link.map(|link| link.since)).unwrap_or(now.mono);
@@ -185,7 +185,7 @@ impl Gateway {
             region: peer.hello.region.clone(),
             version: peer.hello.version.clone(),
             endpoint: peer.hello.endpoint.to_string(),
-            state: state.to_owned(),
+            state,
             since: now.mono.saturating_sub(since),
             dialed: dialed.to_owned(),
             suspect: peer.is_suspect(),

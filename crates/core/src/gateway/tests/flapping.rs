@@ -35,7 +35,7 @@ fn a_flapping_adjacency_is_a_last_resort_until_it_has_been_quiet() {
     let view = bench.gateway.snapshot(at(bench.seconds));
     let [link] = &view.links[..] else { panic!("{view:?}") };
     assert!(link.suppressed && link.penalty > 3500, "{link:?}");
-    assert_eq!(link.state, "up", "it still carries adverts and receipts");
+    assert_eq!(link.state.label(), "up", "it still carries adverts and receipts");
     assert!(!is_advertised(&bench));
     let us = view.regions.iter().find(|region| region.region.as_str() == "us").unwrap();
     assert!(

@@ -91,7 +91,7 @@ fn a_link_handover_does_not_change_routes() {
     }
     let snapshot = bench.gateway.snapshot(at(bench.seconds));
     assert_eq!(snapshot.links.len(), 1);
-    assert_eq!(snapshot.links[0].state, "up");
+    assert_eq!(snapshot.links[0].state.label(), "up");
     assert!(!snapshot.links[0].suppressed, "handovers do not count as flapping");
 }
 

@@ -87,7 +87,7 @@ fn silent_link_stays_open_and_in_use_for_a_minute() {
     assert!(dial_of(&actions).is_some() && !closes(&actions, LINK), "{actions:?}");
     assert_eq!(link_of_request(&mut bench), Some(LINK), "there is no other route");
     let link = link_to_us(&bench);
-    assert_eq!((&*link.state, link.suspect, &*link.reason), ("down", true, "us-1 does not answer"));
+    assert_eq!((link.state.label(), link.suspect, &*link.reason), ("down", true, "us-1 does not answer"));
     let us = region_us(&bench);
     assert!(us.suspect && us.route.is_none(), "{us:?}");
     assert!(!closes(&pass(&mut bench, 56, &[]), LINK));
@@ -156,7 +156,7 @@ fn frames_of_a_suspect_link_stay_in_their_session() {
     let on_new =
         |action: &Action| matches!(action, Action::Link(LinkOrder::Send { link: NEW, .. }));
     assert_eq!(actions.iter().filter(|action| on_new(action)).count(), 1);
-    assert_eq!(link_to_us(&bench).state, "up");
+    assert_eq!(link_to_us(&bench).state.label(), "up");
 }
 
 #[test]

@@ -132,14 +132,14 @@ fn a_lost_gateway_is_shown_as_a_link_that_is_down() {
         bench.handle(Event::Tick);
         let view = bench.gateway.snapshot(bench.now());
         let links =
-            view.links.iter().map(|link| (link.state.clone(), link.since, link.reason.clone()));
+            view.links.iter().map(|link| (link.state.label(), link.since, link.reason.clone()));
         let us = view.regions.iter().find(|entry| entry.region.as_str() == "us");
         (links.collect::<Vec<_>>(), us.map(|region| (region.gateways, region.route.is_some())))
     };
     let mut bench = gone(Bench::new());
     let begun = bench.seconds;
     let down = |second| {
-        ("down".to_owned(), Duration::from_secs(second - begun), "no route to host".to_owned())
+        ("down", Duration::from_secs(second - begun), "no route to host".to_owned())
     };
     for second in [begun + 5, begun + 60, begun + 300, begun + 200_000] {
         assert_eq!(looks(&mut bench, second), (vec![down(second)], Some((1, false))), "{second}");
@@ -240,7 +240,7 @@ fn a_lost_link_that_only_the_peer_can_open_is_shown_as_down() {
     actions.extend(bench.handle(Event::Tick));
     assert!(!actions.iter().any(|action| matches!(action, Action::Dial { .. })), "{actions:?}");
     let links = bench.gateway.snapshot(bench.now()).links;
-    let shown: Vec<_> = links.iter().map(|link| (&*link.state, &*link.reason)).collect();
+    let shown: Vec<_> = links.iter().map(|link| (link.state.label(), &*link.reason)).collect();
     assert_eq!(shown, [("down", "reset")]);
 }
 

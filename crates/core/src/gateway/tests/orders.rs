@@ -240,7 +240,7 @@ fn a_link_taken_out_of_use_stays_up_without_frames() {
     assert!(ping(&mut bench).is_empty(), "it waits for another route");
     assert!(bench.sent.is_empty());
     let view = bench.gateway.snapshot(at(0));
-    assert_eq!((view.links[0].state.as_str(), view.links[0].held_down), ("up", true));
+    assert_eq!((view.links[0].state.label(), view.links[0].held_down), ("up", true));
     bench.wait(1);
     let (_, topology) = bench.gateway.fabric.database.topology(&"eu-1".parse().unwrap()).unwrap();
     assert!(topology.adjacencies.is_empty(), "the link is not advertised");

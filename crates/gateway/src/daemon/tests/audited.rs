@@ -80,7 +80,7 @@ async fn the_next_start_after_a_crash_is_in_the_audit_log() {
     fabric.start_audited(vec!["us-1"]).await;
     fabric.logged(|event| *event == AuditEvent::Listening).await;
     drop(fabric.gateways.remove("eu-1"));
-    let is_gone = |report: &Report| report.core.links.iter().all(|link| link.state != "up");
+    let is_gone = |report: &Report| report.core.links.iter().all(|link| !link.state.is_up());
     fabric.until("has lost its link", is_gone).await;
     fabric.start_audited(vec!["us-1"]).await;
     let at = fabric.logged(|event| *event == AuditEvent::Ended { unexpected: true }).await;

@@ -43,7 +43,7 @@ impl Fabric {
         let mut counts = Vec::new();
         for gateway in self.gateways.keys() {
             let report = self.report(gateway).await;
-            counts.push(report.core.links.iter().filter(|link| link.state == "up").count());
+            counts.push(report.core.links.iter().filter(|link| link.state.is_up()).count());
         }
         counts
     }

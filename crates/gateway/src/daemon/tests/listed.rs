@@ -136,7 +136,7 @@ impl Listed {
 
     async fn until_linked(&self, gateway: &str, peers: &[&str]) {
         self.until(gateway, &format!("has links with {peers:?}"), |report| {
-            let links = report.core.links.iter().filter(|link| link.state == "up");
+            let links = report.core.links.iter().filter(|link| link.state.is_up());
             report.core.joined && links.map(|link| link.gateway.as_str()).eq(peers.iter().copied())
         })
         .await;

@@ -111,7 +111,7 @@ impl Secured {
 }
 
 fn is_linked(report: &Report) -> bool {
-    report.core.links.iter().any(|link| link.state == "up")
+    report.core.links.iter().any(|link| link.state.is_up())
 }
 
 fn refusals(report: &Report, kind: &str) -> u64 {

@@ -57,7 +57,7 @@ impl Named {
         }
         let lost = core.regions.iter().filter(|view| !view.ours && view.route.is_none());
         let links = core.links.iter().filter(|link| {
-            link.state != "up" || link.suppressed || link.held_down || link.line.lossy
+            !link.state.is_up() || link.suppressed || link.held_down || link.line.lossy
         });
         let faulty = lost.map(|view| &view.region).chain(links.map(|link| &link.region));
         let faulty: BTreeSet<&RegionId> = faulty.collect();

@@ -2,6 +2,7 @@
 
 use std::{fmt::Display, path::Path};
 
+use antiphon_broker::ServerUrl;
 use antiphon_admin::regions::{Signers, Unlisted};
 use toml::Value;
 
@@ -17,7 +18,7 @@ impl Answers {
             quoted(self.key.display()),
             quoted(self.ca.display())
         );
-        let speaks_tls = self.broker.iter().any(|server| server.to_string().starts_with("tls:"));
+        let speaks_tls = self.broker.iter().any(ServerUrl::wants_tls);
         let names = self.names.iter().map(|(region, names)| format!("{region} = {}", list(names)));
         let names: Vec<String> = names.collect();
         let identity = match names.as_slice() {
