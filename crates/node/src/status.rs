@@ -54,10 +54,6 @@ impl Status {
 
     /// Writes the file in one step, so that readers never see half of it.
     pub fn write(&self, path: &Path) -> io::Result<()> {
-        let mut beside = path.as_os_str().to_owned();
-        beside.push(".new");
-        let beside = Path::new(&beside);
-        std::fs::write(beside, serde_json::to_vec(self)?)?;
-        std::fs::rename(beside, path)
+        antiphon_text::replace_file(path, &serde_json::to_vec(self)?)
     }
 }

@@ -128,15 +128,11 @@ impl Archive {
 
     /// Replaces the file atomically, and returns its size in bytes.
     pub fn write(&self, path: &Path) -> io::Result<u64> {
-        let mut beside = path.as_os_str().to_owned();
-        beside.push(".part");
-        let mut packed = GzEncoder::new(File::create(&beside)?, Compression::default());
+        let mut packed = GzEncoder::new(Vec::new(), Compression::default());
         packed.write_all(&serde_json::to_vec(self)?)?;
-        let file = packed.finish()?;
-        file.sync_all()?;
-        let size = file.metadata()?.len();
-        std::fs::rename(&beside, path)?;
-        Ok(size)
+        let packed = packed.finish()?;
+        antiphon_text::replace_file(path, &packed)?;
+        Ok(packed.len() as u64)
     }
 }
 

@@ -4,8 +4,8 @@
 //! list, as gateways send it to each other.
 
 use std::{
-    fs::{self, File},
-    io::{self, BufRead as _, BufReader, BufWriter, Read as _, Write},
+    fs::File,
+    io::{self, BufRead as _, BufReader, Read as _, Write},
     path::Path,
 };
 
@@ -90,10 +90,7 @@ pub(super) fn write(
     region: &RegionId,
     page: impl Fn(&NodesQuery) -> NodesView,
 ) -> io::Result<()> {
-    let mut beside = path.as_os_str().to_owned();
-    beside.push(".new");
-    let file = BufWriter::new(File::create(&beside)?);
-    let mut packed = GzEncoder::new(file, Compression::fast());
+    let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
     let header = Header { format: FORMAT.to_owned(), region: region.clone() };
     write_line(&mut packed, &header)?;
     let mut query = NodesQuery::default();
@@ -105,8 +102,7 @@ pub(super) fn write(
             Some(_) | None => break,
         }
     }
-    packed.finish()?.into_inner()?.sync_all()?;
-    fs::rename(&beside, path)
+    antiphon_text::replace_file(path, &packed.finish()?)
 }
 
 fn write_line(packed: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
