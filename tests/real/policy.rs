@@ -34,6 +34,18 @@ async fn would_change_requests(fabric: &Fabric, text: &str) {
     assert!(changes.sum::<usize>() >= 1, "{tried:?}");
 }
 
+/// Checks that `antiphon check` counts the refusals of `us` as good, and names their caller.
+async fn check_notes_the_caller(fabric: &Fabric) {
+    let dir = fabric.lab.dir().display().to_string();
+    let output = run(&["check", "--lab", &dir, "--no-ping", "-o", "json"]).await;
+    let checked: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let mut checks = checked["checks"].as_array().unwrap().iter();
+    let refused = checks.find(|check| check["code"] == "POLI-012").unwrap();
+    let note = refused["result"].as_str().unwrap();
+    assert_eq!(refused["state"], "good", "{note}");
+    assert!(note.contains(" of choria=") && note.contains("-> antiphon requests "), "{note}");
+}
+
 fn of_region(answers: &std::collections::BTreeMap<String, u32>, region: &str) -> usize {
     answers.keys().filter(|name| name.contains(&format!(".{region}."))).count()
 }
@@ -53,6 +65,7 @@ async fn a_region_refuses_an_agent_from_another_without_a_restart() {
     let answers = fabric.ping("eu").await;
     assert_eq!((of_region(&answers, "us"), of_region(&answers, "ap")), (0, 2), "{answers:?}");
     refusals_are_shown(&fabric).await;
+    check_notes_the_caller(&fabric).await;
     assert_eq!(of_region(&fabric.ping("ap").await, "us"), 2, "requests from ap are allowed");
     let refused = apply(&fabric, "[[accept]]\nname = \"a\"\n", &[]).await;
     assert!(refused.iter().all(|(one, code)| one["applied"] == false && *code == Some(64)));

@@ -30,6 +30,8 @@ pub struct ServerFacts {
     pub name: String,
     /// The server's release.
     pub version: String,
+    /// True for Choria's broker, in which `ping_interval` and `max_pending` cannot be set.
+    pub is_choria: bool,
     /// Name of the server's cluster; empty without a cluster.
     pub cluster: String,
     /// Number of servers in the cluster, including this one; 0 without a cluster.

@@ -6,6 +6,7 @@
 //! is reported once, by the check that finds its cause. `docs/checks.md` is generated from the same
 //! values.
 
+mod accepted;
 mod addresses;
 mod authorities;
 mod broker;
@@ -35,7 +36,7 @@ mod outcome;
 mod policy;
 pub mod preflight;
 mod quorum;
-mod refused;
+pub(crate) mod refused;
 mod revocation;
 mod routing;
 mod runtime;
@@ -46,6 +47,10 @@ pub mod show;
 mod streams;
 mod teams;
 mod versions;
+
+use std::collections::BTreeSet;
+
+use antiphon_admin::Severity;
 
 use self::preflight::PreflightEvidence;
 pub use self::{
@@ -88,6 +93,17 @@ pub struct Answer {
     pub outcome: Outcome,
 }
 
+impl Answer {
+    /// Creates the result of a check. `accepted` are the codes whose warnings do not count.
+    fn new(check: &'static Check, mut outcome: Outcome, accepted: &BTreeSet<String>) -> Self {
+        if accepted.contains(check.code) {
+            let is_warning = |finding: &mut Finding| finding.severity == Severity::Warning;
+            outcome.accepted = outcome.findings.extract_if(.., is_warning).collect();
+        }
+        Self { check, outcome }
+    }
+}
+
 /// A group of checks.
 #[derive(Debug)]
 pub struct Category {
@@ -119,7 +135,7 @@ pub const CATEGORIES: &[Category] = &[
         ],
     },
     Category { name: "streams", checks: &[streams::CHECKS] },
-    Category { name: "runtime", checks: &[runtime::CHECKS, files::CHECKS] },
+    Category { name: "runtime", checks: &[runtime::CHECKS, files::CHECKS, accepted::CHECKS] },
     Category { name: "versions", checks: &[versions::CHECKS] },
     Category { name: "end to end", checks: &[end_to_end::CHECKS] },
     Category { name: "before the first start", checks: preflight::CHECKS },
@@ -156,12 +172,15 @@ pub fn all() -> impl Iterator<Item = &'static Check> {
 /// gateway did not answer, those that read its report have no result.
 #[must_use]
 pub fn run(evidence: &Evidence) -> Vec<Answer> {
-    let silent = coverage::silent_gateways(evidence);
+    // One check reports a revoked gateway. All else that it lacks follows from the revocation.
+    let trusted = evidence.without_revoked();
+    let silent = coverage::silent_gateways(&trusted);
+    let accepted = accepted::codes(evidence);
     let answer = |check: &'static Check| match check.test {
         Test::Running(test) => {
-            let outcome = test(evidence);
+            let outcome = test(if check.code == list::IN_ORDER { evidence } else { &trusted });
             let gap = silent.clone().filter(|_| !outcome.independent);
-            Some(Answer { check, outcome: outcome.lacking(gap) })
+            Some(Answer::new(check, outcome.lacking(gap), &accepted))
         }
         Test::Preflight(_) => None,
     };
@@ -171,8 +190,9 @@ pub fn run(evidence: &Evidence) -> Vec<Answer> {
 /// Runs all checks for a configuration, before the gateway's first start.
 #[must_use]
 pub fn run_preflight(evidence: &PreflightEvidence) -> Vec<Answer> {
+    let accepted = &evidence.tried.settings.accepted_warnings;
     let answer = |check: &'static Check| match check.test {
-        Test::Preflight(test) => Some(Answer { check, outcome: test(evidence) }),
+        Test::Preflight(test) => Some(Answer::new(check, test(evidence), accepted)),
         Test::Running(_) => None,
     };
     all().filter_map(answer).collect()

@@ -91,8 +91,8 @@ pub use model::release::Release;
 pub use model::route::{LINK_COST_MAX, Route, SUSPECT_COST};
 pub use model::snapshot::{
     AddressSource, AlarmView, BrokerView, DropExample, DropView, HintView, HitView, InterestView,
-    LineView, LinkStatus, LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView, QueueView,
-    RegionView, Snapshot, TallyView,
+    LineView, LinkStatus, LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView,
+    QueueView, RegionView, Snapshot, TallyView,
 };
 pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, Spokes};
 pub use model::tally::{Tally, TallyKey, UnitKind};

@@ -104,6 +104,8 @@ pub struct Config {
     pub http: Option<SocketAddr>,
     /// Time limit for a drain.
     pub drain_grace: Duration,
+    /// The codes of the checks whose warnings the operator accepts.
+    pub accepted_warnings: BTreeSet<String>,
     /// Limit for messages from the broker that are held in memory, in bytes.
     pub intake_bytes: u64,
     /// For copies of buckets, the time that `replace` names, in nanoseconds since 1970-01-01 UTC.

@@ -77,6 +77,7 @@ pub async fn read_overview(
 
 /// Reads `/varz`. `asked` is our clock at the time of the query.
 fn server(facts: &mut ServerFacts, varz: Varz, asked: Duration) {
+    facts.is_choria = varz.is_choria();
     facts.name = varz.server_name;
     facts.version = varz.version;
     facts.max_pending = varz.max_pending;
@@ -108,6 +109,18 @@ mod tests {
 
     fn page<T: serde::de::DeserializeOwned>(json: serde_json::Value) -> T {
         serde_json::from_value(json).unwrap()
+    }
+
+    #[test]
+    fn broker_of_choria_is_recognised() {
+        for (account, digest, is_choria) in
+            [("system", "", true), ("system", "sha256:1f", false), ("$SYS", "", false)]
+        {
+            let varz = serde_json::json!({"system_account": account, "config_digest": digest});
+            let mut facts = ServerFacts::default();
+            server(&mut facts, page(varz), Duration::ZERO);
+            assert_eq!(facts.is_choria, is_choria, "{account} {digest}");
+        }
     }
 
     #[test]

@@ -77,6 +77,9 @@ pub struct Settings {
     pub hops_max: u8,
     /// Time limit for a drain.
     pub drain_grace: Duration,
+    /// `[check] accept`: the codes of the checks whose warnings the operator accepts.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub accepted_warnings: BTreeSet<String>,
 }
 
 impl From<Config> for Settings {

@@ -45,6 +45,9 @@ pub struct Varz {
     /// The settings for routes to the other servers.
     pub cluster: VarzCluster,
     pub(super) gateway: Gateway,
+    system_account: String,
+    /// A checksum of the configuration file; empty without a file, and before nats-server 2.11.
+    config_digest: String,
 }
 
 /// The settings of a server for its cluster.
@@ -59,6 +62,13 @@ pub struct VarzCluster {
 }
 
 impl Varz {
+    /// Returns true for Choria's broker. It names its system account `system` without a
+    /// configuration file, which the program nats-server needs for that.
+    #[must_use]
+    pub fn is_choria(&self) -> bool {
+        self.system_account == "system" && self.config_digest.is_empty()
+    }
+
     /// Returns the server's name, or `None` if it has only an id. Without a configured name, a
     /// server reports its id as its name.
     pub(super) fn name(&self) -> Option<String> {

@@ -1,6 +1,6 @@
 //! Checks of the connections between gateways and their region's broker.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::{Fault, Report};
 use antiphon_core::{Alarm, DropReason};
@@ -220,11 +220,15 @@ fn denied(evidence: &Evidence, wanted: &str) -> Outcome {
                 .next(next.words(" at the broker of region ").value(region))
         })
     });
-    let dropped = evidence.recent_drops(RECENT);
-    let dropped = dropped.filter(|(_, dropped)| dropped.reason == DropReason::PublishDenied);
-    let dropped = dropped.filter(|_| wanted == "publish").map(|(report, dropped)| {
-        let (gateway, subject) = (&report.core.gateway, &dropped.subject);
-        Finding::problem(format!("{gateway} may not publish on {subject} at its broker"))
+    let mut by_gateway = BTreeMap::<_, Vec<_>>::new();
+    for (report, dropped) in evidence.recent_drops(RECENT) {
+        if wanted == "publish" && dropped.reason == DropReason::PublishDenied {
+            by_gateway.entry(&report.core.gateway).or_default().push(dropped);
+        }
+    }
+    let dropped = by_gateway.into_iter().map(|(gateway, drops)| {
+        let subjects = losses::subjects(&drops).unwrap_or_default();
+        Finding::problem(format!("{gateway} may not publish on {subjects} at its broker"))
     });
     let unlisted = losses::unlisted(evidence, |reason| {
         wanted == "publish" && reason == DropReason::PublishDenied

@@ -28,7 +28,10 @@ antiphon check --pre --config gateway.toml      # before a gateway's first start
 If a gateway does not answer, MEMB-016 warns, and every check that reads its report is unknown. In JSON, `complete` is
 false if any check lacks something, and a skipped check has the state `unknown`.
 
-Faults come first, the most severe at the top. Among equals, causes come before their consequences: repair the first
+To accept warnings, list their codes in [`[check] accept`](configuration.md#check). What a policy or a revocation
+refuses on purpose is good, with a note.
+
+A terminal shows only faults and totals; `-o wide` lists all. Faults come first, the most severe at the top. Among equals, causes come before their consequences: repair the first
 one, and check again.
 
 For the checks of brokers' servers, such as BROK-012, gateways read the monitoring ports of other regions. They are

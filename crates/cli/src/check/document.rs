@@ -40,6 +40,9 @@ pub struct Document<'a> {
     warnings: u64,
     /// The number of checks with a problem.
     problems: u64,
+    /// The number of warnings that `[check] accept` accepts. They count for no state.
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    accepted: u64,
     /// The gateways that were asked.
     asked: Vec<Asked<'a>>,
     /// Ordered pairs of regions, and how the route between them was tested.
@@ -108,6 +111,9 @@ struct Check<'a> {
     not_checked: Option<&'a str>,
     /// The findings, the worst first; empty if there are none.
     findings: Vec<Finding<'a>>,
+    /// The warnings that `[check] accept` accepts. They are not among the findings.
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    accepted: Vec<Finding<'a>>,
     /// The place in the manual that explains the check: a file, # and a heading.
     anchor: String,
 }
@@ -144,19 +150,20 @@ pub fn document(checked: &Checked) -> Document<'_> {
         unknown: checked.count(State::Unknown),
         warnings: checked.count(State::Warning),
         problems: checked.count(State::Problem),
+        accepted: checked.accepted(),
         asked: asked.collect(),
         pairs: checked.pairs.iter().map(pair).collect(),
         checks: checked.answers.iter().map(check).collect(),
     }
 }
 
-fn check(answer: &Answer) -> Check<'_> {
+fn check<'a>(answer: &'a Answer) -> Check<'a> {
     let Answer { check, outcome } = answer;
-    let findings = outcome.findings.iter().map(|finding| Finding {
+    let entry = |finding: &'a super::Finding| Finding {
         severity: finding.severity,
         text: &finding.text,
         next: next_of(answer, finding).to_string(),
-    });
+    };
     Check {
         code: check.code,
         category: check.category(),
@@ -164,7 +171,8 @@ fn check(answer: &Answer) -> Check<'_> {
         state: outcome.state(),
         result: outcome.line(),
         not_checked: outcome.gap(),
-        findings: findings.collect(),
+        findings: outcome.findings.iter().map(entry).collect(),
+        accepted: outcome.accepted.iter().map(entry).collect(),
         anchor: check.anchor(),
     }
 }

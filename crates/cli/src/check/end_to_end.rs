@@ -80,8 +80,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Discovery with a sliding window finds all regions",
         meaning: "Discovery with a sliding window stops when no node has answered for 300 ms. It \
                   misses regions that are farther away, whenever nearer nodes answer first. This \
-                  is a problem if the tested client uses a window, and else a warning for clients \
-                  that do.",
+                  is a problem if the tested client uses a window. Otherwise the result only names \
+                  these regions.",
         next: Advice::hint(
             "switch the window off in the clients' configuration: \
              plugin.choria.discovery.broadcast.windowed_timeout = false",
@@ -352,15 +352,17 @@ fn window(evidence: &Evidence) -> Outcome {
         *known = (*known).max(took);
     }
     let far = slowest.iter().filter(|(_, took)| **took > WINDOW);
+    let missed = coverage::names(far.clone().map(|(way, _)| way));
+    if let Some(ways) = missed.filter(|_| !evidence.client.discovery_window) {
+        return Outcome::inapplicable(format!(
+            "no tested client has a window, which would miss {ways}"
+        ));
+    }
     let findings = far.map(|(way, took)| {
-        let text = format!(
+        Finding::problem(format!(
             "answers for {way} take {}, so discovery with a sliding window misses them",
             human::round_trip(*took)
-        );
-        match evidence.client.discovery_window {
-            true => Finding::problem(text),
-            false => Finding::warning(text),
-        }
+        ))
     });
     let most = slowest.values().max().copied().unwrap_or_default();
     Outcome::of(findings, format!("{} at most", human::round_trip(most)))

@@ -4,11 +4,12 @@
 //! reports once, not for each region or finding.
 
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use antiphon_admin::{Fault, Report, nodes::NodeState};
+use antiphon_admin::{Fault, Report, nodes::NodeState, regions::Exclusion};
 use antiphon_core::{
     Alarm, Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView, Snapshot,
 };
@@ -47,6 +48,8 @@ pub struct Evidence {
     pub pairs: Vec<Pair>,
     /// The client that sent the pings.
     pub client: ClientFacts,
+    /// The callers of requests that were refused recently, by the id of the request.
+    pub callers: BTreeMap<String, String>,
     /// Expected number of regions.
     pub expect_regions: Option<u64>,
     /// Expected number of gateways.
@@ -91,6 +94,21 @@ impl Evidence {
         let is_own =
             move |asked: &&GatewayAnswer| asked.local || Some(&asked.report.core.region) == region;
         self.asked.iter().filter(is_own)
+    }
+
+    /// Returns the evidence without the reports of gateways that know that they are revoked, unless
+    /// the command asked such a gateway.
+    pub(super) fn without_revoked(&self) -> Cow<'_, Self> {
+        let is_revoked = |asked: &GatewayAnswer| {
+            let list = asked.report.daemon.regions.as_ref();
+            list.is_some_and(|list| list.exclusion == Some(Exclusion::Revoked))
+        };
+        if matches!(self.asked.iter().position(is_revoked), None | Some(0)) {
+            return Cow::Borrowed(self);
+        }
+        let mut evidence = self.clone();
+        evidence.asked.retain(|asked| !is_revoked(asked));
+        Cow::Owned(evidence)
     }
 
     /// Returns the servers of a region's broker that were asked.

@@ -5,11 +5,12 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{Fault, Report, Severity, Use};
+use antiphon_admin::{Fault, RefusalFacts, Report, Severity, Use};
 use antiphon_core::Alarm;
+use antiphon_identity::IdentityError;
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, authorities, callers, dial_advice,
+    Advice, Check, Evidence, Finding, Outcome, Test, authorities, callers, coverage, dial_advice,
     evidence::{LAST_HOUR, is_recent},
 };
 use crate::{output::human, resource::certificates};
@@ -80,8 +81,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No link was refused within the last hour",
         meaning: "A gateway refused a link, because the other side did not prove that it belongs to \
                   the fabric: its certificate comes from another CA, names another fabric or no \
-                  known region, or has expired. Or a dial reached the wrong gateway. Health checks \
-                  and other connections without a certificate do not count. After a repair, the \
+                  known region, or has expired. Or a dial reached the wrong gateway. Revoked \
+                  certificates and connections without one do not count. After a repair, the \
                   finding stays for an hour, with the time of the last refusal.",
         next: Advice::hint(
             "correct the certificate, or the list of regions; without a list, [link] tls.ca or [identity]",
@@ -155,7 +156,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Callers of other regions prove who they are",
         meaning: "A region vouches for callers of another region, and refused a request, because \
                   its signature did not prove the caller: [[vouch.callers]] names another CA, the \
-                  certificate was revoked or has expired, or no entry matches the caller. It may \
+                  certificate has expired, or no entry matches the caller. It may \
                   also be an attack. The request reached no node.",
         next: Advice::hint(
             "correct [[vouch.callers]] or the caller's certificate; the gateway's log lists each \
@@ -272,29 +273,49 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
             .filter(|refusal| !refusal.kind.ends_with("-timeout"))
             .map(move |refusal| (report, refusal))
     });
-    let findings = all.filter(|(_, refusal)| of(&refusal.place)).map(|(report, refusal)| {
-        let since = report.at.saturating_sub(refusal.last);
-        let (gateway, kind, detail) = (&report.core.gateway, &refusal.kind, &refusal.detail);
-        let what = match refusal.place.as_str() {
-            "link" => "a link",
-            "advert" => "an advert",
-            "gossip" => "a gossip record",
-            "beacon" => "a beacon",
-            "caller" => "a caller",
-            other => other,
-        };
-        let ago = human::span(since);
-        let finding =
-            Finding::warning(format!("{gateway} refused {what} {ago} ago ({kind}): {detail}"));
-        if since >= REPEATED {
-            return finding.next(
-                "nothing, if this has been repaired since: the finding disappears after an hour",
-            );
+    // One peer is refused by many gateways, so each kind of refusal is reported once.
+    let mut kinds = BTreeMap::<_, Vec<_>>::new();
+    let mut revoked = BTreeSet::new();
+    for (report, refusal) in all.filter(|(_, refusal)| of(&refusal.place)) {
+        if refusal.kind == IdentityError::Revoked.kind() {
+            revoked.insert(&report.core.gateway);
+        } else {
+            kinds.entry((&refusal.place, &refusal.kind)).or_default().push((report, refusal));
         }
-        let advice = dial_advice::of_kind(kind, gateway.as_str(), dial_advice::Trust::of(report));
-        finding.next_if_known(advice.filter(|_| refusal.place != "caller"))
+    }
+    let note = coverage::names(revoked).map(|gateways| {
+        format!("none, except that {gateways} refused a revoked certificate, which is still in use")
     });
-    Outcome::of(findings, "none")
+    let findings = kinds.values().filter_map(|refusals| latest_refusal(refusals));
+    Outcome::of(findings, note.as_deref().unwrap_or("none"))
+}
+
+/// Describes the latest refusal of one kind, and names the other gateways that have one.
+fn latest_refusal(refusals: &[(&Report, &RefusalFacts)]) -> Option<Finding> {
+    let age = |report: &Report, refusal: &RefusalFacts| report.at.saturating_sub(refusal.last);
+    let (report, refusal) = refusals.iter().min_by_key(|(report, refusal)| age(report, refusal))?;
+    let since = age(report, refusal);
+    let (gateway, kind, detail) = (&report.core.gateway, &refusal.kind, &refusal.detail);
+    let what = match refusal.place.as_str() {
+        "link" => "a link",
+        "advert" => "an advert",
+        "gossip" => "a gossip record",
+        "beacon" => "a beacon",
+        "caller" => "a caller",
+        other => other,
+    };
+    let others = refusals.iter().map(|(other, _)| &other.core.gateway).filter(|it| *it != gateway);
+    let others =
+        coverage::names(others).map(|names| format!("; also at {names}")).unwrap_or_default();
+    let ago = human::span(since);
+    let finding =
+        Finding::warning(format!("{gateway} refused {what} {ago} ago ({kind}): {detail}{others}"));
+    if since >= REPEATED {
+        let next = "nothing, if this has been repaired since: the finding disappears after an hour";
+        return Some(finding.next(next));
+    }
+    let advice = dial_advice::of_kind(kind, gateway.as_str(), dial_advice::Trust::of(report));
+    Some(finding.next_if_known(advice.filter(|_| refusal.place != "caller")))
 }
 
 fn duplicates(evidence: &Evidence) -> Outcome {

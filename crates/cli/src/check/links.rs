@@ -190,7 +190,8 @@ pub(super) const CHECKS: &[Check] = &[
 
 fn down(evidence: &Evidence) -> Outcome {
     let (members, reachable) = (evidence.members(), evidence.reachable_gateways());
-    let down = evidence.links().filter(|(_, link)| link.state == LinkStatus::Down && !link.draining);
+    let down =
+        evidence.links().filter(|(_, link)| link.state == LinkStatus::Down && !link.draining);
     let down = down.filter(|(report, link)| {
         let expected = members.get(&link.gateway).is_some_and(|member| accepts_frames(member))
             && reachable.contains(&link.gateway);
@@ -227,8 +228,9 @@ fn down(evidence: &Evidence) -> Outcome {
 }
 
 fn opening(evidence: &Evidence) -> Outcome {
-    let slow =
-        evidence.links().filter(|(_, link)| link.state == LinkStatus::Opening && link.since > OPENING_MAX);
+    let slow = evidence
+        .links()
+        .filter(|(_, link)| link.state == LinkStatus::Opening && link.since > OPENING_MAX);
     let findings = slow.map(|(report, link)| {
         let (from, to, since) = (&report.core.gateway, &link.gateway, human::span(link.since));
         Finding::warning(format!(

@@ -8,11 +8,13 @@ use antiphon_core::{GatewayId, RegionId};
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage};
 use crate::output::human;
 
+/// The code of the check that reports gateways which the list excludes.
+pub(super) const IN_ORDER: &str = "IDENT-020";
 const NO_LIST: &str = "no gateway uses a list of regions";
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
-        code: "IDENT-020",
+        code: IN_ORDER,
         title: "The list of regions is in order",
         meaning: "Gateways of one region have different signers, gateways with the same signers have \
                   different lists, or a gateway reports a fault of its list. A gateway that lacks a \

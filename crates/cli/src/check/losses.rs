@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::Report;
-use antiphon_core::{DropReason, GatewayId, RegionId};
+use antiphon_core::{DropReason, Dropped, GatewayId, RegionId};
 
 use super::{
     Evidence, Finding, Outcome,
@@ -24,12 +24,12 @@ const REPORTED_ELSEWHERE: [DropReason; 3] =
 const LOST_EARLY: [DropReason; 2] = [DropReason::OriginUnknown, DropReason::VerifierBusy];
 
 /// A drop reason and a destination.
-type Key<'a> = (DropReason, Option<&'a RegionId>);
+pub(super) type Key<'a> = (DropReason, Option<&'a RegionId>);
 
 /// Dropped messages of which a gateway no longer has examples.
 pub(super) struct Unlisted<'a> {
-    pub(super) report: &'a Report,
-    pub(super) reason: DropReason,
+    report: &'a Report,
+    reason: DropReason,
     count: u64,
 }
 
@@ -48,6 +48,17 @@ pub(super) fn explained(reason: DropReason) -> String {
     format!("{} ({reason})", meaning(reason))
 }
 
+/// Returns the first subject of these drops, and the number of the others. A request for many nodes
+/// has a subject for each.
+pub(super) fn subjects(drops: &[&Dropped]) -> Option<String> {
+    let subjects: BTreeSet<&str> = drops.iter().map(|dropped| dropped.subject.as_str()).collect();
+    let first = subjects.first()?;
+    Some(match subjects.len() as u64 - 1 {
+        0 => (*first).to_owned(),
+        more => format!("{first} and {}", human::count(more, "other subject")),
+    })
+}
+
 /// Returns the number of recent drops of which a gateway has examples.
 fn listed(report: &Report) -> BTreeMap<Key<'_>, u64> {
     let mut counts = BTreeMap::new();
@@ -60,7 +71,7 @@ fn listed(report: &Report) -> BTreeMap<Key<'_>, u64> {
 
 /// Returns the number of all recent drops of a gateway. Gateways of 0.1.0 count only those of the
 /// last minute, so their examples may show more.
-fn counted(report: &Report) -> BTreeMap<Key<'_>, u64> {
+pub(super) fn counted(report: &Report) -> BTreeMap<Key<'_>, u64> {
     let mut counts = listed(report);
     for view in report.core.drops.iter().filter(|view| view.last_five_minutes.max(view.recent) > 0)
     {

@@ -17,7 +17,7 @@ use crate::output::{CommandLine, human};
 
 /// Smallest `max_pending` without a warning: nats-server's default of 64 MB, which holds some
 /// 60,000 replies of 1 kB.
-const MAX_PENDING_MIN: u64 = 64 << 20;
+pub(super) const MAX_PENDING_MIN: u64 = 64 << 20;
 /// Longest `ping_interval` without a warning: a frozen gateway keeps receiving its share of the
 /// queue group for three to four intervals.
 const PING_INTERVAL_MAX: Duration = Duration::from_secs(30);
@@ -56,11 +56,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "BROK-013",
-        title: "ping_interval is 30 s or less",
+        title: "ping_interval is 30 s or less, where it can be set",
         meaning: "A server rarely checks whether its clients are alive. A gateway that hangs keeps \
                   receiving its share of the queue group, and these requests are lost, until the \
                   server disconnects it after three to four intervals: six to eight minutes with \
-                  the default of 2 minutes.",
+                  the default of 2 minutes. Choria's broker has no such setting, and does not count.",
         next: Advice::hint("set ping_interval: \"5s\" in nats-server's configuration"),
         test: Test::Running(ping_interval),
     },
@@ -242,19 +242,29 @@ fn max_pending(evidence: &Evidence) -> Outcome {
 }
 
 fn ping_interval(evidence: &Evidence) -> Outcome {
-    let most = |servers: &[&ServerFacts]| {
-        let most = servers.iter().map(|server| server.ping_interval).max().unwrap_or_default();
-        human::span(most)
-    };
-    each(evidence, most, |server| {
+    let longest = |_: &[&ServerFacts]| longest_ping_interval(&evidence.servers);
+    each(evidence, longest, |server| {
         let interval = human::span(server.ping_interval);
-        (server.ping_interval > PING_INTERVAL_MAX).then(|| {
+        pings_rarely(server).then(|| {
             Finding::warning(format!(
                 "ping_interval is {interval} at {}, so a gateway that hangs is noticed late",
                 at(server)
             ))
         })
     })
+}
+
+/// Returns true if the server's `ping_interval` is too long, and an operator can change it.
+pub(super) fn pings_rarely(server: &ServerFacts) -> bool {
+    server.ping_interval > PING_INTERVAL_MAX && !server.is_choria
+}
+
+/// Describes the longest `ping_interval` of the servers.
+pub(super) fn longest_ping_interval(servers: &[ServerFacts]) -> String {
+    let longest = servers.iter().max_by_key(|server| server.ping_interval);
+    let fixed = longest.filter(|server| server.is_choria).map(|_| ", fixed in Choria's broker");
+    let interval = longest.map(|server| server.ping_interval).unwrap_or_default();
+    human::span(interval) + fixed.unwrap_or_default()
 }
 
 fn slow_consumers(evidence: &Evidence) -> Outcome {

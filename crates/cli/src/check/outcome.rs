@@ -11,6 +11,8 @@ use super::Finding;
 pub struct Outcome {
     /// The faults; empty if there are none.
     pub findings: Vec<Finding>,
+    /// The warnings that the operator accepts. They are not among the faults.
+    pub accepted: Vec<Finding>,
     /// One line about what was checked, shown if there are no faults.
     pub good: String,
     /// The part that could not be checked, and why. Without faults, it has no result then.
@@ -102,14 +104,22 @@ impl Outcome {
     /// unknown, or what was checked.
     #[must_use]
     pub fn line(&self) -> String {
-        match (self.findings.as_slice(), &self.unknown) {
-            ([only], _) => only.text.clone(),
-            ([first, rest @ ..], _) => format!("{} (and {} more)", first.text, rest.len()),
-            ([], Some(why)) if self.good.is_empty() => why.clone(),
-            ([], Some(why)) => format!("{why} (the rest: {})", self.good),
-            ([], None) => self.good.clone(),
-        }
+        let accepted = first_of(&self.accepted).map(|text| format!("accepted: {text}"));
+        let good = accepted.unwrap_or_else(|| self.good.clone());
+        first_of(&self.findings).unwrap_or_else(|| match &self.unknown {
+            Some(why) if good.is_empty() => why.clone(),
+            Some(why) => format!("{why} (the rest: {good})"),
+            None => good,
+        })
     }
+}
+
+/// Returns the text of the first finding, with the number of the others.
+fn first_of(findings: &[Finding]) -> Option<String> {
+    Some(match findings.split_first()? {
+        (only, []) => only.text.clone(),
+        (first, rest) => format!("{} (and {} more)", first.text, rest.len()),
+    })
 }
 
 impl State {

@@ -121,11 +121,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "POLI-012",
-        title: "No message was refused by policy recently",
+        title: "Regions refuse only what their policies should",
         meaning: "Messages were dropped within the last five minutes because a region does not \
-                  export, accept or carry them, because a rule of its policy denies them, or \
-                  because a caller or the events of nodes exceed a rate limit. Events that a rule \
-                  denies do not count.",
+                  export, accept or carry them, a caller was not verified, events exceed their \
+                  limit, or a rule denies the ping of this command. Other messages that a rule or \
+                  a rate limit refuses are only noted in the result.",
         next: Advice::run_and(
             "antiphon drops",
             " ",

@@ -12,8 +12,16 @@ use antiphon_core::{
 };
 use antiphon_wire::EventSubject;
 
-use super::{Evidence, Finding, Outcome, coverage, evidence::RECENT, facts::Pair, losses};
-use crate::{output::human, resource::add_count};
+use super::{
+    Advice, Evidence, Finding, Outcome, coverage,
+    evidence::RECENT,
+    facts::{Pair, Proof},
+    losses,
+};
+use crate::{
+    output::{CommandLine, human},
+    resource::add_count,
+};
 
 /// Drop reasons of requests and frames that a region refuses on purpose.
 pub(super) const BY_POLICY: [DropReason; 10] = [
@@ -31,48 +39,85 @@ pub(super) const BY_POLICY: [DropReason; 10] = [
 /// Those of messages that a rule of a policy denies.
 const BY_RULE: [DropReason; 3] =
     [DropReason::PolicyExport, DropReason::PolicyAccept, DropReason::PolicyTransit];
+/// The most refusals on purpose that the result describes.
+const NOTES_MAX: usize = 3;
 /// Age up to which a refused request may have been the ping of this command.
 const JUST_NOW: Duration = Duration::from_secs(30);
 
-/// Reports what was refused recently, by region, reason and subject.
+/// The messages that one region has recently refused for one reason.
+#[derive(Default)]
+struct Refusals<'a> {
+    count: u64,
+    /// The latest of them.
+    examples: Vec<&'a Dropped>,
+}
+
+/// Reports what was refused recently, once for each region and reason. What a policy refuses on
+/// purpose is only noted.
 pub(super) fn recently(evidence: &Evidence) -> Outcome {
-    let mut counts: BTreeMap<(&RegionId, DropReason, &str), u64> = BTreeMap::new();
-    for (report, dropped) in refused(evidence, RECENT) {
-        // POLI-015 reports halts. A rule that denies events does so all the time, as intended.
-        let is_expected =
-            BY_RULE.contains(&dropped.reason) && EventSubject::is_legal(&dropped.subject);
-        if dropped.reason != DropReason::Halted && !is_expected {
-            let key = (&report.core.region, dropped.reason, dropped.subject.as_str());
-            add_count(counts.entry(key).or_default(), dropped.count);
+    let mut all: BTreeMap<(&RegionId, DropReason), Refusals<'_>> = BTreeMap::new();
+    for report in evidence.reports() {
+        for ((reason, _), count) in losses::counted(report) {
+            add_count(&mut all.entry((&report.core.region, reason)).or_default().count, count);
         }
     }
-    let findings = counts.iter().map(|((region, reason, subject), count)| {
-        // Events of nodes can be refused, too.
-        let count = human::count(*count, "message");
-        Finding::warning(match BY_RULE.contains(reason) {
-            true => format!("the policy of region {region} denied {count} on {subject} ({reason})"),
-            false => format!(
-                "region {region} refused {count} on {subject}: {}",
-                losses::explained(*reason)
-            ),
-        })
-    });
-    // Without its subject, a message that a rule denied cannot be distinguished from an event.
-    let unlisted = losses::unlisted(evidence, |reason| {
-        BY_POLICY.contains(&reason) && reason != DropReason::Halted
-    });
-    let (maybe_events, requests): (Vec<_>, Vec<_>) = unlisted.partition(|drops| {
-        let events = drops.report.daemon.settings.events.as_ref();
-        let exchanged = events
-            .is_some_and(|events| !events.send.is_empty() || !events.receive.kinds.is_empty());
-        BY_RULE.contains(&drops.reason) && exchanged
-    });
-    let unsure: BTreeSet<_> = maybe_events.iter().map(|drops| &drops.report.core.gateway).collect();
-    let unsure = coverage::names(unsure).map(|names| {
-        format!("the policy at {names} denied more messages than antiphon drops lists, which may be events")
-    });
-    let findings = findings.chain(requests.iter().map(|drops| Finding::warning(drops.text())));
-    Outcome::of(findings, "none").lacking(unsure)
+    for (report, dropped) in refused(evidence, RECENT) {
+        all.entry((&report.core.region, dropped.reason)).or_default().examples.push(dropped);
+    }
+    // POLI-015 reports halts.
+    all.retain(|(_, reason), _| BY_POLICY.contains(reason) && *reason != DropReason::Halted);
+    let (mut findings, mut notes) = (Vec::new(), Vec::new());
+    for (&(region, reason), refusals) in &all {
+        let messages = refusals.describe(evidence);
+        let text = if BY_RULE.contains(&reason) {
+            format!("the policy of region {region} denied {messages} ({reason})")
+        } else {
+            format!("region {region} refused {messages}: {}", losses::explained(reason))
+        };
+        let next = refusals.advice();
+        if refusals.are_intended(evidence, reason) {
+            notes.push(next.map_or_else(|| text.clone(), |next| format!("{text} -> {next}")));
+        } else {
+            findings.push(Finding::warning(text).next_if_known(next));
+        }
+    }
+    let more = notes.len().saturating_sub(NOTES_MAX);
+    notes.truncate(NOTES_MAX);
+    notes.extend((more > 0).then(|| format!("and {more} more")));
+    Outcome::of(findings, if notes.is_empty() { "none".to_owned() } else { notes.join("; ") })
+}
+
+impl Refusals<'_> {
+    /// Returns a text such as `20 messages of choria=alice.mcollective on mcollective.node.n1`.
+    fn describe(&self, evidence: &Evidence) -> String {
+        let callers = self.requests().filter_map(|request| evidence.callers.get(request));
+        let callers = coverage::names(callers.collect::<BTreeSet<_>>());
+        let of = callers.map(|names| format!(" of {names}")).unwrap_or_default();
+        let on = losses::subjects(&self.examples).map(|subjects| format!(" on {subjects}"));
+        format!("{}{of}{}", human::count(self.count, "message"), on.unwrap_or_default())
+    }
+
+    fn requests(&self) -> impl DoubleEndedIterator<Item = &String> {
+        self.examples.iter().filter_map(|dropped| dropped.request.as_ref())
+    }
+
+    fn advice(&self) -> Option<Advice> {
+        let command = CommandLine::new("antiphon requests").value(self.requests().next_back()?);
+        Some(Advice::run_line(command, "", ""))
+    }
+
+    /// Returns true if a rule or a limit has done what the operator has set it up for.
+    fn are_intended(&self, evidence: &Evidence, reason: DropReason) -> bool {
+        let mut subjects = self.examples.iter().map(|dropped| dropped.subject.as_str());
+        if reason == DropReason::RateLimited {
+            // Events have a limit by default, and nodes do not send them again.
+            return !self.examples.is_empty() && !subjects.any(EventSubject::is_legal);
+        }
+        // No other check reports the silence after a ping that was denied.
+        let ping = ping_subject(evidence);
+        let is_silent = evidence.pairs.iter().any(|it| matches!(it.proof, Proof::Silence { .. }));
+        BY_RULE.contains(&reason) && !(is_silent && subjects.any(|subject| subject == ping))
+    }
 }
 
 /// Reports policies that allow no request at all in one direction.
@@ -96,13 +141,23 @@ pub(super) fn everything(evidence: &Evidence) -> Outcome {
 /// Returns true if one of the two regions has just refused a ping in the client's collective, so
 /// that the ping between them got no answer.
 pub(super) fn stopped(evidence: &Evidence, pair: &Pair) -> bool {
-    let ping = format!("{}.broadcast.agent.discovery", evidence.client.collective);
+    let ping = ping_subject(evidence);
     let mut pings = refused(evidence, JUST_NOW).filter(|(_, dropped)| dropped.subject == ping);
     pings.any(|(report, dropped)| {
         let by = report.core.region.as_str();
         let to = dropped.to.as_ref().is_none_or(|to| to.as_str() == pair.to);
         to && (by == pair.from || by == pair.to)
     })
+}
+
+fn ping_subject(evidence: &Evidence) -> String {
+    format!("{}.broadcast.agent.discovery", evidence.client.collective)
+}
+
+/// Returns the ids of the requests that were refused recently, each with the report that lists it.
+pub(crate) fn requests(evidence: &Evidence) -> impl Iterator<Item = (&Report, &String)> {
+    let refused = refused(evidence, RECENT).filter(|(_, it)| it.reason != DropReason::Halted);
+    refused.filter_map(|(report, dropped)| Some((report, dropped.request.as_ref()?)))
 }
 
 fn refused(evidence: &Evidence, span: Duration) -> impl Iterator<Item = (&Report, &Dropped)> {

@@ -53,11 +53,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         code: "ROUTE-003",
-        title: "No two regions depend on their direct links alone",
-        meaning: "If all links between two regions are lost, for example because the line between \
-                  two sites is cut, no third region would carry their traffic. None of the regions \
-                  that reach both allows transit at all its gateways.",
-        next: Advice::hint(TRANSIT),
+        title: "Regions that allow transit give others a second route",
+        meaning: "A third region allows transit, but could not carry the traffic between two others \
+                  if their direct links were lost: it lacks a route to one of them. Pairs for \
+                  which no third region allows transit do not count.",
+        next: Advice::run_and("antiphon topology", " ", "shows which links are missing"),
         test: Test::Running(detour),
     },
     Check {
@@ -226,28 +226,35 @@ fn detour(evidence: &Evidence) -> Outcome {
     if regions.len() < 3 {
         return Outcome::inapplicable("there is no third region that could help").independent();
     }
-    let carriers: Vec<_> = regions.into_iter().filter(|name| !evidence.is_spoke(name)).collect();
-    // A region that cannot be dialled has no link with a third one of this kind.
-    let has_third = |region: &RegionId, other: &RegionId| {
-        let needs_open = closed.contains(region) || closed.contains(other);
-        let mut third = carriers.iter().filter(|third| **third != region && **third != other);
-        third.any(|third| !needs_open || !closed.contains(third))
+    // Transit is off unless operators choose it, so its absence is no fault.
+    let carriers: Vec<_> =
+        regions.into_iter().filter(|it| transit.get(it) == Some(&true)).collect();
+    // A region that cannot be dialled has no link with a third one of this kind, and a spoke has
+    // links only with its hubs.
+    let can_link = |end: &RegionId, third: &RegionId| {
+        let is_closed = closed.contains(end) && closed.contains(third);
+        end != third && !is_closed && (!evidence.is_spoke(end) || linked.contains(&(end, third)))
     };
-    let pairs = linked.iter().filter(|(region, other)| region < other && has_third(region, other));
+    let (pairs, direct): (Vec<_>, Vec<_>) =
+        linked.iter().filter(|(region, other)| region < other).partition(|(region, other)| {
+            carriers.iter().any(|third| can_link(region, third) && can_link(other, third))
+        });
     let mut neighbours: BTreeMap<&RegionId, Vec<&RegionId>> = BTreeMap::new();
     for (region, other) in &linked {
         neighbours.entry(region).or_default().push(other);
     }
-    let alone = pairs.filter(|(region, other)| !has_detour(region, other, &neighbours, &transit));
+    let alone =
+        pairs.iter().filter(|(region, other)| !has_detour(region, other, &neighbours, &transit));
     let findings = alone.map(|(region, other)| {
         Finding::warning(format!(
             "no third region would carry the traffic between {region} and {other} if their links failed"
         ))
     });
-    Outcome::of(
-        findings,
-        format!("{} with another route", human::count(linked.len() as u64 / 2, "pair")),
-    )
+    let mut good = format!("{} with another route", human::count(pairs.len() as u64, "pair"));
+    if !direct.is_empty() {
+        good += &format!(", {} for which no third region allows transit", direct.len());
+    }
+    Outcome::of(findings, good)
 }
 
 /// Returns true if `to` can be reached from `from` without their direct links, through regions that

@@ -55,6 +55,12 @@ impl Checked {
         self.answers.iter().filter(|answer| answer.outcome.inapplicable).count() as u64
     }
 
+    /// Returns the number of warnings that the operator accepts.
+    #[must_use]
+    pub fn accepted(&self) -> u64 {
+        self.answers.iter().map(|answer| answer.outcome.accepted.len() as u64).sum()
+    }
+
     /// Returns the answers with findings: the most severe first, and among equals the causes before
     /// their consequences.
     #[must_use]
@@ -70,8 +76,12 @@ impl Checked {
             let found = findings().filter(|finding| finding.severity == severity).count();
             human::count(found as u64, word)
         };
+        let accepted = match self.accepted() {
+            0 => String::new(),
+            warnings => format!(", {warnings} accepted"),
+        };
         format!(
-            "{}: {} good, {} unknown, {} skipped; {}, {}\n",
+            "{}: {} good, {} unknown, {} skipped; {}, {}{accepted}\n",
             human::count(self.answers.len() as u64, "check"),
             self.count(State::Good),
             self.count(State::Unknown) - self.skipped(),
@@ -92,6 +102,17 @@ impl Checked {
         let others = self.answers.iter().filter(|answer| answer.outcome.findings.is_empty());
         table.rows = self.faults().into_iter().chain(others).flat_map(rows).collect();
         format!("{}\n{}", render::table(&table, screen), self.summary())
+    }
+
+    /// Returns only the faults as a table, with their advice, and the summary.
+    #[must_use]
+    pub fn table_of_faults(&self, screen: Screen) -> String {
+        if self.detail == Detail::Summary {
+            return brief::table(self, screen);
+        }
+        let mut table = Table::new(columns());
+        table.rows = self.faults().into_iter().flat_map(rows).collect();
+        brief::with_totals(self, table, screen)
     }
 
     /// Returns one line for each fault, then the checks that could not be made, and the summary.

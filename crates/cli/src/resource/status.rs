@@ -14,7 +14,7 @@ pub use self::document::{Document, document};
 use super::{
     Total, certificates, drops,
     finding::{Finding, brief_findings, findings},
-    links, millis, observe,
+    millis, observe,
 };
 use crate::{
     output::{

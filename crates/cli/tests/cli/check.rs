@@ -11,6 +11,7 @@ mod closed;
 mod coverage;
 pub(crate) mod good;
 mod preflight;
+mod quiet;
 mod shown;
 mod trial;
 
@@ -31,11 +32,11 @@ use antiphon_core::{Alarm, DropReason};
 /// The check that never fails, see [`pairs_that_were_not_pinged_are_unknown_rather_than_wrong`].
 const UNPROVEN: &str = "E2E-003";
 
-/// Checks that cannot fail without a second one. Three regions in a line have no alternative route,
-/// and neither has a fabric in which one of three regions carries no transit. Gateways that are two
+/// Checks that cannot fail without a second one. Three regions in a line have no alternative route.
+/// Gateways that are two
 /// releases apart also run different releases.
 const ALSO: [(&str, &str); 3] =
-    [("ROUTE-005", "ROUTE-003"), ("POLI-001", "ROUTE-003"), ("VERS-002", "VERS-001")];
+    [("ROUTE-005", "ROUTE-003"), ("ROUTE-003", "ROUTE-005"), ("VERS-002", "VERS-001")];
 
 /// Returns the answer of the check with this code.
 fn answer_of<'a>(answers: &'a [Answer], code: &str) -> &'a Answer {

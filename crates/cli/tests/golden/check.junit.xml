@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="142" failures="4" errors="0" skipped="113">
+<testsuites name="antiphon check" tests="143" failures="4" errors="0" skipped="114">
   <testsuite name="identity" tests="20" failures="0" errors="0" skipped="20">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -60,7 +60,7 @@
   <testsuite name="routing" tests="7" failures="0" errors="0" skipped="6">
     <testcase classname="antiphon.check.routing" name="ROUTE-001 Every region can be reached"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-002 Every route has a backup"><skipped message="not checked at us-2, which did not answer (the rest: every one)"/></testcase>
-    <testcase classname="antiphon.check.routing" name="ROUTE-003 No two regions depend on their direct links alone"><skipped message="not checked at us-2, which did not answer (the rest: 3 pairs with another route)"/></testcase>
+    <testcase classname="antiphon.check.routing" name="ROUTE-003 Regions that allow transit give others a second route"><skipped message="not checked at us-2, which did not answer (the rest: 3 pairs with another route)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-004 Gateways of one region are linked with each other"><skipped message="not checked at us-2, which did not answer (the rest: all are)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-005 Regions that dial each other are linked directly"><skipped message="not checked at us-2, which did not answer (the rest: 3 pairs)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-006 Queues are far from their limit"><skipped message="not checked at us-2, which did not answer (the rest: 0 B wait)"/></testcase>
@@ -80,7 +80,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-024 Gateways use the broker of their own region"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-011 Monitoring ports of brokers answer"><system-out>3 servers</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-012 max_pending is 64 MB or more"><system-out>64 MiB</system-out></testcase>
-    <testcase classname="antiphon.check.broker" name="BROK-013 ping_interval is 30 s or less"><system-out>warning: ping_interval is 2m at server nats-ap of region ap, so a gateway that hangs is noticed late&#10;  -&gt; set ping_interval: &quot;5s&quot; in nats-server's configuration&#10;docs/checks.md#brok-013</system-out></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-013 ping_interval is 30 s or less, where it can be set"><system-out>warning: ping_interval is 2m at server nats-ap of region ap, so a gateway that hangs is noticed late&#10;  -&gt; set ping_interval: &quot;5s&quot; in nats-server's configuration&#10;docs/checks.md#brok-013</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-014 No client was a slow consumer"><system-out>3 servers</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-015 No leaf nodes"><system-out>3 servers</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-016 No NATS gateways"><system-out>3 servers</system-out></testcase>
@@ -105,7 +105,7 @@
     <testcase classname="antiphon.check.policy" name="POLI-009 [link] peers and costs name regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-010 [identity] names names regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-011 Some gateway dials between any two regions"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
-    <testcase classname="antiphon.check.policy" name="POLI-012 No message was refused by policy recently"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
+    <testcase classname="antiphon.check.policy" name="POLI-012 Regions refuse only what their policies should"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-013 Policies name regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-014 Gateways of one region hold the same policy"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-015 No operator has halted anything"><skipped message="not checked at us-2, which did not answer (the rest: nothing is halted)"/></testcase>
@@ -128,7 +128,7 @@
     <testcase classname="antiphon.check.streams" name="STRM-005 Copies of buckets have as many replicas as their home"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports fewer)"/></testcase>
     <testcase classname="antiphon.check.streams" name="STRM-006 Other teams read only the buckets that are meant for them"><skipped message="not checked at us-2, which did not answer (the rest: no region with separate_teams sends buckets without a rule)"/></testcase>
   </testsuite>
-  <testsuite name="runtime" tests="13" failures="0" errors="0" skipped="13">
+  <testsuite name="runtime" tests="14" failures="0" errors="0" skipped="14">
     <testcase classname="antiphon.check.runtime" name="RUNT-001 Gateways may open enough files"><skipped message="not checked at us-2, which did not answer (the rest: 60 open at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-002 Gateways have memory left"><skipped message="not checked at us-2, which did not answer (the rest: 60 MiB at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-003 No command was lost inside a gateway"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
@@ -142,6 +142,7 @@
     <testcase classname="antiphon.check.runtime" name="RUNT-020 Changed files are applied"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a changed file)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-021 Halts are stored"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports an error)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-030 Gateways agree on halts and the list of regions"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-040 [check] accept names checks that exist"><skipped message="not checked at us-2, which did not answer (the rest: 0 codes)"/></testcase>
   </testsuite>
   <testsuite name="versions" tests="6" failures="0" errors="0" skipped="4">
     <testcase classname="antiphon.check.versions" name="VERS-001 All gateways run one release"><skipped message="not checked at us-2, which did not answer (the rest: 0.1.0)"/></testcase>

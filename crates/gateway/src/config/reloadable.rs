@@ -22,6 +22,7 @@ const RELOADABLE: &[&str] = &[
     "broker.joined",
     "broker.reply_subject",
     "buckets",
+    "check.accept",
     "drain.grace",
     "events.bytes_per_second",
     "events.receive",

@@ -67,6 +67,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let log = log(&root.section("log"));
     let http = root.section("http").text("listen").try_map(address).optional();
     let drain_grace = root.section("drain").duration("grace").or(DRAIN_GRACE_DEFAULT);
+    let accepted_warnings = root.section("check").texts("accept").try_each(check_code).or_default();
     let intake_bytes = root.section("limits").bytes("intake_bytes").positive();
     let intake_bytes = intake_bytes.or(INTAKE_BYTES_DEFAULT);
     let is_named = identity.fabric.is_some() && identity.region.is_some() && gateway.is_some();
@@ -96,6 +97,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         admin: admin?,
         http,
         drain_grace,
+        accepted_warnings,
         intake_bytes,
         replace,
         audit,
@@ -106,6 +108,22 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     };
     warn_of_certificates(&config, &root);
     is_named.then_some(config)
+}
+
+/// Accepts a text that has the form of a check's code. Only the command knows which checks exist.
+fn check_code(text: String) -> Result<String, String> {
+    let is_code = text.split_once('-').is_some_and(|(group, number)| {
+        let is_upper = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
+        (1..=8).contains(&group.len())
+            && number.len() == 3
+            && group.bytes().all(is_upper)
+            && number.bytes().all(|byte| byte.is_ascii_digit())
+    });
+    if is_code {
+        Ok(text)
+    } else {
+        Err(format!("{text:?} is not the code of a check, such as MEMB-012"))
+    }
 }
 
 fn warn_of_certificates(config: &Config, root: &Table<'_>) {

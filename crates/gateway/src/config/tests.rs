@@ -224,6 +224,15 @@ fn optional_settings_are_read() {
 }
 
 #[test]
+fn accepted_warnings_are_codes() {
+    let with = |codes: &str| format!("{SMALLEST}[check]\naccept = [{codes}]\n");
+    let config = check_text(&authority(), &with("'MEMB-012', 'E2E-006'")).unwrap();
+    assert_eq!(config.accepted_warnings, ["E2E-006", "MEMB-012"].map(str::to_owned).into());
+    let error = check_text(&authority(), &with("'memb12'")).unwrap_err().to_string();
+    assert!(error.contains("check.accept: \"memb12\" is not the code of a check"), "{error}");
+}
+
+#[test]
 fn the_folders_of_secrets_are_known_so_that_they_can_be_hidden() {
     let authority = authority();
     let secrets = authority.folder().join("secrets");

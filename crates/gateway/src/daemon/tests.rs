@@ -144,6 +144,7 @@ impl Fabric {
             },
             http: None,
             drain_grace: Duration::from_secs(10),
+            accepted_warnings: Default::default(),
             intake_bytes: 1 << 20,
             audit: None,
             record: None,

@@ -38,6 +38,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
         common_name: config.naming.common_name,
         intake_bytes_max: config.intake_bytes,
         drain_grace: config.drain_grace,
+        accepted_warnings: config.accepted_warnings.clone(),
         separate_teams: config.policy.teams == Teams::Separate,
         ..Settings::from(config.core.clone())
     }

@@ -1,24 +1,22 @@
 //! Checks of the broker, before the gateway's first start.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use antiphon_gateway::preflight::Preflight;
 
 use super::{PreflightEvidence, when_good};
 use crate::{
-    check::{Advice, Check, Finding, Outcome, Test, coverage, facts::ServerFacts},
+    check::{
+        Advice, Check, Finding, Outcome, Test, coverage,
+        facts::ServerFacts,
+        monitors::{MAX_PENDING_MIN, longest_ping_interval, pings_rarely},
+    },
     output::human,
 };
 
 /// Smallest `max_payload` without a warning. Requests may carry a script for the shell agent or a
 /// catalogue of facts.
 const MAX_PAYLOAD_MIN: u64 = 1 << 20;
-/// Smallest `max_pending` without a warning: nats-server's default of 64 MB, which holds some
-/// 60,000 replies of 1 kB.
-const MAX_PENDING_MIN: u64 = 64 << 20;
-/// Longest `ping_interval` without a warning: a frozen gateway keeps receiving its share of the
-/// queue group for three to four intervals.
-const PING_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// The end of the error if the broker's certificate is from an unknown CA, as rustls writes it.
 const UNKNOWN_CA: &str = "invalid peer certificate: UnknownIssuer";
@@ -109,7 +107,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "PRE-022",
         title: "The broker quickly notices gateways that hang",
         meaning: "ping_interval is above 30 s. A gateway that hangs keeps receiving its share of \
-                  the queue group for three to four intervals.",
+                  the queue group for three to four intervals. Choria's broker has no such setting, \
+                  and does not count.",
         next: Advice::hint("set ping_interval: \"5s\" in nats-server's configuration"),
         test: Test::Preflight(ping_interval),
     },
@@ -284,9 +283,8 @@ fn max_pending(evidence: &PreflightEvidence) -> Outcome {
 }
 
 fn ping_interval(evidence: &PreflightEvidence) -> Outcome {
-    let most = evidence.servers.iter().map(|server| server.ping_interval).max().unwrap_or_default();
-    each(evidence, human::span(most), |server| {
-        (server.ping_interval > PING_INTERVAL_MAX)
+    each(evidence, longest_ping_interval(&evidence.servers), |server| {
+        pings_rarely(server)
             .then(|| format!("ping_interval is {}", human::span(server.ping_interval)))
     })
 }

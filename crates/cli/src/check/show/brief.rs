@@ -40,23 +40,25 @@ const SHARES: [Share; 6] = [
 /// Returns as much of each fault as fits, and the number of the other checks. Every check that
 /// found a fault has a line, even if the screen is then too small.
 pub(super) fn table(checked: &Checked, screen: Screen) -> String {
-    let (faults, summary) = (checked.faults(), checked.summary());
+    let faults = checked.faults();
     let mut text = String::new();
     for share in SHARES {
         let mut table = Table::new(columns()).cut_after(share.lines);
         table.rows = faults.iter().flat_map(|answer| rows(answer, share)).collect();
-        table.rows.extend(unknown(checked));
-        let drawn = if table.rows.is_empty() {
-            String::new()
-        } else {
-            render::table(&table, screen) + "\n"
-        };
-        text = format!("{drawn}{summary}-o wide lists everything, --explain CODE has advice\n");
+        text = with_totals(checked, table, screen);
         if text.lines().count() <= LINES_MAX {
             break;
         }
     }
     text
+}
+
+/// Draws a table of faults, with one row for all checks without a result, and the summary.
+pub(super) fn with_totals(checked: &Checked, mut table: Table, screen: Screen) -> String {
+    table.rows.extend(unknown(checked));
+    let drawn =
+        if table.rows.is_empty() { String::new() } else { render::table(&table, screen) + "\n" };
+    format!("{drawn}{}-o wide lists everything, --explain CODE has advice\n", checked.summary())
 }
 
 fn rows(answer: &Answer, share: Share) -> Vec<Vec<Cell>> {

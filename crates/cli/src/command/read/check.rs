@@ -3,6 +3,7 @@
 mod archive;
 mod ask;
 mod brokers;
+mod callers;
 mod nodes;
 mod ping;
 mod preflight;
@@ -10,7 +11,7 @@ mod probe;
 
 use std::{
     collections::BTreeMap,
-    io,
+    io::{self, IsTerminal},
     path::PathBuf,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -82,7 +83,7 @@ pub struct Args {
 /// The output format of the results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 enum Output {
-    /// A table of all checks; in a large fabric, only the faults
+    /// A table of all checks; at a terminal and in a large fabric, only the faults
     #[default]
     Table,
     /// A table of all checks and findings, of any width
@@ -105,6 +106,9 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     let checked = runtime()?.block_on(check_until_good(args))?;
     let exit = check::exit(&checked.answers, args.strict);
     match args.output {
+        Output::Table if io::stdout().is_terminal() => {
+            print(&checked.table_of_faults(Screen::detect()))?;
+        }
         Output::Table => print(&checked.table(Screen::detect()))?,
         Output::Wide => {
             print(&Checked { detail: Detail::Whole, ..checked }.table(Screen::detect().wide()))?;
@@ -138,6 +142,7 @@ pub(crate) async fn examine(admin: &AdminArgs) -> Result<Checked, Failure> {
     brokers::look(&mut evidence, &gateway, brokers::Scope::Own, tls).await;
     evidence.pairs = ping::unproven(&evidence);
     probe::probe(&mut evidence, &gateway).await;
+    callers::look_up(&mut evidence, &gateway).await;
     run_blocking(move || Ok(judge(evidence))).await
 }
 
@@ -199,6 +204,7 @@ async fn look(args: &Args) -> Result<Checked, Failure> {
             ask::renew(&mut evidence, &args.admin).await;
         }
         Box::pin(probe::probe(&mut evidence, &gateway)).await;
+        callers::look_up(&mut evidence, &gateway).await;
     }
     Ok(judge(evidence))
 }

@@ -56,6 +56,7 @@ fn answers(commands: &Commands, checked: &Checked) -> Markup {
         section aria-label="Checks" {
             div class="bar" { h2 { "Checks" } p class="hint" {
                 (count(State::Good)) " good, " (some(State::Warning, "warning")) ", " (some(State::Problem, "problem")) ", "
+                @if checked.accepted() > 0 { (checked.accepted()) " accepted, " }
                 (count(State::Unknown) - checked.skipped()) " unknown, at " (human::moment(checked.at).get(11..19).unwrap_or_default()) " UTC"
             } }
             @if wrong.is_empty() { p class="fine" { (mark(Mark::Good)) "No problems found." } }

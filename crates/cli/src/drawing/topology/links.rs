@@ -39,7 +39,8 @@ fn pairs<'a>(
     }
     for snapshot in snapshots {
         // A link that is still being opened is not drawn.
-        let down = snapshot.links.iter().filter(|link| link.state == LinkStatus::Down || link.held_down);
+        let down =
+            snapshot.links.iter().filter(|link| link.state == LinkStatus::Down || link.held_down);
         pairs.extend(down.map(|link| sorted(&snapshot.gateway, &link.gateway)));
     }
     // Gateways do not advertise links that are held down, but the operator's order names the

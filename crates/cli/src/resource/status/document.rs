@@ -13,7 +13,7 @@ use crate::resource::{
     document::Header,
     drops,
     finding::{Finding, findings},
-    links, millis,
+    millis,
 };
 
 /// The state of one gateway, and a verdict.

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use antiphon_core::LinkStatus;
 use antiphon_admin::{
     AuditFacts, AuditProblem, AuthorityFacts, BucketStatus, CallerFacts, DialFacts, EnrolmentFacts,
     EnrolmentTrouble, OwnCertificate, RefusalFacts, Report, Use, VouchedFacts,
@@ -11,6 +10,7 @@ use antiphon_cli::check::{
     Evidence,
     facts::{Proof, ServerFacts},
 };
+use antiphon_core::LinkStatus;
 use antiphon_core::{
     Alarm, AlarmView, DropExample, DropReason, DropView, Dropped, GatewayState, Incarnation,
     MemberView, ObservedView, Order, OrderView, Priority, Stop,
@@ -79,6 +79,21 @@ pub(crate) fn dial(report: &mut Report, gateway: Option<&str>, refused: bool) {
         count: 4,
         last: NOW,
     });
+}
+
+/// Removes the links between `eu` and `us`, so that `ap` lies between them.
+fn regions_in_a_line(evidence: &mut Evidence) {
+    unlink_regions(evidence, "eu", "us");
+    evidence.asked.truncate(1);
+    evidence.whole = false;
+    // The links to the other region are opening, so LINK-008 does not report them.
+    let report = first(evidence);
+    for gateway in ["us-1", "us-2"] {
+        let mut link = report.core.links[0].clone();
+        link.gateway = gateway.parse().unwrap();
+        (link.state, link.since) = (LinkStatus::Opening, Duration::from_secs(1));
+        report.core.links.push(link);
+    }
 }
 
 /// Removes the link between two gateways from all reports, as if it had never existed.
@@ -441,12 +456,7 @@ fn routing() -> Vec<(&'static str, Break)> {
             let route = region.route.as_mut().unwrap();
             route.next_hops = [route.next_hops.first().unwrap().clone()].into();
         }),
-        ("ROUTE-003", |evidence| {
-            for asked in &mut evidence.asked {
-                asked.report.daemon.settings.transit = false;
-                asked.report.core.regions.iter_mut().for_each(|region| region.transit = false);
-            }
-        }),
+        ("ROUTE-003", regions_in_a_line),
         ("ROUTE-004", |evidence| {
             unlink(evidence, "eu-1", "eu-2");
             // With links that are opening, LINK-006 and LINK-008 do not report the same fault.
@@ -464,19 +474,7 @@ fn routing() -> Vec<(&'static str, Break)> {
                 of(evidence, us).core.links.push(link);
             }
         }),
-        ("ROUTE-005", |evidence| {
-            unlink_regions(evidence, "eu", "us");
-            evidence.asked.truncate(1);
-            evidence.whole = false;
-            // The links to the other region are opening, so LINK-008 does not report them.
-            let report = first(evidence);
-            for gateway in ["us-1", "us-2"] {
-                let mut link = report.core.links[0].clone();
-                link.gateway = gateway.parse().unwrap();
-                (link.state, link.since) = (LinkStatus::Opening, Duration::from_secs(1));
-                report.core.links.push(link);
-            }
-        }),
+        ("ROUTE-005", regions_in_a_line),
         ("ROUTE-006", |evidence| first(evidence).core.queues[0].bytes = 40 << 20),
         ("ROUTE-006", |evidence| {
             let queue = &mut first(evidence).core.queues[0];
@@ -745,6 +743,9 @@ fn policy() -> Vec<(&'static str, Break)> {
 fn runtime() -> Vec<(&'static str, Break)> {
     vec![
         ("RUNT-001", |evidence| first(evidence).daemon.process.open_files = 65_000),
+        ("RUNT-040", |evidence| {
+            first(evidence).daemon.settings.accepted_warnings = ["MEMB-102".to_owned()].into();
+        }),
         ("RUNT-001", |evidence| first(evidence).daemon.process.open_files_max = 256),
         ("RUNT-002", |evidence| first(evidence).daemon.process.memory_bytes = 4 << 30),
         ("RUNT-003", |evidence| first(evidence).daemon.link_overflows = 1),
@@ -875,6 +876,7 @@ fn end_to_end() -> Vec<(&'static str, Break)> {
         ("E2E-006", |evidence| evidence.client.discovery_timeout = Duration::from_millis(150)),
         ("E2E-007", |evidence| {
             let slowest = Duration::from_millis(400);
+            evidence.client.discovery_window = true;
             evidence.pairs[0].proof = Proof::Ping { nodes: 2, known: Some(2), slowest };
         }),
         ("E2E-009", |evidence| {

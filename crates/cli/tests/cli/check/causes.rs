@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use antiphon_core::LinkStatus;
 use antiphon_admin::{RefusedPolicy, RevokedFacts};
 use antiphon_cli::{
     check::{self, Evidence, facts::Proof},
     output::{render, screen::Screen},
     resource::status,
 };
+use antiphon_core::LinkStatus;
 use antiphon_core::{Alarm, DropReason, DropView};
 use antiphon_gateway::link::reasons;
 

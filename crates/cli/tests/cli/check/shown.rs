@@ -7,12 +7,12 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::LinkStatus;
 use antiphon_cli::output::summary::Detail;
 use antiphon_cli::{
     check::{self, facts::Proof, junit, show::Checked},
     output::screen::Screen,
 };
+use antiphon_core::LinkStatus;
 use serde_json::Value;
 
 use super::{cases, good, preflight};
@@ -39,7 +39,7 @@ fn checked() -> Checked {
     Checked { asked, pairs, answers, ..checked_without_answers() }
 }
 
-fn checked_without_answers() -> Checked {
+pub(super) fn checked_without_answers() -> Checked {
     Checked {
         at: Duration::from_secs(good::AT),
         fabric: "acme".to_owned(),

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_core::LinkStatus;
 use antiphon_admin::Report;
 use antiphon_cli::{
     check::{Evidence, evidence::GatewayAnswer},
@@ -11,6 +10,7 @@ use antiphon_cli::{
         view::View,
     },
 };
+use antiphon_core::LinkStatus;
 use antiphon_core::{GatewayId, LinkView, MemberView, RegionId, RegionView, Route};
 
 use crate::check::good;

@@ -7,8 +7,8 @@ use std::{
 
 use crate::{
     AdvertKey, AdvertKind, AlarmView, DropExample, DropView, Gateway, GatewayId, GatewayState,
-    LineView, LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths, RegionView,
-    Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
+    LineView, LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
+    RegionView, Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
     gateway::fabric::{
         members::Known,
         peer::{Peer, Phase},

@@ -87,7 +87,10 @@ fn silent_link_stays_open_and_in_use_for_a_minute() {
     assert!(dial_of(&actions).is_some() && !closes(&actions, LINK), "{actions:?}");
     assert_eq!(link_of_request(&mut bench), Some(LINK), "there is no other route");
     let link = link_to_us(&bench);
-    assert_eq!((link.state.label(), link.suspect, &*link.reason), ("down", true, "us-1 does not answer"));
+    assert_eq!(
+        (link.state.label(), link.suspect, &*link.reason),
+        ("down", true, "us-1 does not answer")
+    );
     let us = region_us(&bench);
     assert!(us.suspect && us.route.is_none(), "{us:?}");
     assert!(!closes(&pass(&mut bench, 56, &[]), LINK));

@@ -138,9 +138,8 @@ fn a_lost_gateway_is_shown_as_a_link_that_is_down() {
     };
     let mut bench = gone(Bench::new());
     let begun = bench.seconds;
-    let down = |second| {
-        ("down", Duration::from_secs(second - begun), "no route to host".to_owned())
-    };
+    let down =
+        |second| ("down", Duration::from_secs(second - begun), "no route to host".to_owned());
     for second in [begun + 5, begun + 60, begun + 300, begun + 200_000] {
         assert_eq!(looks(&mut bench, second), (vec![down(second)], Some((1, false))), "{second}");
     }

@@ -2,8 +2,8 @@
 
 use std::{fmt::Display, path::Path};
 
-use antiphon_broker::ServerUrl;
 use antiphon_admin::regions::{Signers, Unlisted};
+use antiphon_broker::ServerUrl;
 use toml::Value;
 
 use super::answers::Answers;

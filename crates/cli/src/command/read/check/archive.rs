@@ -15,7 +15,7 @@ pub(super) fn read(file: &Path) -> Result<Evidence, Failure> {
 
 /// Converts an archive to evidence.
 pub(super) fn evidence(archive: Archive) -> Evidence {
-    let Archive { asked, reports, silent, .. } = archive;
+    let Archive { asked, reports, silent, requests, .. } = archive;
     let (first, others): (Vec<_>, Vec<_>) =
         reports.into_iter().partition(|report| report.core.gateway == asked);
     let all = first.into_iter().chain(others);
@@ -25,6 +25,7 @@ pub(super) fn evidence(archive: Archive) -> Evidence {
         asked: answers.collect(),
         silent: silent.collect(),
         whole: true,
+        callers: super::callers::of(requests).collect(),
         ..Evidence::default()
     }
 }
