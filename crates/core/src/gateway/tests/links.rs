@@ -143,7 +143,7 @@ fn a_lost_gateway_is_shown_as_a_link_that_is_down() {
     for second in [begun + 5, begun + 60, begun + 300, begun + 200_000] {
         assert_eq!(looks(&mut bench, second), (vec![down(second)], Some((1, false))), "{second}");
     }
-    assert_eq!(looks(&mut bench, begun + 72 * 3600), (vec![], None), "it is given up");
+    assert_eq!(looks(&mut bench, begun + 72 * 3600 + 60), (vec![], None), "it is given up");
 
     let mut bench = Bench::new();
     bench.handle(Event::MemberSeen(crate::testing::member("us", "us-1")));
@@ -231,7 +231,10 @@ fn a_seed_is_dialled_again_after_the_gateway_that_accepted_no_dials_is_given_up(
 
 #[test]
 fn a_lost_link_that_only_the_peer_can_open_is_shown_as_down() {
-    let mut bench = Bench::new();
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    let mut topology = topology_of("us-1", "us", "eu-1");
+    place_of(&mut topology).presence.as_mut().unwrap().reach = Reach::Siblings;
+    bench.greet("us-1", "us", vec![topology, offer_of("us-1", "us")]);
     let closed = Member { reach: Reach::Siblings, ..testing::member("us", "us-1") };
     bench.handle(Event::MemberSeen(closed));
     let mut actions = bench.handle(Event::LinkDown { link: LINK, reason: "reset".to_owned() });

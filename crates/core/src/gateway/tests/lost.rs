@@ -12,7 +12,10 @@ const DAY: u64 = 24 * 3600;
 /// Ends the link to `us`, and lets this many seconds pass after its adverts have expired.
 fn lose(bench: &mut Bench, seconds: u64) {
     bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
-    bench.wait(101);
+    // The adverts are released after a second, the member is lost 15 s later, and the adverts expire.
+    for step in [1, 15, 85] {
+        bench.wait(step);
+    }
     bench.wait(seconds);
 }
 
