@@ -23,7 +23,7 @@ pub(crate) struct Presences {
     /// The peer on the way to each gateway that is present.
     next_hops: BTreeMap<GatewayId, GatewayId>,
     /// Adverts that are outdated or no longer verify. The adverts of their gateways are not held.
-    doubted: BTreeSet<AdvertKey>,
+    doubted: BTreeMap<AdvertKey, Doubt>,
     /// The database's number of changes at the last search; `None` if a search is needed anyway.
     changes: Option<u64>,
     not_before: Duration,
@@ -31,16 +31,28 @@ pub(crate) struct Presences {
     grace_ends: Option<Duration>,
 }
 
+/// The reason why an advert is doubted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Doubt {
+    /// It is outdated or no longer verifies. Only a valid advert ends this doubt.
+    Invalid,
+    /// A digest has listed a lower incarnation. Adverts may have overtaken that digest, so a later
+    /// one ends this doubt too.
+    Restarted,
+}
+
 impl Presences {
     /// Ends the doubt about an advert that a valid one has replaced.
     pub(crate) fn on_replaced(&mut self, draft: &AdvertDraft) {
-        if !self.doubted.is_empty() && self.doubted.remove(&draft.key()) {
+        if !self.doubted.is_empty() && self.doubted.remove(&draft.key()).is_some() {
             self.changes = None;
         }
     }
 
-    fn doubt(&mut self, key: AdvertKey) {
-        if self.doubted.insert(key) {
+    fn doubt(&mut self, key: AdvertKey, doubt: Doubt) {
+        if self.doubted.get(&key) != Some(&Doubt::Invalid)
+            && self.doubted.insert(key, doubt).is_none()
+        {
             self.changes = None;
         }
     }
@@ -106,7 +118,7 @@ impl Gateway {
         let key = draft.key();
         let known = self.stored_advert(&key).map(|known| &known.draft);
         if known.is_some_and(|known| known.region == draft.region && known.stamp < draft.stamp) {
-            self.fabric.presences.doubt(key);
+            self.fabric.presences.doubt(key, Doubt::Invalid);
         }
     }
 
@@ -120,17 +132,26 @@ impl Gateway {
     ) {
         for (key, theirs) in digest.iter().filter(|(key, _)| key.kind == AdvertKind::Topology) {
             let ours = self.fabric.database.stamp(&key.gateway, key.kind);
-            if ours.is_some_and(|ours| ours.incarnation > theirs.incarnation)
-                && self.link_to_present(&key.gateway) == Some(link)
-            {
-                self.fabric.presences.doubt(key.clone());
+            let is_lower = ours.is_some_and(|ours| ours.incarnation > theirs.incarnation);
+            let is_doubted = self.fabric.presences.doubted.get(key) == Some(&Doubt::Restarted);
+            if is_lower == is_doubted || self.link_to_present(&key.gateway) != Some(link) {
+                continue;
+            }
+            let presences = &mut self.fabric.presences;
+            if is_lower {
+                presences.doubt(key.clone(), Doubt::Restarted);
+            } else {
+                presences.doubted.remove(key);
+                presences.changes = None;
             }
         }
     }
 
     pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
         for gateway in gateways {
-            self.fabric.presences.doubt(AdvertKey { gateway, kind: AdvertKind::Topology });
+            self.fabric
+                .presences
+                .doubt(AdvertKey { gateway, kind: AdvertKind::Topology }, Doubt::Invalid);
         }
     }
 
@@ -171,7 +192,7 @@ impl Gateway {
     fn review_presence(&mut self) {
         let mut doubted = std::mem::take(&mut self.fabric.presences.doubted);
         let doubts = doubted.len();
-        doubted.retain(|key| self.stored_advert(key).is_some());
+        doubted.retain(|key, _| self.stored_advert(key).is_some());
         if doubted.len() < doubts {
             // A doubted advert has expired, and a peer may have a valid one.
             self.recheck_agreement();
@@ -250,10 +271,10 @@ impl Gateway {
     fn holdable<'a>(
         &'a self,
         present: impl Iterator<Item = &'a GatewayId>,
-        doubted: &BTreeSet<AdvertKey>,
+        doubted: &BTreeMap<AdvertKey, Doubt>,
     ) -> BTreeMap<GatewayId, Incarnation> {
         let database = &self.fabric.database;
-        let doubted: BTreeSet<&GatewayId> = doubted.iter().map(|key| &key.gateway).collect();
+        let doubted: BTreeSet<&GatewayId> = doubted.keys().map(|key| &key.gateway).collect();
         let all = present.filter(|gateway| !doubted.contains(gateway)).chain([&self.me.gateway]);
         let held = all.filter_map(|gateway| {
             Some((gateway.clone(), database.stamp(gateway, AdvertKind::Topology)?.incarnation))
