@@ -113,6 +113,10 @@ pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
     } else if seed % SPOKES_EVERY == 9 {
         draw.add_spokes(&mut scenario);
     }
+    // The following steps choose among the gateways that the scenario has now.
+    let regions =
+        scenario.regions.iter().map(|(name, spec)| (name.clone(), spec.get_ref().clone()));
+    draw.regions = regions.collect();
     if seed % CLOCKS_EVERY == 6 && seed % HARSH_EVERY != 3 {
         scenario.step.extend(draw.corrected_clocks().into_iter().map(unspanned));
     }

@@ -36,6 +36,10 @@ impl Draw {
             });
         }
         if self.chance.happens(0.5) {
+            // Some scenarios with harsh lines expect answers before the halt is lifted.
+            for [from, _] in scenario.expect.iter_mut().flat_map(|it| &mut it.get_mut().complete) {
+                *from = (*from).max(Span(RESUMED + Duration::from_secs(20)));
+            }
             steps.push(halt(self.moment(), self.either(), CALLER, None));
             let regions = scenario.regions.iter().filter(|(name, _)| *name != LOST);
             let gateways = regions.flat_map(|(name, spec)| {
