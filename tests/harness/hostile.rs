@@ -175,9 +175,8 @@ impl Hostile {
     /// Sends a gossip message to both peers.
     pub async fn gossip(&self, message: Bytes) {
         self.with(move |driver| {
-            for peer in driver.peers.values() {
-                let (gateway, message) = (peer.gateway.clone(), message.clone());
-                driver.links.submit(LinkCommand::Gossip { gateway, message });
+            for link in driver.peers.keys().copied() {
+                driver.links.submit(LinkCommand::Gossip { link, message: message.clone() });
             }
         })
         .await;
@@ -271,7 +270,9 @@ impl Driver {
                 cost == Some(LINK_COST) && !region.collectives.is_empty()
             }) && link.is_some_and(|link| link.credit > 0)
         };
-        self.peers.len() == 2 && self.peers.values().all(is_near)
+        self.machine.has_compared_list()
+            && self.peers.len() == 2
+            && self.peers.values().all(is_near)
     }
 
     fn drive(&mut self, event: Event) {

@@ -21,7 +21,7 @@ mod record;
 mod socket;
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     net::SocketAddr,
     sync::{
         Arc,
@@ -30,7 +30,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{GatewayId, Incarnation, Member, RegionId};
+use antiphon_core::{GatewayId, Incarnation, LinkId, Member, RegionId};
 use bytes::Bytes;
 use tokio::{
     sync::{mpsc, watch},
@@ -115,8 +115,8 @@ pub struct Status {
     pub restarts: Arc<AtomicU64>,
 }
 
-/// A function that sends a message to a gateway over a link, or drops it. It never waits.
-pub type SendOverLink = Arc<dyn Fn(GatewayId, Bytes) + Send + Sync>;
+/// A function that sends a message over a link, or drops it. It never waits.
+pub type SendOverLink = Arc<dyn Fn(LinkId, Bytes) + Send + Sync>;
 
 #[derive(Debug)]
 enum Input {
@@ -181,7 +181,7 @@ impl Gossip {
     }
 
     /// Replaces the partners, and starts an exchange with each new one.
-    pub fn set_partners(&self, partners: BTreeSet<GatewayId>) {
+    pub fn set_partners(&self, partners: &BTreeMap<GatewayId, LinkId>) {
         for address in self.partners.replace(partners) {
             self.input(Input::NewPartner(address));
         }

@@ -156,6 +156,8 @@ pub(crate) struct State {
     trust: TrustFacts,
     /// The value of [`OwnCertificates::loads`] when `trust` was collected.
     trust_loads: u64,
+    /// The incarnation of our adverts. After a wrong clock, it is not that of the process.
+    advertised: Option<antiphon_core::Incarnation>,
     expiry: Expiry,
     reverification: Reverification,
     rates: Rates,
@@ -334,7 +336,7 @@ impl Shell {
                 self.links.submit(LinkCommand::Dial { target, endpoint, via });
             }
             Action::AbandonDial { target } => self.links.submit(LinkCommand::Abandon { target }),
-            Action::GossipWith { partners } => self.gossip.set_partners(partners),
+            Action::GossipWith { partners } => self.gossip.set_partners(&partners),
             Action::MemberLost { gateway } => self.state.troubles.gone(&gateway),
             Action::Suspect { gateway, suspect } => self.on_suspect(&gateway, suspect),
             Action::Link(order) => self.links.submit(LinkCommand::Order(order)),

@@ -436,7 +436,9 @@ impl World {
             }) => {
                 self.send(slot, link, Sent { epoch, number, weight, frame });
             }
-            Action::GossipWith { partners } => self.set_partners(slot, partners),
+            Action::GossipWith { partners } => {
+                self.set_partners(slot, partners.into_keys().collect())
+            }
             Action::Originate { draft } => self.sign(slot, draft),
             Action::SignOrder { entry } => self.sign_order(slot, entry),
             Action::Verify { ticket, payload, vouch_for } => {

@@ -1,6 +1,9 @@
 //! Actions: what the driver has to do after an event.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use antiphon_wire::Collective;
 use bytes::Bytes;
@@ -95,8 +98,8 @@ pub enum Action {
     /// Exchange gossip with these peers from now on, and with no others. Records with a valid
     /// signature become [`crate::Event::MemberSeen`].
     GossipWith {
-        /// The peers.
-        partners: BTreeSet<GatewayId>,
+        /// The peers, each with the link to use. If both ends have dialled, there are two for a moment.
+        partners: BTreeMap<GatewayId, crate::LinkId>,
     },
     /// No links have led to a gateway for some time. This action is for reports.
     MemberLost {

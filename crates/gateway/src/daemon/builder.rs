@@ -287,12 +287,12 @@ impl Builder {
             gateway: self.config.gateway.clone(),
             incarnation: self.member.incarnation,
         };
-        let carry = Arc::new(move |gateway, message| {
+        let carry = Arc::new(move |link, message| {
             #[cfg(test)]
             if super::tests::DROPS_GOSSIP.get() {
                 return;
             }
-            links.submit(LinkCommand::Gossip { gateway, message });
+            links.submit(LinkCommand::Gossip { link, message });
         });
         let (gossip, driver, events) = gossip(identity, Arc::clone(&self.notary), carry);
         self.spawn_for_shell("gossip", driver.run(self.cancelled.clone()));

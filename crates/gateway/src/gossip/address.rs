@@ -1,12 +1,12 @@
 //! The addresses that represent gateways in chitchat, and the partners of this gateway.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     net::{Ipv6Addr, SocketAddr},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use antiphon_core::GatewayId;
+use antiphon_core::{GatewayId, LinkId};
 
 /// The port in each of these addresses. chitchat requires one, but no socket uses it.
 const PORT: u16 = 7440;
@@ -23,24 +23,25 @@ pub(super) fn literal(gateway: &str) -> SocketAddr {
     SocketAddr::from((Ipv6Addr::from(octets), PORT))
 }
 
-/// The peers with which this gateway gossips, by address. The shell sets them, and the socket looks
+/// The links over which this gateway gossips, by address. The shell sets them, and the socket looks
 /// up receivers. Limit: one entry for each link.
 #[derive(Debug, Default)]
 pub(super) struct Partners {
-    gateways: Mutex<BTreeMap<SocketAddr, GatewayId>>,
+    links: Mutex<BTreeMap<SocketAddr, LinkId>>,
 }
 
 impl Partners {
-    /// Replaces all partners. Returns the addresses of the new ones.
-    pub(super) fn replace(&self, partners: BTreeSet<GatewayId>) -> Vec<SocketAddr> {
-        let partners = partners.into_iter().map(|gateway| (literal(gateway.as_str()), gateway));
-        let mut gateways = self.lock();
-        let before = std::mem::replace(&mut *gateways, partners.collect());
-        gateways.keys().copied().filter(|address| !before.contains_key(address)).collect()
+    /// Replaces all partners. Returns the addresses of the new ones, and of those with a new link,
+    /// because the old one may have lost an exchange.
+    pub(super) fn replace(&self, partners: &BTreeMap<GatewayId, LinkId>) -> Vec<SocketAddr> {
+        let partners = partners.iter().map(|(gateway, link)| (literal(gateway.as_str()), *link));
+        let mut links = self.lock();
+        let before = std::mem::replace(&mut *links, partners.collect());
+        links.keys().copied().filter(|address| before.get(address) != links.get(address)).collect()
     }
 
-    pub(super) fn at(&self, address: SocketAddr) -> Option<GatewayId> {
-        self.lock().get(&address).cloned()
+    pub(super) fn at(&self, address: SocketAddr) -> Option<LinkId> {
+        self.lock().get(&address).copied()
     }
 
     pub(super) fn addresses(&self) -> Vec<SocketAddr> {
@@ -50,13 +51,13 @@ impl Partners {
     /// Returns the address after `last`, in order. Starts again after the last one.
     pub(super) fn after(&self, last: Option<SocketAddr>) -> Option<SocketAddr> {
         use std::ops::Bound::{Excluded, Unbounded};
-        let gateways = self.lock();
-        let next = last.and_then(|last| gateways.range((Excluded(last), Unbounded)).next());
-        next.or_else(|| gateways.first_key_value()).map(|(address, _)| *address)
+        let links = self.lock();
+        let next = last.and_then(|last| links.range((Excluded(last), Unbounded)).next());
+        next.or_else(|| links.first_key_value()).map(|(address, _)| *address)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, GatewayId>> {
-        self.gateways.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, LinkId>> {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -64,8 +65,8 @@ impl Partners {
 mod tests {
     use super::*;
 
-    fn id(name: &str) -> GatewayId {
-        name.parse().unwrap()
+    fn linked<const N: usize>(peers: [(&str, u64); N]) -> BTreeMap<GatewayId, LinkId> {
+        peers.map(|(name, link)| (name.parse().unwrap(), LinkId(link))).into()
     }
 
     #[test]
@@ -77,24 +78,25 @@ mod tests {
     }
 
     #[test]
-    fn only_added_partners_are_new() {
+    fn only_added_partners_and_links_are_new() {
         let partners = Partners::default();
-        partners.replace([id("us-1"), id("ap-1")].into());
-        assert_eq!(partners.replace([id("us-1"), id("eu-1")].into()), [literal("eu-1")]);
-        assert_eq!(partners.at(literal("us-1")), Some(id("us-1")));
+        partners.replace(&linked([("us-1", 2), ("ap-1", 3)]));
+        assert_eq!(partners.replace(&linked([("us-1", 2), ("eu-1", 4)])), [literal("eu-1")]);
+        assert_eq!(partners.replace(&linked([("us-1", 1), ("eu-1", 4)])), [literal("us-1")]);
+        assert_eq!(partners.at(literal("us-1")), Some(LinkId(1)));
         assert_eq!(partners.at(literal("ap-1")), None);
     }
 
     #[test]
     fn partners_take_turns() {
-        let linked = Partners::default();
-        assert_eq!(linked.after(None), None);
-        linked.replace(["a", "b", "c"].map(id).into());
+        let partners = Partners::default();
+        assert_eq!(partners.after(None), None);
+        partners.replace(&linked([("a", 1), ("b", 2), ("c", 3)]));
         let mut turns = Vec::new();
         let mut last = None;
         for _ in 0..6 {
-            last = linked.after(last);
-            turns.push(linked.at(last.unwrap()).unwrap());
+            last = partners.after(last);
+            turns.push(partners.at(last.unwrap()).unwrap());
         }
         assert_eq!(turns[..3], turns[3..]);
         turns.sort();

@@ -72,11 +72,11 @@ impl Transport for LinkTransport {
 impl Socket for LinkSocket {
     /// Sends a message. Never waits or fails, because chitchat takes an error for a broken socket.
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
-        let Some(gateway) = self.links.partners.at(to) else {
+        let Some(link) = self.links.partners.at(to) else {
             self.links.traffic.unsent.fetch_add(1, Ordering::Relaxed);
             return Ok(());
         };
-        (self.links.send)(gateway, message.serialize_to_vec().into());
+        (self.links.send)(link, message.serialize_to_vec().into());
         self.links.traffic.sent.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }

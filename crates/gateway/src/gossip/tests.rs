@@ -1,6 +1,9 @@
 mod forged;
 
-use std::{collections::BTreeMap, sync::Mutex as Lock};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Mutex as Lock,
+};
 
 use antiphon_core::{GatewayState, Reach};
 use tokio::task::JoinSet;
@@ -71,8 +74,10 @@ impl Net {
         let (links, receivers) = (Arc::clone(&self.links), Arc::clone(&self.receivers));
         let from: GatewayId = from.parse().unwrap();
         let sizes = Arc::clone(&self.sizes);
-        Arc::new(move |gateway, message: Bytes| {
+        Arc::new(move |link, message: Bytes| {
             sizes.lock().unwrap().push(message.len() as u64);
+            let names: Vec<String> = receivers.lock().unwrap().keys().cloned().collect();
+            let Some(gateway) = names.iter().find(|name| partner(name).1 == link) else { return };
             let pair = (from.to_string(), gateway.to_string());
             let linked = links.lock().unwrap().contains(&pair);
             let receiver = receivers.lock().unwrap().get(gateway.as_str()).cloned();
@@ -101,7 +106,7 @@ impl Net {
         let links = self.links.lock().unwrap();
         for (name, running) in &self.members {
             let partners = links.iter().filter(|(from, _)| from == name);
-            running.gossip.set_partners(partners.map(|(_, to)| to.parse().unwrap()).collect());
+            running.gossip.set_partners(&partners.map(|(_, to)| partner(to)).collect());
         }
     }
 
@@ -182,6 +187,13 @@ async fn six_around_one_seed() -> Net {
     SIX[1..].iter().for_each(|name| net.link("eu-1", name));
     net.until("all find all", |net| SIX.iter().all(|name| net.knows(name).len() == 5)).await;
     net
+}
+
+/// Returns a gateway with the link that leads to it.
+fn partner(name: &str) -> (GatewayId, LinkId) {
+    let number =
+        name.bytes().fold(0, |sum: u64, byte| sum.wrapping_mul(257).wrapping_add(byte.into()));
+    (name.parse().unwrap(), LinkId(number))
 }
 
 #[tokio::test(start_paused = true)]
@@ -277,7 +289,7 @@ async fn a_peer_that_is_not_a_partner_gets_no_answer() {
     let mut net = six_around_one_seed().await;
     net.start("sa-1", 1);
     net.link("sa-1", "us-2");
-    net.members["us-2"].gossip.set_partners(["eu-1".parse().unwrap()].into());
+    net.members["us-2"].gossip.set_partners(&[partner("eu-1")].into());
     net.run(Duration::from_secs(100)).await;
     assert!(net.knows("sa-1").is_empty() && !net.knows("us-2").contains("sa-1"));
     assert!(net.members["us-2"].gossip.status().traffic.discarded.load(Ordering::Relaxed) > 0);

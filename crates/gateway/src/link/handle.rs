@@ -119,8 +119,8 @@ impl LinkHandle {
                 }));
             }
             LinkCommand::Order(order) => self.on_order(order),
-            LinkCommand::Gossip { gateway, message } => {
-                self.registry.gossip(&gateway, message, self.gossip_queue_max);
+            LinkCommand::Gossip { link, message } => {
+                self.registry.gossip(link, message, self.gossip_queue_max);
             }
         }
     }

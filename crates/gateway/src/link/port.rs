@@ -43,8 +43,8 @@ pub enum LinkCommand {
     /// Send gossip on the control connection. Without a link to that gateway it is dropped, as with
     /// UDP.
     Gossip {
-        /// The gateway to send to.
-        gateway: GatewayId,
+        /// The link.
+        link: LinkId,
         /// An encoded gossip message.
         message: Bytes,
     },

@@ -92,12 +92,9 @@ impl Registry {
         }
     }
 
-    /// Sends gossip over the newest link to that gateway, if fewer than `waiting_max` messages wait
-    /// there.
-    pub(crate) fn gossip(&self, gateway: &GatewayId, message: Bytes, waiting_max: usize) {
-        let links = self.links();
-        let newest = links.values().rev().find(|entry| entry.gateway == *gateway);
-        let sent = newest.is_some_and(|Entry { control, .. }| {
+    /// Sends gossip over a link, if fewer than `waiting_max` messages wait there.
+    pub(crate) fn gossip(&self, link: LinkId, message: Bytes, waiting_max: usize) {
+        let sent = self.links().get(&link).is_some_and(|Entry { control, .. }| {
             waiting(control) < waiting_max && control.try_send(ControlItem::Gossip(message)).is_ok()
         });
         if !sent {

@@ -2,17 +2,20 @@
 //! millisecond even with RSA, and there are only a few of these statements per second. So they need
 //! no thread pool, and stay in order.
 
-use antiphon_core::{AdvertContent, AdvertDraft, Beacon, Event};
+use antiphon_core::{AdvertContent, AdvertDraft, Beacon, Event, Member};
 use antiphon_identity::{Credentials, ExpiryStage, UnixTime};
 
 use super::{Shell, expiry::ExpiryWarning, facts};
 
 impl Shell {
-    /// Signs an advert. If it contains a new state of this gateway, gossip publishes the state too.
+    /// Signs an advert. If it has a new state or incarnation, gossip publishes that too: others keep the
+    /// record with the highest incarnation, which may be that of a run with a wrong clock.
     pub(super) fn originate(&mut self, draft: AdvertDraft) -> Option<Event> {
         if let AdvertContent::Topology(topology) = &draft.content
-            && topology.state != self.member.state
+            && (topology.state != self.member.state
+                || Some(draft.stamp.incarnation) != self.state.advertised)
         {
+            self.state.advertised = Some(draft.stamp.incarnation);
             self.member.state = topology.state;
             self.publish_member();
         }
@@ -27,7 +30,9 @@ impl Shell {
 
     /// Publishes our endpoint record by gossip.
     pub(super) fn publish_member(&self) {
-        let sealed = match self.notary.sign_endpoint(self.member.clone()) {
+        let incarnation = self.state.advertised.unwrap_or(self.member.incarnation);
+        let sealed = match self.notary.sign_endpoint(Member { incarnation, ..self.member.clone() })
+        {
             Ok(sealed) => sealed,
             Err(error) => {
                 tracing::error!(%error, "cannot sign the endpoint record");

@@ -3,11 +3,11 @@
 //! Each exchange of gossip lists all members, which small sites must not pay for. So spokes and
 //! gateways whose `peers` is a list take no part. Each topology shows whether its gateway does.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    Action, AddressSource, AdvertKind, Gateway, GatewayId, GatewayState, Member, RegionId, Release,
-    Topology,
+    Action, AddressSource, AdvertKind, Gateway, GatewayId, GatewayState, LinkId, Member, RegionId,
+    Release, Topology,
     fabric::discovery::{Advertised, Discovery, GOSSIP_WAIT, MemberKey, Path, key_of},
     gateway::{fabric::peer::Peer, task::Task},
 };
@@ -20,7 +20,7 @@ pub(crate) struct Gossip {
     /// The time until which this gateway waits for its seeds, which may name it as a spoke.
     seeds_until: Duration,
     /// The peers whose links carry gossip. Limit: peers.
-    partners: BTreeSet<GatewayId>,
+    partners: BTreeMap<GatewayId, LinkId>,
     /// The task that finds the partners. Depends on links, notices and the topologies of peers.
     pub(crate) task: Task,
     discovery: Discovery,
@@ -33,7 +33,7 @@ impl Gossip {
         Self {
             is_on: false,
             seeds_until: now + GOSSIP_WAIT,
-            partners: BTreeSet::new(),
+            partners: BTreeMap::new(),
             task: Task::new(),
             discovery: Discovery::default(),
             members_due: None,
@@ -50,7 +50,7 @@ impl Gossip {
 
     /// Notes that the topology of a peer has changed.
     pub(crate) fn on_peer_changed(&mut self, peer: &GatewayId, topology: &Topology) {
-        if self.is_on && topology.gossips() != self.partners.contains(peer) {
+        if self.is_on && topology.gossips() != self.partners.contains_key(peer) {
             self.task.wake();
         }
     }
@@ -88,7 +88,7 @@ impl Gateway {
             topology.release() == Release::V0_2 && !self.is_known_spoke(region)
         });
         let by_gossip = self.search(
-            |peer| !discards_gossip && gossip.partners.contains(peer),
+            |peer| !discards_gossip && gossip.partners.contains_key(peer),
             |gateway| database.topology(gateway).is_some_and(|(_, it)| it.gossips()),
         );
         let advertised = self.advertised_members().into_iter().map(|member| {
@@ -162,7 +162,9 @@ impl Gateway {
             && !self.is_named_as_spoke();
         self.fabric.stale.ours |= std::mem::replace(&mut self.gossip.is_on, is_on) != is_on;
         let partners = self.peers.iter().filter(|(_, peer)| is_on && self.gossips_with(peer));
-        let partners: BTreeSet<GatewayId> = partners.map(|(gateway, _)| gateway.clone()).collect();
+        let partners: BTreeMap<_, _> = partners
+            .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link.as_ref()?.id)))
+            .collect();
         if partners != self.gossip.partners {
             self.gossip.partners.clone_from(&partners);
             self.actions.push(Action::GossipWith { partners });

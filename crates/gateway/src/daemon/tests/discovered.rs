@@ -84,6 +84,17 @@ async fn gateways_with_one_seed_each_form_a_mesh_within_3_s() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn gateways_that_dial_each_other_at_once_gossip_at_once() {
+    let mut fabric = Fabric::of(&[]).await;
+    fabric.start("us-1", vec!["eu-1"]).await;
+    fabric.start("eu-1", vec!["us-1"]).await;
+    sleep(Duration::from_secs(3)).await;
+    for gateway in ["eu-1", "us-1"] {
+        assert_eq!(fabric.report(gateway).await.daemon.gossip.members, 1, "{gateway}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn gateways_whose_gossip_is_dropped_use_adverts_only_after_a_minute() {
     DROPS_GOSSIP.set(true);
     let fabric = Fabric::in_a_row().await;

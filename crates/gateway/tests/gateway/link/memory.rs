@@ -303,9 +303,8 @@ async fn a_peer_can_send_its_last_messages_when_the_other_side_closes() {
     let path = |condition| Path { delay: DELAY, condition };
     world.network.set(&us, &eu, path(Condition::BlackHole));
     for _ in 0..WORDS {
-        let gateway = "eu-1".parse().unwrap();
         let message = Bytes::from(vec![0; 64 << 10]);
-        world.us.handle.submit(LinkCommand::Gossip { gateway, message });
+        world.us.handle.submit(LinkCommand::Gossip { link: us_link, message });
     }
     world
         .eu

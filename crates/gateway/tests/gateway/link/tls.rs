@@ -98,15 +98,12 @@ async fn pings_are_answered_on_the_connection_that_asked() {
 #[tokio::test]
 async fn gossip_reaches_its_gateway_and_is_dropped_without_a_link() {
     let (mut eu, mut us) = two_sides().await;
-    let gossip = |gateway: &str| LinkCommand::Gossip {
-        gateway: gateway.parse().unwrap(),
-        message: Bytes::from_static(b"rumour"),
-    };
-    eu.handle.submit(gossip("us-1"));
+    let gossip = |link| LinkCommand::Gossip { link, message: Bytes::from_static(b"rumour") };
+    eu.handle.submit(gossip(antiphon_core::LinkId(1)));
     assert_eq!(eu.handle.counters().gossip_dropped, 1);
 
-    linked(&mut eu, &mut us).await;
-    eu.handle.submit(gossip("us-1"));
+    let (link, _) = linked(&mut eu, &mut us).await;
+    eu.handle.submit(gossip(link));
     let heard = us
         .until(|event| match event {
             LinkEvent::Gossip { gateway, message } => Some((gateway, message)),
