@@ -360,6 +360,11 @@ async fn operators_see_copies_and_what_stays_in_a_region() {
     until_printed(us, &["status"], "CONFIG from eu, current at revision 1, 1 key").await;
     assert!(has_second().await);
     assert_eq!(fabric.metric("us", "antiphon_bucket_writes_total", &["CONFIG"]).await, 1);
+    let page = http::get(us.http(), "/metrics").await.unwrap().body;
+    assert!(
+        super::metrics::OF_COPIES.iter().all(|name| page.contains(&format!("\n{name}{{"))),
+        "{page}"
+    );
     until_printed(us, &["audit"], "bucket CONFIG: 1 written").await;
 
     let check = ["check", "-o", "json"];

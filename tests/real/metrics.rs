@@ -17,8 +17,9 @@ const RULES: &str = "deploy/prometheus/antiphon.rules.yaml";
 /// `daemon::tests::secured` checks it on such gateways.
 const OF_LISTS: &str = "antiphon_revocation_list_next_update_timestamp_seconds";
 
-/// The metrics that exist only where a bucket is copied.
-const OF_COPIES: [&str; 2] = ["antiphon_bucket_lag_seconds", "antiphon_bucket_differing_keys"];
+/// The metrics that exist only where a bucket is copied. `real::buckets` checks them.
+pub(crate) const OF_COPIES: [&str; 2] =
+    ["antiphon_bucket_lag_seconds", "antiphon_bucket_differing_keys"];
 
 /// Checks that a running region has every metric that an alert or a dashboard uses.
 pub(crate) async fn exist(fabric: &Fabric) {

@@ -256,6 +256,10 @@ impl Contents {
                 version.revision = revision.max(own.revision);
                 None
             }
+            // The revisions of a restored home may be higher than those of the history that it replaces.
+            Some(own) if time < own.time && self.doubted.contains(own.time) => {
+                Some(Reason::Newer(own.time))
+            }
             Some(own) if revision > own.revision => None,
             Some(own) if time <= own.time => Some(Reason::Newer(own.time)),
             Some(_) if suspicion == Some(Suspicion::PutAgain) => None,

@@ -106,6 +106,20 @@ async fn restored_value_needs_consent_and_later_put_does_not() {
 }
 
 #[tokio::test]
+async fn restore_over_a_new_home_needs_consent_although_its_revisions_are_higher() {
+    let (home, copy) = regions().await;
+    home.create(kv::Config::default(), &[("a", "1"), ("a", "2"), ("a", "3"), ("a", "old")]).await;
+    let backup = Backup::take(&home.jetstream).await;
+    home.jetstream.delete_key_value("CONFIG").await.unwrap();
+    home.create(kv::Config::default(), &[("a", "new")]).await;
+    let mut copying = Copying::start(&home, &copy, None);
+    copy.has(&[("a", "new")]).await;
+    backup.restore(&home.jetstream).await;
+    copying.reports("a is newer here than at home").await;
+    assert_eq!(copy.writes().await, 1);
+}
+
+#[tokio::test]
 async fn put_that_reuses_the_last_revision_arrives() {
     let (home, copy) = regions().await;
     home.create(kv::Config::default(), &[("a", "v1")]).await;
