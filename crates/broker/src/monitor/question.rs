@@ -33,6 +33,7 @@ pub struct Question<'a> {
     subject: &'a str,
     deadline: Instant,
     late: OnceLock<&'a MonitorUrl>,
+    failed: OnceLock<&'a MonitorUrl>,
 }
 
 /// A subscription.
@@ -53,7 +54,13 @@ impl Monitors {
     #[must_use]
     pub fn question<'a>(&'a self, subject: &'a str) -> Question<'a> {
         let deadline = Instant::now() + TIMEOUT;
-        Question { monitors: self, subject, deadline, late: OnceLock::new() }
+        Question {
+            monitors: self,
+            subject,
+            deadline,
+            late: OnceLock::new(),
+            failed: OnceLock::new(),
+        }
     }
 }
 
@@ -113,6 +120,12 @@ impl<'a> Question<'a> {
         self.late.get().copied()
     }
 
+    /// Returns the first monitoring port that has refused the connection, or given a bad answer.
+    #[must_use]
+    pub fn failed(&self) -> Option<&'a MonitorUrl> {
+        self.failed.get().copied()
+    }
+
     async fn ask_closed(&self, server: &MonitorUrl, within: Duration) -> Result<bool, String> {
         let mut client = Client::connect(server, self.monitors.tls.as_ref()).await?;
         let varz: Varz = client.get("/varz").await?;
@@ -154,7 +167,11 @@ impl<'a> Question<'a> {
         server: &'a MonitorUrl,
         answer: impl Future<Output = Result<T, String>>,
     ) -> Result<T, String> {
-        let answer = timeout_at(self.deadline, answer).await.unwrap_or_else(|_| {
+        let answer = timeout_at(self.deadline, answer).await;
+        if matches!(answer, Ok(Err(_))) {
+            self.failed.get_or_init(|| server);
+        }
+        let answer = answer.unwrap_or_else(|_| {
             // If the deadline is long past, this process was paused, and the server is not to blame.
             if self.deadline.elapsed() < TIMEOUT {
                 self.late.get_or_init(|| server);

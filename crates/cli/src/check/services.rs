@@ -20,7 +20,9 @@ pub(super) const CHECKS: &[Check] = &[Check {
     meaning: "Before a request to a service leaves its region, a gateway asks the monitoring ports \
               for a local service. Each server then walks all its subscriptions. In the last five \
               minutes, these questions were frequent or slow. After 0.9 s, the request is lost.",
-    next: Advice::hint("list the services that the region never offers in [services] remote"),
+    next: Advice::hint(
+        "check the monitoring port; if the region never offers the service, list it in [services] remote",
+    ),
     test: Test::Running(questions),
 }];
 

@@ -163,8 +163,11 @@ impl Gateway {
         let Ok(Subject::Service { collective, agent }) = Subject::parse(subject) else {
             return false;
         };
-        // Without monitors, a local service that the operator has forgotten would never be noticed.
+        // Only a reading of the monitors shows a local service that the operator has forgotten.
+        let mut ours =
+            self.hints.store.of_region(self.region()).filter_map(|(_, it)| it.get(&collective));
         self.config.hints.monitors
+            && ours.any(|index| !index.hints.read.is_zero())
             && self.config.hints.remote_services.contains(&agent)
             && !self.lists_service(self.region(), &collective, agent.as_str())
     }

@@ -253,6 +253,10 @@ fn advertises_service(bench: &mut Bench) -> bool {
 fn a_remote_service_needs_no_question_until_it_is_found_in_our_region() {
     let mut bench = offered();
     bench.gateway.config.hints.remote_services = ["discovery".parse().unwrap()].into();
+    let asked = question(&request(&mut bench)).expect("the brokers were never read");
+    answer(&mut bench, asked, Interest::Unknown);
+    bench.handle(reading(true, &[]));
+    assert!(!advertises_service(&mut bench));
     assert!(question(&request(&mut bench)).is_none());
     assert_eq!(sent(&bench), ["us"]);
     found(&mut bench);

@@ -30,6 +30,8 @@ struct Log {
     unserved: VecDeque<(Instant, Agent, Duration)>,
     /// The monitoring port that last missed a deadline.
     late: Option<(Instant, String)>,
+    /// The monitoring port that left the last question without a result.
+    failed: Option<(Instant, String)>,
 }
 
 impl QuestionLog {
@@ -46,6 +48,8 @@ impl QuestionLog {
         if let Some(port) = question.late() {
             log.late = Some((begun, port.to_string()));
         }
+        let failed = question.failed().filter(|_| interest == Interest::Unknown);
+        log.failed = failed.map(|port| (begun, port.to_string()));
         if interest != Interest::Present
             && let Ok(Subject::Service { agent, .. }) = Subject::parse(subject)
         {
@@ -60,7 +64,7 @@ impl QuestionLog {
     pub(super) fn report(&self) -> ServiceQuestions {
         let log = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_recent = |at: &Instant| at.elapsed() < ServiceQuestions::PERIOD;
-        let late = log.late.clone().filter(|(at, _)| is_recent(at));
+        let late = log.late.iter().chain(&log.failed).find(|(at, _)| is_recent(at)).cloned();
         let mut report = ServiceQuestions { late: late.map(|(_, port)| port), ..<_>::default() };
         for (_, agent, took) in log.unserved.iter().filter(|(at, ..)| is_recent(at)) {
             let cost = report.unserved.entry(agent.to_string()).or_default();
@@ -135,5 +139,15 @@ mod tests {
         assert_eq!(report.unserved["signer"].questions, 1);
         tokio::time::sleep(ServiceQuestions::PERIOD).await;
         assert_eq!(log.report(), ServiceQuestions::default());
+    }
+
+    #[tokio::test]
+    async fn port_that_refuses_a_question_is_reported() {
+        let closed = tokio::net::TcpSocket::new_v4().unwrap();
+        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let url = format!("http://{}", closed.local_addr().unwrap());
+        let log = QuestionLog::default();
+        log.ask(&Monitors::new(vec![url.parse().unwrap()], None), "a.broadcast.service.b").await;
+        assert_eq!(log.report().late, Some(url));
     }
 }
