@@ -169,6 +169,7 @@ impl Fault<'_> {
             Self::CaExpires { used, stage, .. } if used.needed => (*stage).into(),
             // A failing renewal becomes a problem when half of the time that was left has passed.
             Self::NotRenewed { lasted, left, .. } if lasted >= left => Severity::Problem,
+            Self::Disagreement(it) if it.is_foreign_list => Severity::Warning,
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::Outdated(_)

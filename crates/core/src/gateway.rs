@@ -190,6 +190,9 @@ impl Gateway {
                 }
             }
             Event::Unverified { gateways } => self.on_unverified(gateways),
+            Event::Disputed { gateways } => {
+                self.rules.membership.disputes.add_gateways(gateways, &self.fabric.database)
+            }
             Event::Listed { entries, source } => self.on_entries_given(entries, source),
             Event::TrustChanged { is_revoked, vouch_for } => {
                 self.on_trust_changed(is_revoked, vouch_for);

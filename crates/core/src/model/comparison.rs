@@ -48,4 +48,7 @@ pub struct Disagreement {
     pub reason: String,
     /// The number of further things that differ.
     pub more: usize,
+    /// True if only the list differs, and the peer is in another region. An invented key may have
+    /// signed its entries.
+    pub is_foreign_list: bool,
 }

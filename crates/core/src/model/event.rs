@@ -183,6 +183,11 @@ pub enum Event {
         /// The gateways.
         gateways: Vec<GatewayId>,
     },
+    /// Entries that only a sibling holds revoke the certificates of these gateways.
+    Disputed {
+        /// The gateways.
+        gateways: Vec<GatewayId>,
+    },
     /// Entries for the list of regions, from the state directory or from an operator.
     Listed {
         /// The entries.

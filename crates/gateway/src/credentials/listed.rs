@@ -56,6 +56,13 @@ impl ListedTrust {
                 None => Standing::Configured,
             };
             region.gateways.denied = denied(&list.revoked(name));
+            if description.is_none() {
+                // The CAs of a lapsed region must not become free to issue for unlisted ones.
+                let cas =
+                    list.description(name).and_then(|it| bundle(&(it.ca.clone() + &it.issuers)));
+                let cas = cas.iter().flat_map(|cas| cas.authorities());
+                region.gateways.former_cas = cas.map(|ca| ca.fingerprint).collect();
+            }
             self.regions.insert(name.clone(), region);
         }
     }
@@ -75,6 +82,15 @@ impl ListedTrust {
         })
     }
 
+    /// Returns this trust with revocations that the list lacks.
+    pub(crate) fn with_disputed(&self, disputed: &BTreeMap<RegionId, Revoked>) -> Self {
+        let mut trust = self.clone();
+        for (name, revoked) in disputed {
+            trust.regions.entry(name.clone()).or_default().gateways.denied.extend(denied(revoked));
+        }
+        trust
+    }
+
     /// Returns the callers of all regions but ours. `disputed` are revocations that the list lacks.
     pub(crate) fn callers(
         &self,
@@ -85,13 +101,9 @@ impl ListedTrust {
             cas: region.callers.clone().filter(|_| region.gateways.standing == Standing::Member),
             denied: region.gateways.denied.clone(),
         };
-        let mut all: BTreeMap<_, _> =
-            self.regions.iter().map(|(name, region)| (name.clone(), callers(region))).collect();
-        for (name, revoked) in disputed {
-            all.entry(name.clone()).or_default().denied.extend(denied(revoked));
-        }
-        all.remove(ours);
-        all
+        let others =
+            self.with_disputed(disputed).regions.into_iter().filter(|(name, _)| name != ours);
+        others.map(|(name, region)| (name, callers(&region))).collect()
     }
 }
 

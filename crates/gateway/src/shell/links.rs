@@ -61,6 +61,11 @@ impl Shell {
                     &mut fact
                 {
                     adverts.retain(|advert| self.accepts_release_of(advert));
+                    let topologies =
+                        adverts.iter().filter(|it| it.draft.content.kind() == AdvertKind::Topology);
+                    let disputed = self
+                        .disputed_gateways(topologies.map(|it| (&it.draft.gateway, &it.sealed)));
+                    disputed.into_iter().for_each(|event| self.drive(event));
                 }
                 self.drive(Event::Link(fact));
             }
@@ -123,7 +128,11 @@ impl Shell {
 
     /// Tries again to reach the gateways that only reach this one.
     pub(super) fn try_one_way_peers(&mut self) {
-        for (gateway, endpoint) in self.state.one_way.due(self.clock.now().mono) {
+        for (gateway, endpoint) in self
+            .state
+            .one_way
+            .due(self.clock.now().mono, |gateway| self.core.address_of_member(gateway))
+        {
             let target =
                 DialTarget::Member { gateway: gateway.clone(), endpoint: endpoint.clone() };
             self.links.submit(LinkCommand::Try { gateway, endpoint, via: self.via(&target) });

@@ -39,11 +39,18 @@ impl OneWayPeers {
         self.0.remove(gateway);
     }
 
-    /// Returns the gateways to try now, with their addresses.
-    pub(super) fn due(&mut self, now: Duration) -> Vec<(GatewayId, Endpoint)> {
+    /// Returns the gateways to try now, with their current addresses. One may have moved since it failed.
+    pub(super) fn due<'a>(
+        &mut self,
+        now: Duration,
+        address: impl Fn(&GatewayId) -> Option<&'a Endpoint>,
+    ) -> Vec<(GatewayId, Endpoint)> {
         let due = self.0.iter_mut().filter(|(_, peer)| peer.next <= now);
         let due = due.filter_map(|(gateway, peer)| {
             peer.next = now + RETRY;
+            if let Some(address) = address(gateway) {
+                peer.dial.endpoint = address.to_string();
+            }
             Some((gateway.clone(), peer.dial.endpoint.parse().ok()?))
         });
         due.collect()
@@ -92,21 +99,28 @@ mod tests {
     fn a_peer_is_reported_once_it_fails_to_answer_while_its_link_is_up() {
         let (mut peers, gateway) = suspected();
         assert_eq!(peers.facts(), []);
-        assert_eq!(peers.due(NOW).len(), 1);
-        assert_eq!(peers.due(NOW), [], "an attempt is under way");
+        assert_eq!(peers.due(NOW, |_| None).len(), 1);
+        assert_eq!(peers.due(NOW, |_| None), [], "an attempt is under way");
         peers.tried(&gateway, Some("timed out".to_owned()), NOW);
         assert_eq!(peers.facts()[0].reason, "timed out");
-        assert_eq!(peers.due(NOW + RETRY).len(), 1);
+        assert_eq!(peers.due(NOW + RETRY, |_| None).len(), 1);
         peers.tried(&gateway, None, NOW + RETRY);
         assert_eq!(peers.facts(), []);
     }
 
     #[test]
+    fn a_peer_that_has_moved_is_tried_at_its_new_address() {
+        let (mut peers, gateway) = suspected();
+        let moved: Endpoint = "us-1.example.net:7450".parse().unwrap();
+        assert_eq!(peers.due(NOW, |_| Some(&moved)), [(gateway, moved.clone())]);
+    }
+
+    #[test]
     fn a_peer_that_was_only_starting_is_never_reported() {
         let (mut peers, gateway) = suspected();
-        peers.due(NOW);
+        peers.due(NOW, |_| None);
         peers.tried(&gateway, None, NOW);
         assert_eq!(peers.facts(), []);
-        assert_eq!(peers.due(NOW + RETRY), []);
+        assert_eq!(peers.due(NOW + RETRY, |_| None), []);
     }
 }

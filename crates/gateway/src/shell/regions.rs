@@ -18,11 +18,15 @@ use antiphon_admin::{
     },
 };
 use antiphon_core::{Event, GatewayId, RegionId};
-use antiphon_identity::UnixTime;
+use antiphon_identity::{IdentityError, UnixTime};
+use bytes::Bytes;
 
 pub use self::file::RegionsFileError;
 use super::{Shell, stored::Stored, trust::TrustChange};
-use crate::credentials::listed::{ListedCallers, ListedTrust};
+use crate::credentials::{
+    listed::{ListedCallers, ListedTrust},
+    notary::Notary,
+};
 
 /// Time for which a refused entry is reported.
 const REFUSAL_LASTS: Duration = Duration::from_secs(600);
@@ -98,6 +102,28 @@ impl Shell {
             self.verifiers.vouch_for_listed(self.listed_callers());
         }
         self.audit_entries();
+        if let Some(event) = self.disputed_gateways(self.core.signed_topologies()) {
+            self.drive(event);
+        }
+    }
+
+    /// Returns an event with those of these gateways whose certificates only a sibling's list revokes.
+    pub(super) fn disputed_gateways<'a>(
+        &self,
+        topologies: impl Iterator<Item = (&'a GatewayId, &'a Bytes)>,
+    ) -> Option<Event> {
+        let disputed = Some(self.core.list_disputes().revoked()).filter(|all| !all.is_empty())?;
+        let mut topologies = topologies.peekable();
+        topologies.peek()?;
+        let credentials =
+            self.list.trust.with_disputed(disputed).apply(&self.trust_users.configured);
+        let notary = Notary::new(self.config.fabric.clone(), self.notary.names(), credentials);
+        let revoked = topologies.filter(|(_, sealed)| {
+            notary
+                .open_advert((*sealed).clone())
+                .is_err_and(|it| it.kind() == IdentityError::Revoked.kind())
+        });
+        Some(Event::Disputed { gateways: revoked.map(|(gateway, _)| gateway.clone()).collect() })
     }
 
     /// Writes a line to the audit log for each entry that is new since the first list.

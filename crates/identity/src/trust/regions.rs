@@ -44,9 +44,10 @@ impl FileCas {
         self.lowest.iter().copied()
     }
 
-    /// Returns all CAs of the file.
+    /// Returns all CAs of the file, and the issuers below them.
     pub(super) fn all(&self) -> impl Iterator<Item = Fingerprint> {
-        self.lowest.union(&self.upper).copied()
+        let below = self.issuers.iter().filter(|ca| !self.contains(ca));
+        self.lowest.union(&self.upper).chain(below).copied()
     }
 
     /// Returns true if a CA may issue certificates with so many other CAs in between.

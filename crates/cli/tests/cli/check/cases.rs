@@ -820,6 +820,7 @@ fn runtime() -> Vec<(&'static str, Break)> {
                 about: "the order of region us about collective mcollective".to_owned(),
                 reason: "it has expired by this gateway's clock: compare the clocks".to_owned(),
                 more: 1,
+                is_foreign_list: false,
             });
         }),
         ("RUNT-021", |evidence| {

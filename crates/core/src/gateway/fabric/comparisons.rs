@@ -235,12 +235,19 @@ impl Gateway {
             let list = state.list.differences(&self.rules.membership, now);
             let list = list.map(|(region, why)| (format!("a list entry of region {region}"), why));
             let orders = OrdersFor(self, peer);
-            let orders = state.orders.differences(&orders, now);
+            let mut orders = state.orders.differences(&orders, now).peekable();
+            let is_foreign_list = orders.peek().is_none() && peer.hello.region != self.me.region;
             let list = list.filter(|_| self.config.regions.is_some());
             let mut all = list.chain(orders.map(|(key, why)| (key.to_string(), why)));
             let (about, reason) = all.next()?;
             let gateway = peer.hello.gateway.clone();
-            Some(Disagreement { gateway, about, reason: reason.to_owned(), more: all.count() })
+            Some(Disagreement {
+                gateway,
+                about,
+                reason: reason.to_owned(),
+                more: all.count(),
+                is_foreign_list,
+            })
         };
         self.fabric.comparisons.links.iter().filter_map(of_link).collect()
     }

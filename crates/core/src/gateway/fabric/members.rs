@@ -314,6 +314,12 @@ impl Gateway {
         self.members.get(gateway).map(|known| &known.member.region)
     }
 
+    /// Returns the address at which a member is dialled.
+    #[must_use]
+    pub fn address_of_member(&self, gateway: &GatewayId) -> Option<&Endpoint> {
+        self.members.get(gateway).map(|known| &known.member.endpoint)
+    }
+
     /// Returns true if a gateway is in our region, as far as discovery or a link shows.
     #[must_use]
     pub fn is_sibling(&self, gateway: &GatewayId) -> bool {

@@ -12,6 +12,7 @@ use std::{
 
 use crate::{
     Action, Creator, GatewayId, Hello, RegionId,
+    fabric::database::Database,
     gateway::fabric::peers::Peers,
     regions::{ENTRIES_MAX, RegionList, Revoked, SignedEntry},
 };
@@ -30,6 +31,8 @@ pub struct Disputes {
     removed: BTreeSet<RegionId>,
     /// All that these entries revoke, by region.
     revoked: BTreeMap<RegionId, Revoked>,
+    /// The gateways whose certificates they revoke. Limit: the known gateways, and one batch of adverts.
+    gateways: BTreeSet<GatewayId>,
 }
 
 impl Disputes {
@@ -51,9 +54,10 @@ impl Disputes {
         self.removed.contains(region)
     }
 
-    /// Returns true if an entry removes the region of a gateway, or revokes its name.
+    /// Returns true if an entry removes the region of a gateway, or revokes its name or its certificate.
     pub(crate) fn name(&self, Creator { region, gateway, .. }: &Creator) -> bool {
         self.remove(region)
+            || self.gateways.contains(gateway)
             || self.revoked.get(region).is_some_and(|revoked| revoked.gateways.contains(gateway))
     }
 
@@ -86,6 +90,12 @@ impl Disputes {
         has_changed
     }
 
+    /// Adds gateways whose certificates the entries revoke, and forgets those that are gone.
+    pub(crate) fn add_gateways(&mut self, gateways: Vec<GatewayId>, database: &Database) {
+        self.gateways.retain(|gateway| database.topology(gateway).is_some());
+        self.gateways.extend(gateways);
+    }
+
     /// Returns true if a sibling with disputed entries has left or restarted.
     pub(crate) fn is_stale(&self, peers: &Peers) -> bool {
         self.held.values().any(|(sibling, _)| !is_linked(sibling, peers))
@@ -94,7 +104,7 @@ impl Disputes {
     /// Forgets the entries that the list has accepted since, and those of siblings that are gone.
     /// Without a list, forgets all.
     pub(crate) fn review(&mut self, list: Option<&RegionList>, peers: &Peers) -> Option<Action> {
-        let Disputes { mut held, revoked: before, .. } = std::mem::take(self);
+        let Disputes { mut held, revoked: before, gateways, .. } = std::mem::take(self);
         held.retain(|_, (sibling, entries)| {
             entries.retain(|signed| list.is_some_and(|list| !list.knows(signed)));
             !entries.is_empty() && is_linked(sibling, peers)
@@ -109,7 +119,12 @@ impl Disputes {
             }
         }
         self.held = held;
-        (self.revoked != before).then(|| Action::ListChanged { regions: BTreeSet::new() })
+        if self.revoked == before {
+            self.gateways = gateways;
+            return None;
+        }
+        // The driver examines the certificates again.
+        Some(Action::ListChanged { regions: BTreeSet::new() })
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Membership {
     removed: BTreeSet<RegionId>,
     /// The members and our own region, if the configuration refuses all others.
     only: Option<BTreeSet<RegionId>>,
-    disputes: Disputes,
+    pub(crate) disputes: Disputes,
     /// The names of revoked gateways, by region.
     revoked: BTreeMap<RegionId, BTreeSet<GatewayId>>,
     /// The listed addresses of all these gateways.

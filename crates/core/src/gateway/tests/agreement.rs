@@ -220,6 +220,7 @@ fn halt_that_one_gateway_takes_for_expired_is_a_disagreement_until_its_clock_is_
         (found.gateway, &*found.about),
         (id("us"), "the order of region us about caller choria=alice")
     );
+    assert!(!found.is_foreign_list);
     net.behind.insert("eu", Duration::from_secs(7200));
     net.run(2);
     assert_eq!(halted(&net.gateways["eu"]), ["alice"]);

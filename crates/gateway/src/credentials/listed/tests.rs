@@ -257,6 +257,20 @@ fn ca_of_one_region_issues_nothing_for_unlisted_regions_unless_they_are_named() 
 }
 
 #[test]
+fn issuer_below_a_shared_root_issues_nothing_for_unlisted_regions() {
+    let mut judge = Judge::new();
+    let root = Authority::new("root");
+    let [of_us, of_ap, other] = ["us", "ap", "other"].map(|name| root.intermediate(name));
+    std::fs::write(&judge.files.ca, judge.ours.pem() + &root.pem()).unwrap();
+    let us = Description { issuers: of_us.pem(), ..described(root.pem(), &[]) };
+    change(&mut judge.list, "us", Change::Add(us));
+    change(&mut judge.list, "ap", Change::Add(described(of_ap.pem() + &root.pem(), &[])));
+    let lab = Subject::uri("antiphon://acme/lab");
+    assert_eq!([&of_us, &other].map(|ca| judge.verdict(ca, &lab)), ["foreign-ca", "lab"]);
+    assert_eq!(judge.verdict(&of_us, &Subject::uri("antiphon://acme/us")), "us");
+}
+
+#[test]
 fn entry_that_names_the_issuer_of_another_region_does_not_distrust_its_gateways() {
     let mut judge = Judge::new();
     let root = Authority::new("root");

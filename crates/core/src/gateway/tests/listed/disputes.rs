@@ -52,7 +52,21 @@ fn restriction_with_an_invented_key_from_another_region_stops_nothing() {
         assert!(!closes(&receive(&mut bench, entries(entry))));
         assert_eq!(request(&mut bench, 0), []);
         assert_eq!(bench.gateway.list_disputes().regions().count(), 0);
+        let [found] = bench.gateway.disagreements(at(70).mono).try_into().unwrap();
+        assert!(found.is_foreign_list, "it is only a warning");
     }
+}
+
+#[test]
+fn gateway_whose_certificate_only_a_sibling_revokes_is_refused_until_the_sibling_is_gone() {
+    let mut bench = with_sibling();
+    let revoked = Revoked { hosts: ["gw.example.net".to_owned()].into(), ..Revoked::default() };
+    sibling_sends(&mut bench, &[&draft(&empty(), "us", Change::Revoke(revoked), STRANGER)]);
+    assert_eq!(request(&mut bench, 0), []);
+    bench.handle(Event::Disputed { gateways: vec!["us-1".parse().unwrap()] });
+    assert_eq!(request(&mut bench, 1), [DropReason::ShutOut]);
+    bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message: Control::Goodbye }));
+    assert!(!request(&mut bench, 2).contains(&DropReason::ShutOut));
 }
 
 #[test]
