@@ -43,10 +43,16 @@ async fn set_signers(operator: &Operator, at: &str, keys: &[&str], required: i64
         let printed = operator.succeed(at, &format!("antiphon region key {key} --show")).await;
         public.push(printed.trim().to_owned());
     }
+    edit(operator, at, |config| {
+        config["regions"]["signers"][0]["keys"] = public.into();
+        config["regions"]["signers"][0]["required"] = required.into();
+    });
+}
+
+fn edit(operator: &Operator, at: &str, change: impl FnOnce(&mut toml::Table)) {
     let file = &operator.gateways[at].config;
     let mut config: toml::Table = fs::read_to_string(file).unwrap().parse().unwrap();
-    config["regions"]["signers"][0]["keys"] = public.into();
-    config["regions"]["signers"][0]["required"] = required.into();
+    change(&mut config);
     fs::write(file, config.to_string()).unwrap();
 }
 
@@ -83,6 +89,14 @@ async fn rebuild_a_machine(operator: &mut Operator) {
     let cause = "the signers of eu-";
     slips(operator, "eu-1", "antiphon check -o json", (2, cause)).await;
     slips(operator, "eu-2", "antiphon region export", (64, "add --signer")).await;
+    // With measured costs, all requests may take the way over eu-1.
+    for at in ["us-1", "us-2"] {
+        let costs = toml::Table::from_iter([("eu".to_owned(), 100.into())]);
+        edit(operator, at, |config| {
+            drop(config["link"].as_table_mut().unwrap().insert("costs".to_owned(), costs.into()))
+        });
+        operator.succeed(at, "antiphon gateway reload").await;
+    }
     let is_refused_there = async || {
         assert_eq!(operator.ping("us", &mallory, 2).await, operator.nodes(&["us"]));
         let drops = operator.succeed("eu-2", "antiphon drops || true").await;
@@ -138,6 +152,9 @@ async fn require_two_signatures(operator: &mut Operator) {
     slips(operator, "eu-1", &format!("{save}; {apply}"), (64, "needs 1 more")).await;
     let signed = format!("antiphon region sign change --key new.key && {apply}");
     assert!(operator.succeed("eu-1", &signed).await.contains("confirmed by 4 of 4"));
+    operator.succeed("eu-1", &format!("mv change old; {save}; {signed}")).await;
+    slips(operator, "eu-1", "antiphon region apply old", (2, "later changes have replaced it"))
+        .await;
 }
 
 /// Forces a third key on `eu-1`. The repair waits for all gateways, although it has no link then.

@@ -54,8 +54,8 @@ pub struct Submitted {
     /// Results that are probably not intended, such as conflicts.
     pub warnings: Vec<String>,
     /// The gateways whose certificates would no longer be trusted, although the entries neither
-    /// remove nor revoke them, with the reason. Only if the entries are tried.
-    pub distrusted: BTreeMap<GatewayId, String>,
+    /// remove nor revoke them, with the reason. Only if the entries are tried. Release 0.2.0 does not know.
+    pub distrusted: Option<BTreeMap<GatewayId, String>>,
 }
 
 impl RegionsView {

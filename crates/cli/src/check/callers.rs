@@ -27,6 +27,8 @@ enum Reason {
     NoEntry,
     /// The gateways vouch for callers of the region, but only with certificates of another CA.
     OtherCa,
+    /// The same, if the list of regions supplies the CAs.
+    OtherListedCa,
     /// Callers and nodes are in one region, whose gateways do not trust the same CAs.
     GatewaysDiffer,
 }
@@ -79,6 +81,9 @@ impl Rejected<'_> {
                 "gateways of region {to} do not accept callers of region {from}: their \
                  [[vouch.callers]] entry does not contain {ca}"
             ),
+            Reason::OtherListedCa => format!(
+                "gateways of region {to} do not accept callers of region {from}: the list of regions lacks {ca}"
+            ),
             Reason::GatewaysDiffer => {
                 format!("not all gateways of region {to} have {ca} in [broker] tls.ca")
             }
@@ -97,6 +102,9 @@ impl Rejected<'_> {
                 .value(from)
                 .words(" at the gateways of ")
                 .value(to),
+            Reason::OtherListedCa => Advice::hint("add that CA: antiphon region update ")
+                .value(from)
+                .words(" --callers-ca FILE"),
             Reason::GatewaysDiffer => {
                 Advice::hint("make [broker] tls.ca the same at all gateways of ").value(to)
             }
@@ -128,7 +136,18 @@ fn rejected(evidence: &Evidence) -> BTreeSet<Rejected<'_>> {
     let spokes = &evidence.spokes();
     let rejected = serving.flat_map(|report| {
         all.clone().filter_map(move |(from, ca)| {
-            let reason = reason(report, from, ca)?;
+            let is_listed = report
+                .daemon
+                .regions
+                .as_ref()
+                .is_some_and(|list| list.has_list && !list.vouched_by_file.contains(from));
+            let reason = match reason(report, from, ca)? {
+                Reason::OtherCa if is_listed => Reason::OtherListedCa,
+                reason @ (Reason::NoEntry
+                | Reason::OtherCa
+                | Reason::OtherListedCa
+                | Reason::GatewaysDiffer) => reason,
+            };
             let to = &report.core.region;
             let is_meant = !spokes.separates(from.as_str(), to.as_str());
             is_meant.then_some(Rejected { from, to, ca: &ca.name, reason })

@@ -119,7 +119,7 @@ impl FailedDial<'_> {
         let advice = advice.words("the gateway at ").value(self.endpoint);
         let advice = advice.words(", whose log has the exact reason");
         if self.by_host_name {
-            return advice.words("; if it runs 0.1.0, its [identity] names may lack the host name");
+            return advice.words("; if it runs 0.1.0, upgrade it to 0.2.0 first");
         }
         advice
     }

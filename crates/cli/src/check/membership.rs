@@ -241,7 +241,11 @@ fn alone(evidence: &Evidence) -> Outcome {
     // MEMB-007 reports gateways whose seeds fail.
     let alone = evidence.faults().filter(|(_, fault)| *fault == Fault::NoOtherRegion);
     let findings = alone.filter(|(report, _)| !has_failed_seeds(report)).map(|(report, _)| {
-        Finding::problem(format!("{} knows no other region", report.core.gateway))
+        let finding = Finding::problem(format!("{} knows no other region", report.core.gateway));
+        if report.daemon.regions.is_none() {
+            return finding;
+        }
+        finding.next(Advice::hint("compare antiphon region list here and at another gateway; if this one lacks regions, run antiphon region export there, and antiphon region apply here"))
     });
     let findings: Vec<_> = findings.collect();
     let most = evidence.reports().map(others).max().unwrap_or_default();

@@ -142,7 +142,9 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::OrdersNotStored(reason) => {
             format!("halts are not stored, so a restart of all gateways undoes them: {reason}")
         }
-        Fault::Disagreement(antiphon_core::Disagreement { gateway, about, reason, more }) => {
+        Fault::Disagreement(antiphon_core::Disagreement {
+            gateway, about, reason, more, ..
+        }) => {
             let more = if *more > 0 { format!(" (and {more} more)") } else { String::new() };
             format!("{gateway} has {about}{more}, and this gateway does not: {reason}")
         }
@@ -183,7 +185,9 @@ fn describe(fault: &Fault<'_>) -> String {
              in the home region"
         ),
         Fault::MonitorSlow(port) => {
-            format!("the monitoring port {port} answers too slowly: requests to services are lost")
+            format!(
+                "the monitoring port {port} does not answer in time: requests to services are late, or lost if they would leave the region"
+            )
         }
         Fault::NoOtherRegion => "knows no other region".to_owned(),
         Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
@@ -246,7 +250,7 @@ fn describe_list(fault: ListFault<'_>) -> String {
             human::list(regions)
         ),
         ListFault::Unsigned(regions) => format!(
-            "entries of {} are signed only with withdrawn keys: run antiphon region sign",
+            "entries of {} lack signatures of today's keys: sign the list again, as in docs/regions.md#who-may-sign",
             human::list(regions)
         ),
         ListFault::NotStored(reason) => {

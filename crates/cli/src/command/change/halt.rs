@@ -64,7 +64,7 @@ pub struct ResumeArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 struct Wait {
-    /// The longest time to wait until the other gateways have confirmed; 0s asks none of them
+    /// The longest time to wait until the other gateways have confirmed; 0s waits for no confirmation
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = wait)]
     wait: Duration,
 }

@@ -1,10 +1,14 @@
 //! Gives signed entries to a gateway, which passes them on: `antiphon region apply`.
 
-use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    time::Duration,
+};
 
 use antiphon_admin::{
     Purpose, Report,
-    regions::{ListFile, RegionList, RegionState, SignedEntry, Source, Submitted},
+    regions::{ListFile, RegionList, RegionState, SignedEntry, Source},
 };
 use antiphon_core::{GatewayId, OrderView, RegionId, Snapshot};
 use anyhow::anyhow;
@@ -64,7 +68,10 @@ impl SubmitArgs {
             require_bystander(&report.core, &before, change)?;
             if !self.force && change.entries.iter().any(SignedEntry::is_admission) {
                 let tried = asked.submit_regions(change, Purpose::Try).await?;
-                require_trusted(&report.core, &tried)?;
+                match &tried.distrusted {
+                    Some(distrusted) => require_trusted(&report.core, distrusted)?,
+                    None => require_no_less_trust(gateway, &before, change)?,
+                }
             }
             let submitted = asked.submit_regions(change, Purpose::Apply).await?;
             if !submitted.refused.is_empty() {
@@ -79,7 +86,12 @@ impl SubmitArgs {
             let after = loaded.file.list();
             show_ended_orders(&report.core, &after);
             let conflicts = show_conflicts(&after, change, regions);
-            let targets = confirmations::targets(&report, &before, &after, &loaded.refused);
+            // A gateway whose list was wrong has not heard of the others, although they run.
+            let is_repaired =
+                report.daemon.regions.as_ref().is_some_and(|list| list.lapsed || !list.has_list)
+                    || (report.core.is_uncompared && regions.len() > 1);
+            let before = if is_repaired { &after } else { &before };
+            let targets = confirmations::targets(&report, before, &after, &loaded.refused);
             let entries = in_force(&after, regions);
             let confirmed =
                 confirmations::wait(&asked, &report.core, targets, entries, self.wait).await?;
@@ -92,18 +104,45 @@ impl SubmitArgs {
 }
 
 /// Fails if a change would distrust a gateway that is running.
-fn require_trusted(core: &Snapshot, tried: &Submitted) -> Result<(), Failure> {
+fn require_trusted(
+    core: &Snapshot,
+    distrusted: &BTreeMap<GatewayId, String>,
+) -> Result<(), Failure> {
     let is_running = |gateway: &GatewayId| {
         *gateway == core.gateway
             || core.gateways.iter().any(|it| it.gateway == *gateway && it.route.is_some())
     };
-    let cut_off = tried.distrusted.iter().filter(|(gateway, _)| is_running(gateway));
+    let cut_off = distrusted.iter().filter(|(gateway, _)| is_running(gateway));
     let Some((_, reason)) = cut_off.clone().next() else { return Ok(()) };
     Err(Failure::usage(anyhow!(
         "nothing has changed, because this would cut off {} ({}): first renew the certificates, as in \
          docs/regions.md#replace-a-ca, or add --force",
         human::list(cut_off.map(|(gateway, _)| gateway)),
         clean_line(reason)
+    )))
+}
+
+/// Fails if a change takes a CA or a host name from a member. A gateway of 0.2.0 cannot tell whom that
+/// would cut off.
+fn require_no_less_trust(
+    gateway: &GatewayId,
+    before: &RegionList,
+    change: &ListFile,
+) -> Result<(), Failure> {
+    let mut after = before.clone();
+    after.merge(change.entries.clone(), Source::Untrusted);
+    let is_narrowed = |region: &&RegionId| {
+        before.member(region).zip(after.member(region)).is_some_and(|(old, new)| {
+            let cas = files::issuing_cas(&new.ca);
+            let is_kept = |name| new.host_names().any(|it| it == name);
+            !files::issuing_cas(&old.ca).iter().all(|ca| cas.contains(ca))
+                || !old.names.iter().all(|name| is_kept(name.as_str()))
+        })
+    };
+    let Some(region) = before.regions().find(is_narrowed) else { return Ok(()) };
+    Err(Failure::usage(anyhow!(
+        "nothing has changed, because {gateway} runs 0.2.0, and cannot test whether this would cut off \
+         gateways of {region}: give it to a newer gateway, or add --force"
     )))
 }
 
@@ -154,7 +193,8 @@ fn show_ended_orders(core: &Snapshot, list: &RegionList) {
     }
 }
 
-/// Shows the conflicts of these regions. It is a problem if a submitted entry has lost one.
+/// Shows the conflicts of these regions. It is a problem if a submitted entry has lost one, or if
+/// none is in force.
 fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<RegionId>) -> Exit {
     let mut exit = Exit::Good;
     for status in regions.iter().filter_map(|region| list.status(region)) {
@@ -172,6 +212,18 @@ fn show_conflicts(list: &RegionList, change: &ListFile, regions: &BTreeSet<Regio
                 "another change of {region} has lost a conflict: see antiphon region list {region}"
             ));
         }
+    }
+    let counts = |SignedEntry { id, entry, .. }: &SignedEntry| {
+        list.decider(&entry.region)
+            .into_iter()
+            .chain(list.restrictions(&entry.region))
+            .any(|it| it.id == *id)
+    };
+    if exit == Exit::Good && !change.entries.is_empty() && !change.entries.iter().any(counts) {
+        message(
+            "this has no effect, because later changes have replaced it: see antiphon region list",
+        );
+        return Exit::Problem;
     }
     exit
 }

@@ -90,7 +90,7 @@ pub struct RemoveArgs {
 pub(super) struct Changed {
     pub(super) exit: Exit,
     /// The list with the change; `None` if the change was only saved.
-    list: Option<ListFile>,
+    pub(super) list: Option<ListFile>,
 }
 
 pub(super) fn add(args: &AddArgs) -> Result<Exit, Failure> {

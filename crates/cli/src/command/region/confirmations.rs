@@ -47,10 +47,7 @@ pub(super) fn targets(
     refused: &BTreeSet<RegionId>,
 ) -> Vec<Target> {
     let later = listed(after);
-    // A gateway whose list does not count has not heard of the others, although they run.
-    let is_repaired =
-        report.daemon.regions.as_ref().is_some_and(|list| list.lapsed || !list.has_list);
-    let earlier = if is_repaired { later.clone() } else { listed(before) };
+    let earlier = listed(before);
     let known = report.core.gateways.iter().map(|member| (&member.gateway, &member.region));
     let mut all: BTreeMap<&GatewayId, &RegionId> =
         earlier.clone().into_iter().chain(known).collect();

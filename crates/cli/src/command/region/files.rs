@@ -33,7 +33,7 @@ pub(super) fn invalid(file: &Path, reason: impl Display) -> Failure {
 }
 
 /// Reads a file, or standard input for `-`.
-pub(super) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
+pub(in crate::command) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     let read = if file.as_os_str() == STDIN {
         io::stdin().take(BYTES_MAX + 1).read_to_end(&mut bytes)

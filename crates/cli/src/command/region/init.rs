@@ -59,7 +59,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     }
     keys.sign(entries.iter_mut().collect(), &[], &signers)?;
     let file = ListFile { fabric: list.fabric().clone(), signers, entries, base: Vec::new() };
-    Known::of(&file.fabric, args.admin.lab()).record(&file.signers);
+    Known::of(&file.fabric, args.admin.lab()).begin(&file.signers);
     files::print_list(&file)?;
     if let Some(reason) = file.entries.iter().find_map(|it| keys::refusal(&file.signers, it)) {
         message(format_args!("{reason}. Next, an operator runs: antiphon region sign FILE"));

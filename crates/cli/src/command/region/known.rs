@@ -61,8 +61,18 @@ impl Known {
         self.file.as_ref().is_some_and(|file| file.exists())
     }
 
+    /// Records the signers of a new list. Those of a running fabric with the same name stay.
+    pub(super) fn begin(&self, signers: &[Signers]) {
+        match self.read() {
+            Ok(Some(recorded)) if recorded != signers => {
+                message("this machine knows other signers for a fabric of this name (warning)");
+            }
+            _ => self.record(signers),
+        }
+    }
+
     /// Replaces the record, and shows it. If that fails, the command still does its work.
-    pub(super) fn record(&self, signers: &[Signers]) {
+    fn record(&self, signers: &[Signers]) {
         let write = |file: &PathBuf| {
             file.parent().map_or(Ok(()), fs::create_dir_all)?;
             antiphon_text::replace_file(file, &serde_json::to_vec_pretty(signers)?)
@@ -107,15 +117,19 @@ impl Known {
         let groups = file.signers.iter().chain(recorded.iter().flatten());
         let known = groups.flat_map(|group| &group.keys).copied().chain(keys.named()).collect();
         let list = file.list();
+        let mut needs_record = false;
         for region in list.regions() {
             let admission = list.decider(region).filter(|signed| signed.is_admission());
             let in_force = admission.into_iter().chain(list.restrictions(region));
             for signed in in_force.filter(|it| keys::refusal(&file.signers, it).is_some()) {
                 doubts.check_entry(signed, &known, purpose)?;
+                // Only the record shows that its key was ours, until it is signed again.
+                needs_record |= recorded.is_some();
             }
         }
+        needs_record &= doubts.reasons.is_empty() && keys.accepted.is_empty();
         doubts.settle(keys, purpose)?;
-        if recorded.as_ref() != Some(&file.signers) {
+        if recorded.as_ref() != Some(&file.signers) && !needs_record {
             self.record(&file.signers);
         }
         Ok(())

@@ -84,6 +84,9 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let changed = args
         .change
         .make_all(&args.region, Purpose::Restrict, |list| args.plan(list, &mut results))?;
+    if changed.list.is_none() {
+        message("Nothing is revoked yet. Once the saved change is applied:");
+    }
     results.iter().for_each(message);
     if !args.gateways.is_empty() {
         message(format_args!("If it was stolen, this remains to be done in {}:", args.region));

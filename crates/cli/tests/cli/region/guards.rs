@@ -104,6 +104,23 @@ fn machine_without_a_record_records_the_signers_at_first_use() {
 }
 
 #[test]
+fn withdrawn_key_stays_known_until_its_entries_are_signed_again() {
+    let desk = Desk::new();
+    desk.write("acme.regions", &desk.ok("region init eu.request --key alice.key"));
+    let bob = desk.public("bob").parse().unwrap();
+    desk.edit("acme.regions", |list| list.signers[0].keys = [bob].into());
+    desk.ok("region export --list acme.regions --key bob.key");
+    desk.ok("region sign --all acme.regions --key bob.key");
+}
+
+#[test]
+fn second_init_keeps_the_recorded_signers() {
+    let desk = Desk::with_list();
+    assert!(desk.messages("region init eu.request --key bob.key").contains("knows other signers"));
+    desk.ok("region export --list acme.regions");
+}
+
+#[test]
 fn secret_key_is_not_a_signer_and_is_never_printed() {
     let desk = Desk::with_list();
     let secret = desk.read("alice.key");

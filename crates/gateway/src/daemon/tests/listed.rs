@@ -208,6 +208,38 @@ async fn gateway_gets_its_first_list_from_a_sibling_and_leaves_when_its_key_is_r
 }
 
 #[tokio::test]
+async fn gateway_refuses_a_certificate_that_only_its_sibling_knows_as_revoked() {
+    let mut listed = Listed::new(&["eu-1", "eu-2", "us-1"], &["eu", "us"]).await;
+    let new = Seed::from_bytes([2; 32]);
+    let both = format!("keys = ['{}', ", public_key(&new));
+    listed.configure("eu-1", |text| text.replace("keys = [", &both));
+    listed.start("eu-1").await.unwrap();
+    let revoked = revocation_of(&fs::read(listed.path("us-1", ".pem")).unwrap());
+    let mut revocation = change(&mut listed.list.clone(), "us", Change::Revoke(revoked));
+    revocation.sealed.signatures.clear();
+    antiphon_admin::regions::sign(&mut revocation, &new);
+    assert!(listed.submit("eu-1", &[&revocation]).await.is_empty());
+    listed.launch(&["eu-2"]).await;
+    let disputes = |fault: &Fault<'_>| matches!(fault, Fault::List(ListFault::Disputed(..)));
+    listed.until("eu-2", "has a dispute", |report| report.faults().iter().any(disputes)).await;
+    listed.launch(&["us-1"]).await;
+    listed
+        .until("us-1", "carries requests", |report| {
+            report.core.joined
+                && report.core.regions.iter().any(|it| !it.ours && it.route.is_some())
+        })
+        .await;
+
+    publish(&listed.fabric.bus("us"), PING, recorded_ping().0.to_string());
+
+    let refused = |view: &antiphon_core::TallyView| {
+        view.tally.dropped.contains_key(&antiphon_core::DropReason::ShutOut)
+    };
+    listed.until("us-1", "is refused", |report| report.core.tallies.iter().any(refused)).await;
+    listed.until_linked("eu-2", &["eu-1", "us-1"]).await;
+}
+
+#[tokio::test]
 async fn withdrawn_key_ends_admissions_but_no_removal() {
     let mut listed = Listed::new(&["eu-1", "us-1"], &["eu", "us"]).await;
     change(&mut listed.list, "lab", Change::Remove);
@@ -274,7 +306,10 @@ async fn trial_names_the_gateways_that_a_change_would_distrust() {
         let file = ListFile { entries, ..ListFile::of(&listed.list) };
         let mut client = listed.client("eu-1").await;
         let tried = client.submit_regions(&file, Purpose::Try, String::new()).await.unwrap();
-        assert_eq!(tried.distrusted.keys().map(|it| it.as_str()).collect::<Vec<_>>(), expected);
+        assert_eq!(
+            tried.distrusted.unwrap().keys().map(|it| it.as_str()).collect::<Vec<_>>(),
+            expected
+        );
     }
 }
 

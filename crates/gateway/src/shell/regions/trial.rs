@@ -50,7 +50,12 @@ impl Shell {
                 status.region
             )
         });
-        Submitted { warnings: warnings.collect(), changed: merged.changed, refused, distrusted }
+        Submitted {
+            warnings: warnings.collect(),
+            changed: merged.changed,
+            refused,
+            distrusted: Some(distrusted),
+        }
     }
 
     /// Returns the reasons why our region cannot vouch for those of these regions that are new to it.

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use antiphon_admin::regions::{ListedGateway, RegionList};
+use antiphon_admin::regions::{ListedGateway, RegionList, denied};
 use antiphon_core::{GatewayId, RegionId};
+use antiphon_identity::key_of;
 use anyhow::anyhow;
 
 use crate::{
@@ -23,6 +24,12 @@ impl Join {
     pub(super) fn read(file: PathBuf, fingerprint: Option<&str>) -> Result<Self, Failure> {
         let read = files::read_list(&file)?;
         files::compare(&file, &read.fingerprint(), fingerprint)?;
+        // A saved change has the same format, and a gateway that starts from one knows no other region.
+        if read.list().regions().count() < 2 {
+            message(
+                "the file has only one region: if it is a saved change, apply it, and join with the result of antiphon region export (warning)",
+            );
+        }
         for group in &read.signers {
             let (required, keys) = (group.required, human::list(&group.keys));
             message(format_args!("changes of the list need {required} of the keys {keys}"));
@@ -56,8 +63,12 @@ impl Join {
         if !files::is_issued_by(certificate, &description.ca)? {
             return Err(refused(format!("no CA of {region} has issued {}", certificate.display())));
         }
-        if self.list.revoked(region).gateways.contains(gateway) {
+        let revoked = denied(&self.list.revoked(region));
+        if revoked.gateways.contains(gateway.as_str()) {
             return Err(refused(format!("the gateway {gateway} is revoked")));
+        }
+        if key_of(&files::read(certificate)?).is_ok_and(|key| revoked.keys.contains(&key)) {
+            return Err(refused(format!("the key of {} is revoked", certificate.display())));
         }
         Ok(description.gateways.get(gateway))
     }
