@@ -76,6 +76,10 @@ pub(crate) async fn port_blocked_in_one_direction(bench: &mut Bench) {
     bench.settle().await;
 
     BLOCKED.iter().for_each(|(from, to)| bench.fabric.lab.link_relay(from, to).unwrap().cut());
+    // A gateway that starts dials first, so `us` may have opened these links. They have to end too.
+    for (to, from) in BLOCKED {
+        bench.fabric.lab.link_relay(from, to).unwrap().reset();
+    }
     let words = ["us-", "cannot be reached at", "by eu-"];
     bench.names("a port is blocked in one direction", &words).await;
     BLOCKED.iter().for_each(|(from, to)| bench.fabric.lab.link_relay(from, to).unwrap().restore());
