@@ -59,7 +59,6 @@ pub struct AuditPage {
     pub next: Option<AuditPosition>,
     /// The latest time among the lines at the beginning of the next page. It is later than times in
     /// this page if the clock has been set back.
-    #[serde(default)]
     pub next_time: Option<String>,
     /// Callers whose events were left out, because their names only begin with the wanted one.
     #[serde(default)]
@@ -69,7 +68,6 @@ pub struct AuditPage {
     pub damaged: u64,
     /// The state of the whole log; `None` from gateways of 0.1.0, which also ignore all parts of a
     /// query from `login` to `overflow`.
-    #[serde(default)]
     pub state: Option<LogState>,
 }
 

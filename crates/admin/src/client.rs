@@ -72,7 +72,6 @@ pub enum AdminError {
         /// The address of the gateway.
         address: Address,
         /// The error of the system.
-        #[source]
         source: io::Error,
     },
     /// The address is on TCP, but no certificates were given.
@@ -90,7 +89,6 @@ pub enum AdminError {
         /// The address of the gateway.
         address: Address,
         /// The error of the connection.
-        #[source]
         source: hyper::Error,
     },
     /// The request is invalid.

@@ -103,13 +103,10 @@ pub struct Daemon {
     #[serde(default)]
     pub troubles: TroubleFacts,
     /// The state of certificates from Vault; `None`: the operator provides them.
-    #[serde(default)]
     pub enrolment: Option<EnrolmentFacts>,
     /// The state of the audit log; `None`: there is no file.
-    #[serde(default)]
     pub audit: Option<AuditFacts>,
     /// The state of the recording; `None`: nothing is recorded.
-    #[serde(default)]
     pub record: Option<RecordFacts>,
     /// The number of nodes in the region; `None`: no gateway of the region has read them.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -59,7 +59,6 @@ pub enum AuthError {
         /// The file.
         path: PathBuf,
         /// The cause.
-        #[source]
         source: std::io::Error,
     },
     /// A file or text has the wrong form.

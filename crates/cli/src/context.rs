@@ -75,7 +75,6 @@ pub enum ContextError {
         /// The file.
         path: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// The file is invalid.

@@ -97,10 +97,8 @@ pub struct Input {
     #[serde(default)]
     pub optional: bool,
     /// The value if the input is omitted.
-    #[serde(default)]
     pub default: Option<Value>,
     /// The validation of a string: a regular expression, or the name of a known check.
-    #[serde(default)]
     pub validation: Option<String>,
     /// The maximum length of a string: in bytes for clients, in characters for nodes. 0 means no
     /// limit, and clients then skip the validation.
@@ -118,7 +116,6 @@ pub struct Output {
     #[serde(default, deserialize_with = "or_default")]
     pub display_as: String,
     /// The value if a reply omits the output.
-    #[serde(default)]
     pub default: Option<Value>,
 }
 

@@ -88,7 +88,6 @@ pub enum DaemonError {
         /// The name of the task.
         name: &'static str,
         /// The panic.
-        #[source]
         source: JoinError,
     },
 }

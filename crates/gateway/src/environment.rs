@@ -86,7 +86,6 @@ pub(crate) enum EnvironmentError {
         /// The address.
         address: SocketAddr,
         /// The error of the system.
-        #[source]
         source: std::io::Error,
     },
     /// The certificate for the broker cannot be used.

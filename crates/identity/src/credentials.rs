@@ -46,7 +46,6 @@ pub enum CredentialsError {
         /// The file.
         path: PathBuf,
         /// The cause.
-        #[source]
         source: std::io::Error,
     },
     /// A file contains no usable section of the expected kind.
@@ -65,7 +64,6 @@ pub enum CredentialsError {
         /// The file.
         path: PathBuf,
         /// The problem.
-        #[source]
         source: IdentityError,
     },
     /// The key has a type or size that is not supported.

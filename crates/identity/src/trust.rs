@@ -102,7 +102,6 @@ pub enum TrustError {
         /// The file.
         path: PathBuf,
         /// The cause.
-        #[source]
         source: std::io::Error,
     },
     /// The text contains no usable PEM certificates.

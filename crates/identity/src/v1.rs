@@ -35,7 +35,6 @@ pub enum KeyError {
         /// The file.
         path: PathBuf,
         /// The cause.
-        #[source]
         source: std::io::Error,
     },
     /// The text contains no private key.

@@ -42,7 +42,6 @@ pub enum DemoError {
         /// The arguments of the command.
         command: String,
         /// The error of the operating system.
-        #[source]
         source: std::io::Error,
     },
     /// A command failed.
@@ -63,7 +62,6 @@ pub enum DemoError {
         /// The folder with the logs, and with the output of a command that failed.
         folder: PathBuf,
         /// The reason.
-        #[source]
         source: Box<DemoError>,
     },
     /// The fabric did not behave as the demonstration expects.

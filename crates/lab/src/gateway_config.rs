@@ -22,9 +22,7 @@ pub(crate) struct GatewayConfig<'a> {
     pub(crate) federation: Federation,
     pub(crate) admin: Admin,
     pub(crate) http: Http,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) identity: Option<Identity>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) vouch: Option<Vouch>,
 }
 
@@ -101,11 +99,9 @@ pub(crate) struct VouchedCallers {
     pub(crate) callers: Vec<String>,
     #[serde(rename = "as")]
     pub(crate) names: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ca: Option<PathBuf>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) issuers: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) token: Option<PathBuf>,
 }
 

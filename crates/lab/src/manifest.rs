@@ -63,10 +63,8 @@ pub struct RegionEntry {
     /// The identities of the nodes.
     pub nodes: Vec<String>,
     /// The files of the CA and of the issuer for this region.
-    #[serde(default)]
     pub pki: Option<PkiFiles>,
     /// The files of a user that this region's nodes accept.
-    #[serde(default)]
     pub client: Option<ClientFiles>,
 }
 
@@ -95,7 +93,6 @@ pub enum ManifestError {
         /// The file.
         path: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// The content of the file is invalid.
@@ -104,7 +101,6 @@ pub enum ManifestError {
         /// The file.
         path: PathBuf,
         /// The error of the JSON parser.
-        #[source]
         source: serde_json::Error,
     },
 }

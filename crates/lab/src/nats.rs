@@ -65,7 +65,6 @@ pub enum NatsError {
         /// The file.
         path: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: std::io::Error,
     },
     /// A server did not start.

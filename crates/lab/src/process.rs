@@ -49,7 +49,6 @@ pub enum ProcessError {
         /// The file.
         path: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// The program cannot be started.
@@ -60,7 +59,6 @@ pub enum ProcessError {
         /// The program.
         program: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// The process ended unexpectedly.

@@ -117,7 +117,6 @@ impl Answer {
 struct Body {
     #[serde(default)]
     action: String,
-    #[serde(default)]
     data: Option<Map<String, Value>>,
 }
 

@@ -46,7 +46,6 @@ pub struct Scenario {
     /// to rest.
     pub run_for: Span,
     /// The time for the simulation to come to rest. Default: 75 s.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub settle: Option<Span>,
     /// The regions, by name.
     pub regions: BTreeMap<String, Spanned<RegionSpec>>,
@@ -61,7 +60,6 @@ pub struct Scenario {
     pub gateway: GatewaySpec,
     /// The requests of clients. By default, each region sends a request to all nodes every two
     /// seconds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traffic: Option<Vec<Spanned<TrafficSpec>>>,
     /// The faults and other changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -76,20 +74,15 @@ pub struct Scenario {
 #[serde(deny_unknown_fields, default)]
 pub struct RegionSpec {
     /// The number of nodes. Default: 3.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<usize>,
     /// The number of gateways. They are named `<region>-1` and so on. Default: 2.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub gateways: Option<usize>,
     /// True if the region carries traffic between other regions. Default: true, except for a
     /// spoke.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub transit: Option<bool>,
     /// True if its gateways only observe requests. Default: false.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub observe: Option<bool>,
     /// The regions that its gateways dial. Default: all.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub peers: Option<Vec<String>>,
     /// The gateways that can dial its own. Default: all.
     #[serde(skip_serializing_if = "Reach::is_all")]
@@ -99,27 +92,20 @@ pub struct RegionSpec {
     pub spokes: BTreeSet<Pattern>,
     /// The time between the pings of its gateways. Their timeout is three times as long. Default:
     /// `1s`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub ping: Option<Span>,
     /// The response time of its nodes. Default: `1ms..5ms`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<Between>,
     /// The size of each answer, in bytes. Default: 4.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub answer_bytes: Option<usize>,
     /// True if its gateways can read the subscription lists of its broker. `gateway.poll` sets the
     /// interval. Default: true.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub monitored: Option<bool>,
     /// The one-way delay between its gateways and its broker. Messages stay in order. Default:
     /// `200us`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub broker: Option<Between>,
     /// The release that its gateways imitate. Default: this one.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub release: Option<antiphon_core::Release>,
     /// The former way to select a release: `false` means `release = "0.2.0"`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub grouped_replies: Option<bool>,
     /// The service agents that all of its nodes run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -133,11 +119,9 @@ pub struct RegionSpec {
     /// The regions for whose callers its gateways vouch. If this is set, even to an empty list, the
     /// region has its own CA, and its nodes accept only callers with certificates from this CA. All
     /// other regions share one CA.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub vouches: Option<Vec<String>>,
     /// True if the signed list of regions has it as a member at the start. If one region has this
     /// key, all gateways use a list, and the default is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub listed: Option<bool>,
     /// True if its gateways ignore removals and revocations, repeat old entries of the list, and
     /// invent new ones.
@@ -162,17 +146,14 @@ pub struct PlaceSpec {
     /// The region of the gateway.
     pub region: String,
     /// The name of the gateway. Default: the host name.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<String>,
     /// The addresses that the gateway dials first, as `host:port`. Default: the first gateway of
     /// each region.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seeds: Vec<String>,
     /// True if the gateway only observes requests. Default: as the region.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub observe: Option<bool>,
     /// True if the gateway is running from the start. Default: true.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub running: Option<bool>,
 }
 
@@ -182,31 +163,23 @@ pub struct PlaceSpec {
 pub struct GatewaySpec {
     /// The interval at which gateways read the subscription lists of their brokers. By default,
     /// they cannot read them.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub poll: Option<Span>,
     /// True if filters have a single byte, so that they match many names by chance.
     #[serde(skip_serializing_if = "is_default")]
     pub small_filters: bool,
     /// The maximum size of the queue for one destination region, in bytes.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub queue_bytes: Option<u64>,
     /// The credit of a session, in bytes.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub window_bytes: Option<u64>,
     /// The maximum size of published messages that the broker has not confirmed, in bytes.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub publish_bytes: Option<u64>,
     /// The maximum payload of a frame, in bytes.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub frame_bytes: Option<u64>,
     /// The maximum time that a frame may spend in the fabric.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub lifetime: Option<Span>,
     /// The time for which a session waits until its link is up again.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub resume: Option<Span>,
     /// The time after which an advert is removed, unless it was refreshed.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub advert_expiry: Option<Span>,
 }
 
@@ -218,7 +191,6 @@ pub struct TrafficSpec {
     pub from: String,
     /// The region whose nodes are asked one after the other. By default, each request goes to all
     /// nodes of all regions.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// True if the clients address the nodes of `to` as in a Choria Federation.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -228,7 +200,6 @@ pub struct TrafficSpec {
     pub list: bool,
     /// The name of a service agent. Each request goes to one node that runs it, in any region. `to`
     /// must not be set.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<String>,
     /// True if the nodes of `from` publish lifecycle events, instead of requests of its clients.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -236,26 +207,19 @@ pub struct TrafficSpec {
     /// The interval between requests.
     pub every: Span,
     /// The number of requests that are sent at the same time. Default: 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub count: Option<u32>,
     /// The start time. Default: 15 s.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<Span>,
     /// The end time. Default: 5 s before the end of the run.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<Span>,
     /// The size of each request or event, in bytes. Default: 4, or 2 for events.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes: Option<usize>,
     /// The size of each answer, in bytes. Default: `answer_bytes` of the node's region.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub answer_bytes: Option<usize>,
     /// The time to live of the requests. Default: 60 s.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub ttl: Option<Span>,
     /// The region whose CA issued the clients' certificates. Default: `from`. Another region means
     /// that its CA was stolen.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub ca: Option<String>,
 }
 
@@ -267,152 +231,108 @@ pub struct StepSpec {
     pub at: Span,
     /// The duration. Without it, the change lasts until the end of the run, and a repeated change
     /// happens twice.
-    #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "for")]
     pub lasts: Option<Span>,
     /// The interval of repeated changes.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub every: Option<Span>,
     /// Two regions or gateways whose connections are reset. New connections are refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub partition: Option<Vec<String>>,
     /// Regions or gateways that are cut off from all others.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub isolate: Option<Vec<String>>,
     /// Two regions or gateways between which data is lost without notice.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub black_hole: Option<Vec<String>>,
     /// Two regions or gateways. Data from the first to the second is lost without notice.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub one_way: Option<Vec<String>>,
     /// Two regions or gateways whose connections are cut and restored, once in each interval
     /// `every`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub flap: Option<Vec<String>>,
     /// Two regions or gateways whose connections are reset once.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub reset: Option<Vec<String>>,
     /// Two regions or gateways between which data passes again.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub heal: Option<Vec<String>>,
     /// A change of the path between two regions or gateways.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub shape: Option<LinkSpec>,
     /// Regions or gateways whose processes are killed. With `for`, they are started again after
     /// that time.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub kill: Option<Vec<String>>,
     /// Regions or gateways whose hosts fail, so that their peers are not notified.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub power_off: Option<Vec<String>>,
     /// Regions or gateways whose processes are started, unless they are running.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<Vec<String>>,
     /// Regions or gateways whose processes are killed and started, once in each interval `every`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub crash_loop: Option<Vec<String>>,
     /// Regions or gateways that are drained and started again, one after the other. With `every`,
     /// one is drained in each interval, and started after half of it. Otherwise, each is drained as
     /// soon as the previous one is ready.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub rolling_restart: Option<Vec<String>>,
     /// Regions or gateways whose processes are paused by a signal.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub pause: Option<Vec<String>>,
     /// Processes on overloaded hosts.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub busy: Option<BusySpec>,
     /// Regions or gateways that are drained. With `for`, they are started again after that time.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub drain: Option<Vec<String>>,
     /// Regions or gateways whose processes accept connections without answering on them.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub half_open: Option<Vec<String>>,
     /// Regions whose brokers are stopped.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub broker_down: Option<Vec<String>>,
     /// Regions or gateways that their brokers disconnect once, as slow consumers.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub slow_consumer: Option<Vec<String>>,
     /// Regions or gateways whose servers of the broker's cluster announce that they will stop. The
     /// gateways move to other servers.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub lame_duck: Option<Vec<String>>,
     /// A subject on which the gateways of a region may not publish.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub deny: Option<DenySpec>,
     /// Two regions whose brokers are joined directly through NATS.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub join: Option<Vec<String>>,
     /// Gateways with wrong clocks.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub skew: Option<SkewSpec>,
     /// Nodes that move to another region.
-    #[serde(rename = "move", skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "move")]
     pub moves: Option<MoveSpec>,
     /// Nodes that also run in another region, under the same name.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub twin: Option<MoveSpec>,
     /// Nodes that lose their connection. They reconnect without a startup event.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub disconnect: Option<Vec<String>>,
     /// Regions whose nodes stop their service agents.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_services: Option<Vec<String>>,
     /// Regions whose clients do not read their messages.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub slow_client: Option<Vec<String>>,
     /// A gateway that does not exist, but is reported by gossip.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub forge: Option<ForgeSpec>,
     /// A broker cluster that is split.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub split: Option<SplitSpec>,
     /// Regions whose monitoring ports do not answer.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub monitor_down: Option<Vec<String>>,
     /// A new policy for some gateways. With `for`, they return to the default policy after that
     /// time.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<PolicySpec>,
     /// A host name that resolves to other hosts.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub resolve: Option<ResolveSpec>,
     /// Regions or gateways whose host names change. Their connections are reset.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub readdress: Option<Vec<String>>,
     /// Regions or gateways whose certificates expire. Their links are reset, and new ones are
     /// refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub expire: Option<Vec<String>>,
     /// Regions or gateways without free file descriptors. Open connections are not affected, but no
     /// new ones can be opened.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub exhaust: Option<Vec<String>>,
     /// Regions in which invalid messages are published, on every subject that gateways subscribe
     /// to.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub garbage: Option<Vec<String>>,
     /// Requests that an operator halts: those of a collective, of a caller, or between two regions.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub halt: Option<OrderSpec>,
     /// Requests that an operator no longer halts.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub resume: Option<OrderSpec>,
     /// Regions or gateways whose stored halts are copied.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub back_up: Option<Vec<String>>,
     /// Regions or gateways that are killed, and get the last copy of their stored halts, or none.
     /// With `for`, they are started again after that time.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub restore: Option<Vec<String>>,
     /// Links with a region that an operator takes out of use.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub link_down: Option<OrderSpec>,
     /// Links with a region that an operator puts into use again.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub link_up: Option<OrderSpec>,
     /// A change of the signed list of regions.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub list: Option<ListSpec>,
 }
 
@@ -506,62 +426,45 @@ pub struct SkewSpec {
 pub struct ExpectSpec {
     /// The time of a check that happens once, which must be before the end of the run. For `alarm`,
     /// the latest time.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<Span>,
     /// The name of an invariant, as information for readers. It does not change what is checked.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub always: Option<String>,
     /// Regions that reach each other: a request from each of them is answered by every node of all
     /// of them, if policies allow it.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub reachable: Option<Vec<String>>,
     /// True if `reachable` includes requests to each node by name, and requests for each service.
     #[serde(default, skip_serializing_if = "is_default")]
     pub by_name: bool,
     /// Regions that do not reach each other: a request from each of them is answered by no node of
     /// the others.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub unreachable: Option<Vec<String>>,
     /// A period in which every request is answered by all addressed nodes. It must contain at least
     /// one request.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub complete: Option<[Span; 2]>,
     /// A period. Each event of its nodes arrives in every region that wants it.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub events: Option<[Span; 2]>,
     /// The region of the clients whose requests `complete` covers. Default: all.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The regions whose answers `complete` covers. Default: all.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub of: Option<Vec<String>>,
     /// The maximum time until the last answer, for `complete`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub within: Option<Span>,
     /// The kind of an alarm that is raised.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub alarm: Option<String>,
     /// A period. At most `at_most` copies of its requests to single nodes may be published in a
     /// region without the node.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub strays: Option<[Span; 2]>,
     /// Regions or gateways that are in their queue groups at the time `by`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<Vec<String>>,
     /// Regions or gateways that are not in their queue groups at the time `by`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub unready: Option<Vec<String>>,
     /// The reason of the drops to count.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub drops: Option<String>,
     /// The minimum number, for `drops`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub at_least: Option<u64>,
     /// The maximum number, for `drops`, `strays` and `in_doubt`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub at_most: Option<u64>,
     /// True to check that at most `at_most` units are in doubt at the end.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub in_doubt: Option<bool>,
 }
 

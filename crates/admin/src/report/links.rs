@@ -35,10 +35,8 @@ pub struct LinkTraffic {
     #[serde(default)]
     pub rate_out: u64,
     /// When the first of the peer's certificates expires, since 1970-01-01 UTC.
-    #[serde(default)]
     pub certificate_end: Option<Duration>,
     /// Length of the lifetime of that certificate.
-    #[serde(default)]
     pub certificate_life: Option<Duration>,
 }
 

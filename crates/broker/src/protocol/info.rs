@@ -18,7 +18,6 @@ pub struct Info {
     #[serde(default)]
     pub version: String,
     /// The cluster's name.
-    #[serde(default)]
     pub cluster: Option<String>,
     /// The largest payload, including headers, in bytes.
     #[serde(default = "max_payload_default")]
@@ -33,7 +32,6 @@ pub struct Info {
     #[serde(default)]
     pub tls_available: bool,
     /// The nonce that a client signs with its key.
-    #[serde(default)]
     pub nonce: Option<String>,
     /// The `host:port` of every server of the cluster that accepts clients.
     #[serde(default)]

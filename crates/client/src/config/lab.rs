@@ -31,7 +31,6 @@ struct LabClient {
 struct LabRegion {
     brokers: Vec<String>,
     /// The user that the nodes of this region accept. `None` if they accept the user of the lab.
-    #[serde(default)]
     client: Option<LabClient>,
 }
 

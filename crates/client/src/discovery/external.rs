@@ -48,9 +48,7 @@ pub struct ExternalError(String);
 struct Reply {
     #[serde(default)]
     protocol: String,
-    #[serde(default)]
     nodes: Option<Vec<String>>,
-    #[serde(default)]
     error: Option<String>,
 }
 

@@ -62,11 +62,7 @@ pub(crate) enum CallersError {
     #[error(transparent)]
     Pattern(#[from] v1::PatternError),
     #[error("{name:?}")]
-    Key {
-        name: String,
-        #[source]
-        source: v2::KeyError,
-    },
+    Key { name: String, source: v2::KeyError },
 }
 
 impl CallersError {

@@ -35,11 +35,7 @@ pub(super) enum NodesFileError {
     Read(#[from] io::Error),
     /// A line is not the expected JSON object.
     #[error("line {line} is invalid")]
-    Invalid {
-        line: usize,
-        #[source]
-        source: serde_json::Error,
-    },
+    Invalid { line: usize, source: serde_json::Error },
     /// Another release wrote the file.
     #[error("expected format {FORMAT}, found {found:?}")]
     UnknownFormat { found: String },

@@ -43,7 +43,6 @@ pub struct HttpError {
     /// The address.
     pub address: SocketAddr,
     /// The error of the system.
-    #[source]
     pub source: std::io::Error,
 }
 

@@ -24,7 +24,6 @@ pub enum RecordError {
         /// The folder.
         path: PathBuf,
         /// The error of the system.
-        #[source]
         source: io::Error,
     },
     /// The file cannot be created.
@@ -33,7 +32,6 @@ pub enum RecordError {
         /// The file.
         path: PathBuf,
         /// The error of the system.
-        #[source]
         source: io::Error,
     },
     /// The system cannot start another thread.

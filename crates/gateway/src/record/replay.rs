@@ -52,7 +52,6 @@ pub enum ReplayError {
         /// The number of the line, starting at 1.
         line: u64,
         /// The reason.
-        #[source]
         source: serde_json::Error,
     },
     /// The first line does not contain the values from which the state machine started.

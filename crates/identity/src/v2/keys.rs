@@ -30,7 +30,6 @@ pub enum KeyError {
         /// The file.
         path: PathBuf,
         /// The cause.
-        #[source]
         source: std::io::Error,
     },
     /// The file does not contain 64 hex characters.

@@ -33,7 +33,6 @@ pub enum DownError {
         /// The lab's folder.
         dir: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// Some processes did not end.
@@ -50,7 +49,6 @@ pub enum DownError {
         /// The lab's folder.
         dir: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
 }

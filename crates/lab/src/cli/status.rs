@@ -51,7 +51,6 @@ pub enum StatusError {
         /// The lab's folder.
         dir: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
 }

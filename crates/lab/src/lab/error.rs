@@ -51,7 +51,6 @@ pub enum UpError {
         /// The path.
         path: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// The processes cannot be listed.
@@ -60,7 +59,6 @@ pub enum UpError {
         /// The lab's folder.
         dir: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// A certificate or token cannot be created.

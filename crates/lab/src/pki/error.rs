@@ -13,7 +13,6 @@ pub enum PkiError {
         /// The path.
         path: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
     /// The file of a key cannot be read.
@@ -33,7 +32,6 @@ pub enum PkiError {
         /// The name of the certificate.
         name: String,
         /// The error of the certificate library.
-        #[source]
         source: rcgen::Error,
     },
     /// A token cannot be created.
@@ -42,7 +40,6 @@ pub enum PkiError {
         /// The name of the token.
         name: String,
         /// The error of the issuer.
-        #[source]
         source: antiphon_identity::v2::IssueError,
     },
     /// The seed of an Ed25519 key cannot be created.

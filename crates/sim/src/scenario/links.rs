@@ -13,19 +13,14 @@ pub struct LinkSpec {
     /// The names of the two regions or gateways.
     pub between: Vec<String>,
     /// The one-way delay.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub latency: Option<Between>,
     /// The share of lost packets, from 0 to 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub loss: Option<f64>,
     /// The share of frames that the receiving gateway gets twice, from 0 to 1.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicate: Option<f64>,
     /// The bandwidth of each connection, in bytes per second.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub bandwidth: Option<u64>,
     /// The line that all connections between the two share.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<LineSpec>,
 }
 

@@ -19,16 +19,12 @@ pub struct ListSpec {
     /// The gateway that gets the entry. The name of a region means its first running gateway.
     pub by: String,
     /// The region that is admitted.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub add: Option<String>,
     /// The region that gets a new admission.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub update: Option<String>,
     /// The region that is removed.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub remove: Option<String>,
     /// The gateway that is revoked.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub revoke: Option<String>,
 }
 

@@ -20,16 +20,12 @@ pub struct OrderSpec {
     /// gateway.
     pub by: String,
     /// The collective whose requests are halted.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub collective: Option<String>,
     /// The caller whose requests are halted. `*` matches any characters.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub caller: Option<String>,
     /// The two regions between which requests are halted.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub between: Option<Vec<String>>,
     /// The region at the other end of the links.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub with: Option<String>,
     /// True if the order lasts until it is lifted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -51,7 +51,6 @@ pub struct DefaultSpec {
 #[serde(deny_unknown_fields, default)]
 pub struct RuleSpec {
     /// The name. Default: the list and the position in it, such as `accept-1`.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The regions from which a request comes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -77,10 +76,8 @@ pub struct RuleSpec {
 #[serde(deny_unknown_fields, default)]
 pub struct LimitsSpec {
     /// The limit for each caller, for requests into the fabric.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub caller: Option<Rate>,
     /// The limit for each other region, for requests into this region.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub region: Option<Rate>,
 }
 

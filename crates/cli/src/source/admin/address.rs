@@ -41,7 +41,6 @@ pub enum ChoiceError {
         /// The folder that was searched.
         folder: PathBuf,
         /// The error of the operating system.
-        #[source]
         source: io::Error,
     },
 }

@@ -56,7 +56,6 @@ pub enum AdminListenError {
         /// The address.
         address: SocketAddr,
         /// The error of the system.
-        #[source]
         source: std::io::Error,
     },
     /// The certificate cannot be used.

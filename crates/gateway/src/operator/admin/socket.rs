@@ -42,7 +42,6 @@ pub enum SocketError {
         /// The socket.
         path: PathBuf,
         /// The error of the system.
-        #[source]
         source: io::Error,
     },
 }
