@@ -3,18 +3,12 @@
 
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
-};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::crypto::CryptoProvider;
 use rustls::sign::SingleCertAndKey;
-use rustls::{
-    ClientConfig, DigitallySignedStruct, Error, NamedGroup, ProtocolVersion, SignatureScheme,
-};
+use rustls::{ClientConfig, NamedGroup, ProtocolVersion};
 
-use super::legacy::LegacyVerifier;
+use super::legacy::BrokerVerifier;
 use super::{BUNDLE_NOT_EMPTY, RING_SPEAKS_TLS, provider};
 use crate::CommonName;
 use crate::credentials::Credentials;
@@ -55,7 +49,7 @@ impl BrokerTls {
         trust: Option<&TrustBundle>,
         own: Option<&Credentials>,
     ) -> Result<ClientConfig, UnknownCurves> {
-        self.config(trust, own, |usual| usual)
+        self.config(trust, own, None)
     }
 
     /// Returns the configuration like [`BrokerTls::client_config`], with a rule for a broker whose
@@ -68,32 +62,34 @@ impl BrokerTls {
     ) -> Result<ClientConfig, UnknownCurves> {
         let common_name =
             if legacy_certificates { CommonName::LastResort } else { CommonName::Ignored };
-        self.config(trust, own, |usual| Arc::new(LegacyVerifier { usual, common_name }))
+        self.config(trust, own, Some(common_name))
     }
 
     fn config(
         &self,
         trust: Option<&TrustBundle>,
         own: Option<&Credentials>,
-        wrap: impl FnOnce(Arc<dyn ServerCertVerifier>) -> Arc<dyn ServerCertVerifier>,
+        common_name: Option<CommonName>,
     ) -> Result<ClientConfig, UnknownCurves> {
         let provider = self.provider()?;
-        let verifier: Arc<dyn ServerCertVerifier> = match trust {
-            Some(trust) => {
-                let roots = Arc::new(trust.root_store());
-                WebPkiServerVerifier::builder_with_provider(roots, provider.clone())
-                    .with_crls(trust.crls())
-                    .allow_unknown_revocation_status()
-                    .build()
-                    .expect(BUNDLE_NOT_EMPTY)
-            }
-            None => Arc::new(AcceptAnyCertificate(provider.signature_verification_algorithms)),
-        };
+        let usual = trust.map(|trust| {
+            let roots = Arc::new(trust.root_store());
+            WebPkiServerVerifier::builder_with_provider(roots, provider.clone())
+                .with_crls(trust.crls())
+                .allow_unknown_revocation_status()
+                .build()
+                .expect(BUNDLE_NOT_EMPTY)
+        });
+        let algorithms = provider.signature_verification_algorithms;
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .expect(RING_SPEAKS_TLS)
             .dangerous()
-            .with_custom_certificate_verifier(wrap(verifier));
+            .with_custom_certificate_verifier(Arc::new(BrokerVerifier {
+                usual,
+                common_name,
+                algorithms,
+            }));
         let mut config = match own {
             Some(own) => {
                 builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.certified())))
@@ -125,45 +121,6 @@ impl BrokerTls {
             return Err(UnknownCurves { wanted: self.curves.join(", ") });
         }
         Ok(Arc::new(narrowed))
-    }
-}
-
-/// A verifier that accepts any certificate whose key signs the handshake.
-#[derive(Debug)]
-struct AcceptAnyCertificate(WebPkiSupportedAlgorithms);
-
-impl ServerCertVerifier for AcceptAnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
     }
 }
 

@@ -1,8 +1,11 @@
-//! Broker certificates without alternative names, as older Puppet CAs issued them.
+//! Verification of brokers, also of certificates without alternative names, as older Puppet CAs
+//! issued them.
 
 use std::sync::Arc;
 
+use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, DigitallySignedStruct, Error, OtherError, SignatureScheme};
 
@@ -18,14 +21,20 @@ use crate::{CommonName, Leaf};
 )]
 struct OnlyCommonName;
 
-/// A verifier that may compare the host with the Common Name, as Choria does.
+/// The verifier of a broker's certificate. It may compare the host with the Common Name, as Choria
+/// does.
 #[derive(Debug)]
-pub(super) struct LegacyVerifier {
-    pub(super) usual: Arc<dyn ServerCertVerifier>,
-    pub(super) common_name: CommonName,
+pub(super) struct BrokerVerifier {
+    /// The verifier with the trusted CAs; `None`: any certificate is accepted. The broker must still
+    /// prove that it has the key.
+    pub(super) usual: Option<Arc<WebPkiServerVerifier>>,
+    /// The rule for a certificate that has the host only as Common Name; `None`: it gets the usual
+    /// error.
+    pub(super) common_name: Option<CommonName>,
+    pub(super) algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ServerCertVerifier for LegacyVerifier {
+impl ServerCertVerifier for BrokerVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
@@ -34,7 +43,8 @@ impl ServerCertVerifier for LegacyVerifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self.usual.verify_server_cert(leaf, intermediates, host, ocsp, now);
+        let Some(usual) = &self.usual else { return Ok(ServerCertVerified::assertion()) };
+        let verified = usual.verify_server_cert(leaf, intermediates, host, ocsp, now);
         // rustls compares the name last, so chain, dates and revocation are good with this error.
         let lacks_name = matches!(
             verified,
@@ -46,8 +56,9 @@ impl ServerCertVerifier for LegacyVerifier {
             return verified;
         }
         match self.common_name {
-            CommonName::LastResort => Ok(ServerCertVerified::assertion()),
-            CommonName::Ignored => Err(Error::Other(OtherError(Arc::new(OnlyCommonName)))),
+            None => verified,
+            Some(CommonName::LastResort) => Ok(ServerCertVerified::assertion()),
+            Some(CommonName::Ignored) => Err(Error::Other(OtherError(Arc::new(OnlyCommonName)))),
         }
     }
 
@@ -57,7 +68,7 @@ impl ServerCertVerifier for LegacyVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, certificate, signature)
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -66,11 +77,11 @@ impl ServerCertVerifier for LegacyVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 
