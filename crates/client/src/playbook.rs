@@ -28,6 +28,7 @@ pub use antiphon_playbook::{
 pub use check::{check, timeouts};
 pub(crate) use collective::by_collective;
 pub use describe::{some_nodes, told};
+pub(crate) use drive::since;
 pub use drive::{DriveError, Driver, Question, Taken, Watcher};
 pub use inputs::{OriginError, find_inputs};
 pub use page::page;

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use antiphon_identity::v2::ksuid;
 use antiphon_wire::{
     Agent, Collective, EncodeError, Federation, Filter, IdError, NewRequest, NewTransport,
     ReplySubject, RequestId, Version,
@@ -150,26 +151,6 @@ fn uuid(random: [u8; 16]) -> String {
     let value = (value & !(0xf << 76)) | (0x4 << 76);
     let value = (value & !(0x3 << 62)) | (0x2 << 62);
     format!("{value:032x}")
-}
-
-/// Formats a KSUID: 32 bits of seconds since 2014-05-13 and 128 random bits, as 27 base-62 digits.
-fn ksuid(unix: u64, random: [u8; 16]) -> String {
-    const EPOCH: u64 = 1_400_000_000;
-    const DIGITS: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    let seconds = u32::try_from(unix.saturating_sub(EPOCH)).unwrap_or(u32::MAX);
-    let mut number = [seconds.to_be_bytes().as_slice(), &random].concat();
-    let mut text = [b'0'; 27];
-    for place in text.iter_mut().rev() {
-        // One step of long division by 62. The remainder is the next digit.
-        let mut rest = 0_u32;
-        for byte in &mut number {
-            let dividend = rest << 8 | u32::from(*byte);
-            *byte = u8::try_from(dividend / 62).expect("the rest is below 62");
-            rest = dividend % 62;
-        }
-        *place = DIGITS.get(rest as usize).copied().expect("the rest is below 62");
-    }
-    text.iter().map(|byte| char::from(*byte)).collect()
 }
 
 fn since_epoch(time: SystemTime) -> Duration {

@@ -9,6 +9,7 @@ pub use claims::{
 };
 pub use issuer::{ClientToken, IssueError, Issuer, ServerToken};
 pub use keys::{KeyError, PublicKey, Seed};
+pub use ksuid::encode as ksuid;
 pub use rights::Rights;
 pub use token::{Claims, Token, TokenError};
 pub use verifier::{Caller, CallerError, Issuers, SecureRequest, Verifier};

@@ -14,7 +14,7 @@ use antiphon_core::{
 
 use crate::{
     ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem, SPOKE_LINKS_MAX,
-    field::{list, micros, name, state},
+    field::{list, micros, name, nested, state},
     hello::{endpoint, version},
     v1,
 };
@@ -55,21 +55,19 @@ impl TryFrom<v1::Advert> for AdvertDraft {
             stamp,
             made: advert.made_us.map(Duration::from_micros),
             content: match advert.content.ok_or_else(newer)? {
-                v1::advert::Content::Topology(topology) => AdvertContent::Topology(Arc::new(
-                    topology.try_into().map_err(|error: FieldError| error.within("topology"))?,
-                )),
-                v1::advert::Content::Offer(offer) => AdvertContent::Offer(
-                    offer.try_into().map_err(|error: FieldError| error.within("offer"))?,
-                ),
-                v1::advert::Content::Hints(hints) => AdvertContent::Hints(Arc::new(
-                    hints.try_into().map_err(|error: FieldError| error.within("hints"))?,
-                )),
-                v1::advert::Content::HintsPart(part) => AdvertContent::HintsPart(Arc::new(
-                    part.try_into().map_err(|error: FieldError| error.within("hints_part"))?,
-                )),
-                v1::advert::Content::Orders(orders) => AdvertContent::Orders(
-                    orders.try_into().map_err(|error: FieldError| error.within("orders"))?,
-                ),
+                v1::advert::Content::Topology(topology) => {
+                    AdvertContent::Topology(Arc::new(nested("topology", topology)?))
+                }
+                v1::advert::Content::Offer(offer) => AdvertContent::Offer(nested("offer", offer)?),
+                v1::advert::Content::Hints(hints) => {
+                    AdvertContent::Hints(Arc::new(nested("hints", hints)?))
+                }
+                v1::advert::Content::HintsPart(part) => {
+                    AdvertContent::HintsPart(Arc::new(nested("hints_part", part)?))
+                }
+                v1::advert::Content::Orders(orders) => {
+                    AdvertContent::Orders(nested("orders", orders)?)
+                }
                 v1::advert::Content::SpokeLinks(links) => AdvertContent::SpokeLinks(Arc::new(
                     adjacencies(links.adjacencies, SPOKE_LINKS_MAX)
                         .map_err(|error| error.within("spoke_links"))?,

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::{
     DIGEST_MAX, FieldError,
-    field::{list, micros, name},
+    field::{list, micros, name, nested},
     v1::{self, control_message::Body},
 };
 
@@ -133,9 +133,9 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
                 ping: Duration::from_micros(ping_us),
                 timeout: Duration::from_micros(timeout_us),
             })),
-            Body::Receipts(receipts) => Self::Message(Control::Receipts(
-                receipts.try_into().map_err(|error: FieldError| error.within("receipts"))?,
-            )),
+            Body::Receipts(receipts) => {
+                Self::Message(Control::Receipts(nested("receipts", receipts)?))
+            }
             Body::DrainRequest(v1::DrainRequest {}) => Self::Message(Control::DrainRequest),
             Body::LastFrame(v1::LastFrame { epoch, next }) => {
                 Self::Message(Control::LastFrame { epoch: Epoch(epoch), next })
@@ -154,30 +154,18 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
                 Self::Message(Control::Arrived(requests.into_iter().map(Into::into).collect()))
             }
             Body::ArrivedAck(v1::ArrivedAck {}) => Self::Message(Control::ArrivedAck),
-            Body::RegionList(message) => {
-                message.try_into().map_err(|error: FieldError| error.within("region_list"))?
+            Body::RegionList(message) => nested("region_list", message)?,
+            Body::Orders(message) => nested("orders", message)?,
+            Body::Probe(probe) => Self::Message(Control::Probe(Box::new(nested("probe", probe)?))),
+            Body::Question(question) => {
+                Self::Message(Control::Question(nested("question", question)?))
             }
-            Body::Orders(message) => {
-                message.try_into().map_err(|error: FieldError| error.within("orders"))?
+            Body::Answer(answer) => Self::Message(Control::Answer(nested("answer", answer)?)),
+            Body::RollCall(query) => Self::Message(Control::NodeQuery(nested("roll_call", query)?)),
+            Body::RollAnswer(answer) => {
+                Self::Message(Control::NodeQueryAnswer(nested("roll_answer", answer)?))
             }
-            Body::Probe(probe) => Self::Message(Control::Probe(Box::new(
-                probe.try_into().map_err(|error: FieldError| error.within("probe"))?,
-            ))),
-            Body::Question(question) => Self::Message(Control::Question(
-                question.try_into().map_err(|error: FieldError| error.within("question"))?,
-            )),
-            Body::Answer(answer) => Self::Message(Control::Answer(
-                answer.try_into().map_err(|error: FieldError| error.within("answer"))?,
-            )),
-            Body::RollCall(query) => Self::Message(Control::NodeQuery(
-                query.try_into().map_err(|error: FieldError| error.within("roll_call"))?,
-            )),
-            Body::RollAnswer(answer) => Self::Message(Control::NodeQueryAnswer(
-                answer.try_into().map_err(|error: FieldError| error.within("roll_answer"))?,
-            )),
-            Body::Relayed(relayed) => Self::Message(Control::Relayed(
-                relayed.try_into().map_err(|error: FieldError| error.within("relayed"))?,
-            )),
+            Body::Relayed(relayed) => Self::Message(Control::Relayed(nested("relayed", relayed)?)),
             Body::Hello(_) | Body::Welcome(_) | Body::Refusal(_) => Self::Greeting,
         })
     }

@@ -9,7 +9,7 @@ use antiphon_core::{
 
 use crate::{
     FieldError, NAME_BYTES_MAX, Problem, REQUEST_ID_BYTES_MAX, SUBJECT_BYTES_MAX,
-    field::{list, micros, name, optional_name, required, text},
+    field::{list, micros, name, nested, optional_name, required, text},
     v1,
 };
 
@@ -42,28 +42,20 @@ impl TryFrom<v1::EndToEnd> for EndToEnd {
     fn try_from(end: v1::EndToEnd) -> Result<Self, FieldError> {
         let creator = required("creator", end.creator)?;
         Ok(Self {
-            creator: creator.try_into().map_err(|error: FieldError| error.within("creator"))?,
+            creator: nested("creator", creator)?,
             unit: UnitId(end.unit),
             to: name("to", &end.to)?,
             prefer: optional_name("prefer", &end.prefer)?,
             flow: end.flow,
             lifetime: Duration::from_micros(end.lifetime_us),
             body: match required("body", end.body)? {
-                v1::end_to_end::Body::Request(request) => Body::Request(
-                    request.try_into().map_err(|error: FieldError| error.within("request"))?,
-                ),
-                v1::end_to_end::Body::Reply(reply) => Body::Reply(
-                    reply.try_into().map_err(|error: FieldError| error.within("reply"))?,
-                ),
-                v1::end_to_end::Body::Replies(replies) => Body::Reply(
-                    replies.try_into().map_err(|error: FieldError| error.within("replies"))?,
-                ),
-                v1::end_to_end::Body::Event(event) => Body::NodeEvent(
-                    event.try_into().map_err(|error: FieldError| error.within("event"))?,
-                ),
-                v1::end_to_end::Body::Bucket(message) => Body::Bucket(
-                    message.try_into().map_err(|error: FieldError| error.within("bucket"))?,
-                ),
+                v1::end_to_end::Body::Request(request) => {
+                    Body::Request(nested("request", request)?)
+                }
+                v1::end_to_end::Body::Reply(reply) => Body::Reply(nested("reply", reply)?),
+                v1::end_to_end::Body::Replies(replies) => Body::Reply(nested("replies", replies)?),
+                v1::end_to_end::Body::Event(event) => Body::NodeEvent(nested("event", event)?),
+                v1::end_to_end::Body::Bucket(message) => Body::Bucket(nested("bucket", message)?),
             },
         })
     }

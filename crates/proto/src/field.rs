@@ -46,6 +46,14 @@ pub(crate) fn required<T>(field: &str, value: Option<T>) -> Result<T, FieldError
     value.ok_or_else(|| FieldError::new(field, Problem::Missing))
 }
 
+/// Converts a message that is a field of another one. An error names the path to its field.
+pub(crate) fn nested<M, T>(field: &str, message: M) -> Result<T, FieldError>
+where
+    T: TryFrom<M, Error = FieldError>,
+{
+    T::try_from(message).map_err(|error| error.within(field))
+}
+
 /// Converts a number to `u8`, because protobuf has no type for small integers.
 pub(crate) fn small_number(field: &str, number: u32) -> Result<u8, FieldError> {
     u8::try_from(number).map_err(|_| {

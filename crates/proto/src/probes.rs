@@ -6,7 +6,7 @@ use antiphon_core::{Creator, DropReason, PROBE_HOPS_MAX, Probe, ProbeEnd, ProbeH
 
 use crate::{
     FieldError,
-    field::{list, micros, name, optional_name, required, small_number, text},
+    field::{list, micros, name, nested, optional_name, required, small_number, text},
     v1,
 };
 
@@ -50,7 +50,7 @@ impl TryFrom<v1::Probe> for Probe {
             ended: end(&probe.ended),
             hops: list("hops", probe.hops, PROBE_HOPS_MAX)?
                 .into_iter()
-                .map(|hop| hop.try_into().map_err(|error: FieldError| error.within("hops")))
+                .map(|hop| nested("hops", hop))
                 .collect::<Result<_, _>>()?,
         })
     }

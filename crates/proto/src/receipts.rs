@@ -4,7 +4,7 @@ use antiphon_core::{DropReason, Incarnation, Outcome, RECEIPTS_MAX, Receipt, Rec
 
 use crate::{
     FieldError, Problem,
-    field::{list, name, optional_name, small_number},
+    field::{list, name, nested, optional_name, small_number},
     v1,
 };
 
@@ -31,9 +31,7 @@ impl TryFrom<v1::Receipts> for Receipts {
             said_by: optional_name("said_by", &receipts.said_by)?,
             receipts: list("receipts", receipts.receipts, RECEIPTS_MAX)?
                 .into_iter()
-                .map(|receipt| {
-                    receipt.try_into().map_err(|error: FieldError| error.within("receipts"))
-                })
+                .map(|receipt| nested("receipts", receipt))
                 .collect::<Result<_, _>>()?,
         })
     }

@@ -8,7 +8,7 @@ use prost::Message;
 
 use crate::{
     FieldError, PROTOCOL, Problem,
-    field::{list, micros, name, required, state},
+    field::{list, micros, name, nested, required, state},
     hello::{endpoint, version},
     v1,
 };
@@ -70,17 +70,15 @@ impl Statement {
         let statement = v1::Statement::decode(bytes).map_err(|error| undecodable(&error))?;
         let newer = || FieldError::new("statement.body", Problem::Newer);
         let body = match statement.body.ok_or_else(newer)? {
-            v1::statement::Body::Advert(advert) => StatementBody::Advert(
-                advert.try_into().map_err(|error: FieldError| error.within("statement.advert"))?,
-            ),
-            v1::statement::Body::Endpoint(record) => StatementBody::Endpoint(
-                record
-                    .try_into()
-                    .map_err(|error: FieldError| error.within("statement.endpoint"))?,
-            ),
-            v1::statement::Body::Beacon(beacon) => StatementBody::Beacon(
-                beacon.try_into().map_err(|error: FieldError| error.within("statement.beacon"))?,
-            ),
+            v1::statement::Body::Advert(advert) => {
+                StatementBody::Advert(nested("statement.advert", advert)?)
+            }
+            v1::statement::Body::Endpoint(record) => {
+                StatementBody::Endpoint(nested("statement.endpoint", record)?)
+            }
+            v1::statement::Body::Beacon(beacon) => {
+                StatementBody::Beacon(nested("statement.beacon", beacon)?)
+            }
             v1::statement::Body::Order(given) => StatementBody::Order {
                 gateway: name("statement.order.gateway", &given.gateway)?,
                 region: name("statement.order.region", &given.region)?,

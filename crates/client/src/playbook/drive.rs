@@ -352,7 +352,7 @@ async fn stopped(stop: &CancellationToken, folder: &Folder, known: bool) -> Stri
 }
 
 /// Returns the time since a moment, which is given in milliseconds since 1970.
-fn since(at_ms: u64) -> Duration {
+pub(crate) fn since(at_ms: u64) -> Duration {
     let then = std::time::UNIX_EPOCH + Duration::from_millis(at_ms);
     then.elapsed().unwrap_or_default()
 }

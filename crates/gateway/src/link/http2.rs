@@ -3,7 +3,7 @@
 //! tonic's generated code runs directly on hyper, without tonic's channel, which would reconnect by
 //! itself. So one deadline covers the setup of a connection, and closing it closes the socket.
 
-use std::{convert::Infallible, future::Future, sync::Arc};
+use std::{future::Future, sync::Arc};
 
 use antiphon_proto::{
     SingleConnection,
@@ -40,7 +40,7 @@ pub(crate) async fn serve(io: ErrorRecordingStream, acceptor: Acceptor) {
         LinkServer::from_arc(Arc::new(acceptor)).max_decoding_message_size(message_bytes_max);
     let service = service_fn(move |request: http::Request<Incoming>| {
         let mut link = link.clone();
-        async move { Ok::<_, Infallible>(infallible(tower::Service::call(&mut link, request).await)) }
+        async move { tower::Service::call(&mut link, request).await }
     });
     let connection = server::conn::http2::Builder::new(tasks)
         .adaptive_window(false)
@@ -99,12 +99,5 @@ where
         self.tasks.spawn("connection", async move {
             stop.run_until_cancelled_owned(task).await;
         });
-    }
-}
-
-fn infallible<T>(result: Result<T, Infallible>) -> T {
-    match result {
-        Ok(value) => value,
-        Err(never) => match never {},
     }
 }

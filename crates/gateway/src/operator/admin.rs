@@ -98,7 +98,7 @@ async fn answer(
         let mut service = service.clone();
         // A reload may have changed the rights since the connection was opened.
         request.extensions_mut().insert(operators.find(&peer));
-        async move { Ok::<_, Infallible>(infallible(tower::Service::call(&mut service, request).await)) }
+        async move { tower::Service::call(&mut service, request).await }
     });
     let connection = http2().serve_connection(TokioIo::new(stream), calls);
     if let Err(error) = connection.await {
@@ -132,13 +132,6 @@ fn http2() -> http2::Builder<TokioExecutor> {
         .keep_alive_interval(KEEP_ALIVE)
         .max_concurrent_streams(CALLS_MAX);
     builder
-}
-
-fn infallible<T>(result: Result<T, Infallible>) -> T {
-    match result {
-        Ok(value) => value,
-        Err(never) => match never {},
-    }
 }
 
 /// The implementation of the admin service.

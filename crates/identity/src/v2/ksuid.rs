@@ -43,7 +43,8 @@ pub(super) fn unix_seconds(text: &str) -> Option<u64> {
     Some(EPOCH + u64::from(u32::from_be_bytes([a, b, c, d])))
 }
 
-fn encode(unix_seconds: u64, random: [u8; 16]) -> String {
+/// Returns the id for a time in seconds since 1970, with these random bits.
+pub fn encode(unix_seconds: u64, random: [u8; 16]) -> String {
     let seconds = u32::try_from(unix_seconds.saturating_sub(EPOCH)).unwrap_or(u32::MAX);
     let mut bytes = [0_u8; 20];
     let (head, tail) = bytes.split_at_mut(4);

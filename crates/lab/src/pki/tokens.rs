@@ -1,7 +1,6 @@
 //! The issuer of an organisation for protocol v2, and its tokens.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
 
 use antiphon_identity::UnixTime;
 use antiphon_identity::v2::{
@@ -135,7 +134,7 @@ impl Tokens {
         issue: impl Fn(PublicKey, UnixTime) -> Result<String, IssueError>,
     ) -> Result<(PathBuf, PathBuf), PkiError> {
         let own = Seed::generate()?;
-        let text = issue(own.public(), now())
+        let text = issue(own.public(), UnixTime::now())
             .map_err(|source| PkiError::Token { name: name.to_owned(), source })?;
         let token = self.folder.join(format!("{name}.jwt"));
         let seed = self.folder.join(format!("{name}.seed"));
@@ -143,9 +142,4 @@ impl Tokens {
         write(&token, &text)?;
         Ok((token, seed))
     }
-}
-
-fn now() -> UnixTime {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    UnixTime::since_unix_epoch(since.unwrap_or(Duration::ZERO))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::step::texts_by_name;
 use super::{
     VARIABLE, is_variable,
     table::{Field, Reader},
@@ -40,7 +41,8 @@ fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
     let collective = table.take("collective").and_then(|field| reader.text(&field));
     let source = table.take("source").and_then(|field| reader.choice(&field, &SOURCES));
     let query = table.take("query").and_then(|field| reader.text(&field));
-    let options = table.take("options").map(|field| named(reader, &field)).unwrap_or_default();
+    let options =
+        table.take("options").map(|field| texts_by_name(reader, &field)).unwrap_or_default();
     let list = table.take("list").and_then(|field| reader.text(&field));
     let command = table.take("command").map(|field| reader.program(&field)).unwrap_or_default();
     let at_least = table.take("at_least").and_then(|field| reader.number(&field)).unwrap_or(1);
@@ -51,7 +53,7 @@ fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
         }
         Some(limit)
     });
-    let needs = table.take("needs").map(|field| named(reader, &field)).unwrap_or_default();
+    let needs = table.take("needs").map(|field| texts_by_name(reader, &field)).unwrap_or_default();
     reader.finish(table, "a node set");
     let words = [&agents, &classes, &facts, &identities];
     let filtered = source.is_some()
@@ -88,11 +90,4 @@ fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
         needs,
         line: field.line,
     })
-}
-
-/// Parses a map of texts whose keys are chosen by the author.
-fn named(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, String> {
-    let entries = reader.entries(field);
-    let entry = |(name, field): (&str, Field<'_>)| Some((name.to_owned(), reader.text(&field)?));
-    entries.into_iter().filter_map(entry).collect()
 }

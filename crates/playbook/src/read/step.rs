@@ -354,7 +354,7 @@ fn webhook(reader: &mut Reader, table: &mut Table<'_>) -> Option<Request> {
     })
 }
 
-fn texts_by_name(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, String> {
+pub(super) fn texts_by_name(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, String> {
     let entries = reader.entries(field);
     let text = |(name, field): (&str, Field<'_>)| Some((name.to_owned(), reader.text(&field)?));
     entries.into_iter().filter_map(text).collect()

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use antiphon_admin::{ReloadOutcome, ReloadQuery, UNKNOWN_TOPIC};
-use antiphon_core::{GatewayState, Snapshot};
 
 use crate::command::runtime;
 use crate::{
@@ -15,6 +14,7 @@ use crate::{
     },
     source::{
         admin::{AdminArgs, who},
+        siblings,
         target::Target,
     },
 };
@@ -42,10 +42,10 @@ pub struct Args {
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let mut asked = args.admin.connect().await?;
-        let core = asked.report().await?.core;
-        let mut targets = if args.whole_region { siblings(&core) } else { Vec::new() };
+        let report = asked.report().await?;
+        let mut targets = if args.whole_region { siblings(&report) } else { Vec::new() };
         // The connected gateway is the last, because its reload may end the operator's rights.
-        targets.push(Target::of(&core));
+        targets.push(Target::of(&report.core));
         let query = ReloadQuery { dry_run: args.dry_run, force: args.force, by: who() };
         let mut exit = Exit::Good;
         for target in targets {
@@ -56,17 +56,6 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
         }
         Ok(exit)
     })
-}
-
-/// Returns the other gateways of the region, including those that are down, which the operator has
-/// to know about.
-fn siblings(core: &Snapshot) -> Vec<Target> {
-    let others = core.gateways.iter().filter(|member| {
-        member.region == core.region
-            && member.gateway != core.gateway
-            && member.state != Some(GatewayState::Left)
-    });
-    others.map(Target::from).collect()
 }
 
 fn unanswered(Target { gateway, .. }: &Target, reason: &str) -> Exit {

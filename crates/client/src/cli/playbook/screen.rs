@@ -3,6 +3,7 @@
 use std::io::{IsTerminal as _, stdin};
 use std::time::Duration;
 
+use crate::playbook::since;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
 use tokio::sync::oneshot;
 
@@ -163,10 +164,4 @@ pub(super) fn clock(at: Duration) -> String {
         0 => format!("{minutes}:{seconds:02}"),
         hours => format!("{hours}:{minutes:02}:{seconds:02}"),
     }
-}
-
-/// Returns the time since a moment, which is given in milliseconds since 1970.
-fn since(at_ms: u64) -> Duration {
-    let then = std::time::UNIX_EPOCH + Duration::from_millis(at_ms);
-    then.elapsed().unwrap_or_default()
 }
