@@ -1,6 +1,6 @@
 //! Numbers of nodes: `10`, or `5%` of all.
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
@@ -28,15 +28,6 @@ impl Count {
     #[must_use]
     pub fn of_at_least_one(self, total: usize) -> usize {
         self.of(total).max(1)
-    }
-}
-
-impl fmt::Display for Count {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Nodes(count) => write!(f, "{count}"),
-            Self::Percent(share) => write!(f, "{share}%"),
-        }
     }
 }
 

@@ -51,6 +51,7 @@ pub enum StatusError {
         /// The lab's folder.
         dir: PathBuf,
         /// The error of the operating system.
+        #[source]
         source: io::Error,
     },
 }
