@@ -28,7 +28,6 @@ pub struct NodesQuery {
 
 impl NodesQuery {
     /// Returns the question for all nodes that were connected within this time before `now`.
-    #[must_use]
     pub fn seen_within(time: Duration, now: Duration) -> Self {
         Self {
             absent_since_secs: now.saturating_sub(time).as_secs(),
@@ -80,7 +79,6 @@ pub struct NodeView {
 
 impl NodeView {
     /// Returns true if the node is connected and belongs to this collective.
-    #[must_use]
     pub fn is_connected_in(&self, collective: &str) -> bool {
         self.state == NodeState::Connected && self.collectives.iter().any(|own| own == collective)
     }

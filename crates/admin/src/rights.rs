@@ -36,19 +36,16 @@ pub struct Rights(BTreeSet<Right>);
 
 impl Rights {
     /// Returns all rights.
-    #[must_use]
     pub fn all() -> Self {
         Self(Right::ALL.into())
     }
 
     /// Returns true if the operator has no right at all.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Returns true if the operator has this right.
-    #[must_use]
     pub fn include(&self, right: Right) -> bool {
         self.0.contains(&right)
     }

@@ -84,7 +84,6 @@ pub struct MonitorUrlError {
 
 impl MonitorUrl {
     /// Returns true if the URL requires TLS.
-    #[must_use]
     pub fn wants_tls(&self) -> bool {
         self.0.scheme_str() == Some("https")
     }
@@ -201,13 +200,11 @@ struct Server {
 
 impl Monitors {
     /// Creates a reader for these servers. `tls` is used for URLs with `https`.
-    #[must_use]
     pub fn new(servers: Vec<MonitorUrl>, tls: Option<TlsOptions>) -> Self {
         Self { servers, tls, own: OwnAccount::default(), last_listeners: LastListeners::default() }
     }
 
     /// Returns the addresses of the servers.
-    #[must_use]
     pub fn urls(&self) -> &[MonitorUrl] {
         &self.servers
     }

@@ -45,7 +45,6 @@ pub struct Relay {
 
 impl Relays {
     /// Creates the source. It uses the servers of `config` and those that they advertise.
-    #[must_use]
     pub fn new(mut config: BrokerConfig) -> Self {
         config.no_responders = true;
         Self {
@@ -83,13 +82,11 @@ impl Relay {
     }
 
     /// Returns the address that the library connects to, without TLS.
-    #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Returns the token that the library logs in with.
-    #[must_use]
     pub fn token(&self) -> String {
         self.token.clone()
     }

@@ -54,14 +54,12 @@ impl Stats {
 
     /// Returns the number of subscriptions that a server refused because the connection had reached
     /// its limit.
-    #[must_use]
     pub fn over_limit(&self) -> u64 {
         self.over_limit.value()
     }
 
     /// Returns the number of connections that were replaced without loss, for example for renewed
     /// certificates.
-    #[must_use]
     pub fn handovers(&self) -> u64 {
         self.handovers.value()
     }

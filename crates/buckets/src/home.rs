@@ -60,7 +60,6 @@ struct Reading {
 
 impl Home {
     /// Returns a machine whose bucket is not open yet.
-    #[must_use]
     pub fn new(bucket: BucketName, heads: &Heads) -> Self {
         Self {
             index: Err(Trouble::Loading),

@@ -172,7 +172,6 @@ impl Default for Digests {
 }
 
 /// Returns true for a key that is copied: one that NATS clients accept, of at most 255 characters.
-#[must_use]
 pub fn is_key(key: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-/_=".contains(&byte);
     let is_token = |token: &str| !token.is_empty() && token.bytes().all(is_plain);

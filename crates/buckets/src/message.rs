@@ -122,7 +122,6 @@ pub enum Kind {
 
 impl Entry {
     /// Returns the entry of a key whose last message has this revision and time, and this value.
-    #[must_use]
     pub fn found(key: String, revision: u64, time: u64, value: Option<Bytes>) -> Self {
         let (kind, value) = match value {
             Some(value) if value.len() <= VALUE_BYTES_MAX => (Kind::Value, value),
@@ -133,7 +132,6 @@ impl Entry {
     }
 
     /// Returns the entry of a key without a message. It has no time of its own.
-    #[must_use]
     pub fn missing(key: String) -> Self {
         Self { key, kind: Kind::Missing.into(), time: u64::MAX, ..Self::default() }
     }
@@ -144,7 +142,6 @@ impl Entry {
     }
 
     /// Returns its size in an answer, in bytes.
-    #[must_use]
     pub fn size(&self) -> usize {
         self.encoded_len()
     }

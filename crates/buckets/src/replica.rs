@@ -75,7 +75,6 @@ struct Asked {
 impl Replica {
     /// Returns a machine whose bucket is not open yet. `number` must differ between machines by more
     /// than the number of their pulls. See the key `replace` in the manual.
-    #[must_use]
     pub fn new(bucket: BucketName, heads: &Heads, replace: Option<u64>, number: u64) -> Self {
         Self {
             replace,

@@ -39,7 +39,6 @@ pub struct Status {
 impl Status {
     /// Returns true if the bucket needs an operator: it has not been copied for ten seconds, for a
     /// known reason, or the copy has been behind for a minute.
-    #[must_use]
     pub fn is_stalled(&self) -> bool {
         self.lag >= Duration::from_secs(if self.trouble.is_some() { 10 } else { 60 })
     }

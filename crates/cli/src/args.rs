@@ -75,7 +75,6 @@ impl Cli {
 
 /// Returns the complete command, with subcommands in groups and examples at the end of each help
 /// text.
-#[must_use]
 pub fn command() -> clap::Command {
     groups::lead(examples::append(Cli::command()))
 }

@@ -150,14 +150,12 @@ impl Category {
 
 impl Check {
     /// Returns the name of the check's category.
-    #[must_use]
     pub fn category(&self) -> &'static str {
         let mine = |category: &&Category| category.checks().any(|check| check.code == self.code);
         CATEGORIES.iter().find(mine).map_or("", |category| category.name)
     }
 
     /// Returns the link to the check's documentation.
-    #[must_use]
     pub fn anchor(&self) -> String {
         format!("docs/checks.md#{}", self.code.to_lowercase())
     }
@@ -170,7 +168,6 @@ pub fn all() -> impl Iterator<Item = &'static Check> {
 
 /// Runs all checks for a running fabric. A check is good only if it has seen everything: if a
 /// gateway did not answer, those that read its report have no result.
-#[must_use]
 pub fn run(evidence: &Evidence) -> Vec<Answer> {
     // One check reports a revoked gateway. All else that it lacks follows from the revocation.
     let trusted = evidence.without_revoked();
@@ -188,7 +185,6 @@ pub fn run(evidence: &Evidence) -> Vec<Answer> {
 }
 
 /// Runs all checks for a configuration, before the gateway's first start.
-#[must_use]
 pub fn run_preflight(evidence: &PreflightEvidence) -> Vec<Answer> {
     let accepted = &evidence.tried.settings.accepted_warnings;
     let answer = |check: &'static Check| match check.test {
@@ -199,7 +195,6 @@ pub fn run_preflight(evidence: &PreflightEvidence) -> Vec<Answer> {
 }
 
 /// Returns the exit code for these answers. Warnings count only if `strict` is set.
-#[must_use]
 pub fn exit(answers: &[Answer], strict: bool) -> Exit {
     finding::exit(answers.iter().flat_map(|answer| &answer.outcome.findings), strict)
 }

@@ -161,7 +161,6 @@ impl Contexts {
 
 impl Context {
     /// Makes the values of the context the defaults of every command that has flags for them.
-    #[must_use]
     pub fn set_defaults(&self, command: Command) -> Command {
         let has = |name: &str| command.get_arguments().any(|arg| arg.get_id() == name);
         let (asks_gateways, asks_nodes) = (has("admin"), has("lab") && has("federations"));
@@ -234,7 +233,6 @@ fn default(arg: Arg, value: String, others: &[&'static str]) -> Arg {
 }
 
 /// Returns true if the command line leaves the choice of the fabric to the context.
-#[must_use]
 pub fn is_wanted(matches: &clap::ArgMatches) -> bool {
     let (mut leaf, mut first) = (matches, None);
     while let Some((name, inner)) = leaf.subcommand() {

@@ -112,7 +112,6 @@ struct Turn {
 
 impl Replayed {
     /// Creates the results of an empty recording.
-    #[must_use]
     pub fn new(file: &str, begin: &Begin) -> Self {
         Self {
             file: file.to_owned(),
@@ -139,7 +138,6 @@ impl Replayed {
     }
 
     /// Returns the tables for people.
-    #[must_use]
     pub fn tables(&self) -> Vec<Table> {
         let mut tables = vec![self.summary(), self.decisions()];
         if !self.differences.is_empty() {
@@ -216,7 +214,6 @@ impl Replayed {
     }
 
     /// Returns the document for programs. It contains the size of payloads instead of their bytes.
-    #[must_use]
     pub fn document(&self) -> Document<'_> {
         let Begin { version, config, now, .. } = &self.begin;
         let shown = self.shown.iter().map(|shown| Turn {

@@ -42,7 +42,6 @@ pub struct Run {
 
 impl Run {
     /// Returns the command line that repeats the run exactly.
-    #[must_use]
     pub fn again(&self) -> CommandLine {
         let line = CommandLine::new("antiphon sim run").value(&self.subject.file);
         let line = line.option("--seed", self.outcome.seed);
@@ -51,7 +50,6 @@ impl Run {
     }
 
     /// Returns the name of the scenario file without its folder and extension.
-    #[must_use]
     pub fn name(&self) -> &str {
         let file = self.subject.file.rsplit('/').next().unwrap_or_default();
         file.strip_suffix(".toml").unwrap_or(file)

@@ -37,7 +37,6 @@ impl Problems {
     }
 
     /// Returns the problems.
-    #[must_use]
     pub fn list(&self) -> &[Problem] {
         &self.0
     }

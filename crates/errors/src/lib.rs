@@ -9,7 +9,6 @@ pub use exit::Exit;
 /// Returns the text of an error, followed by those of its sources: `attempt: reason: deeper reason`.
 ///
 /// A source is left out if the text already ends with it, because some errors include their source.
-#[must_use]
 pub fn with_sources(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut next = error.source();

@@ -24,19 +24,16 @@ enum Unix {
 
 impl Clock {
     /// Returns a clock that reads the system's clocks.
-    #[must_use]
     pub fn system() -> Self {
         Self { started: Instant::now(), unix: Unix::System }
     }
 
     /// Returns a clock that shows `unix` now and then advances with the runtime's clock.
-    #[must_use]
     pub fn starting_at(unix: Duration) -> Self {
         Self { started: Instant::now(), unix: Unix::Since(unix) }
     }
 
     /// Returns the current time. A system clock before 1970 is read as 1970.
-    #[must_use]
     pub fn now(&self) -> Now {
         let mono = self.started.elapsed();
         let unix = match self.unix {
@@ -47,14 +44,12 @@ impl Clock {
     }
 
     /// Converts a moment of core time to an instant of the runtime.
-    #[must_use]
     pub fn at(&self, mono: Duration) -> Instant {
         self.started + mono
     }
 
     /// Returns the incarnation of a gateway that starts now: microseconds since 1970, so that the
     /// number grows with each start.
-    #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         Incarnation(u64::try_from(self.now().unix.as_micros()).unwrap_or(u64::MAX))
     }

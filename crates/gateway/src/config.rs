@@ -224,7 +224,6 @@ pub enum Admin {
 
 impl Admin {
     /// Returns the path of the Unix socket, if there is one.
-    #[must_use]
     pub fn socket(&self) -> Option<&PathBuf> {
         match self {
             Self::Unix { path, .. } => Some(path),
@@ -273,7 +272,6 @@ impl Config {
     }
 
     /// Returns the core's part of the configuration, for one incarnation of the process.
-    #[must_use]
     pub fn core(&self, incarnation: Incarnation) -> antiphon_core::Config {
         let vouch = self.vouch.as_ref().map(|vouching| vouching.settings());
         antiphon_core::Config {

@@ -125,19 +125,16 @@ impl Daemon {
     }
 
     /// Returns the handle that queries and drains the gateway.
-    #[must_use]
     pub fn shell(&self) -> &ShellHandle {
         &self.shell
     }
 
     /// Returns the handle that tries and applies policies.
-    #[must_use]
     pub fn policies(&self) -> &Policies {
         &self.policies
     }
 
     /// Returns the handle that reloads the configuration.
-    #[must_use]
     pub fn reloads(&self) -> &Reloads {
         &self.reloads
     }

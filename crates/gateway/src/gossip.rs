@@ -142,7 +142,6 @@ pub struct Driver {
 }
 
 /// Creates the shell's handle, the task and the channel of events. Outgoing messages go to `send`.
-#[must_use]
 pub fn gossip(
     identity: Identity,
     notary: Arc<Notary>,
@@ -199,7 +198,6 @@ impl Gossip {
     }
 
     /// Returns the counters.
-    #[must_use]
     pub fn status(&self) -> &Status {
         &self.status
     }

@@ -34,7 +34,6 @@ impl fmt::Debug for Client {
 
 impl Client {
     /// Creates a client. Without `tls`, it can only use `http`.
-    #[must_use]
     pub fn new(tls: Option<Arc<ClientConfig>>) -> Self {
         Self { tls, proxies: None }
     }

@@ -75,14 +75,12 @@ impl HttpProxy {
     /// Creates a proxy with an address such as `http://proxy.example.net:3128`. The servers in
     /// `exceptions` are reached without it. They are written as in `NO_PROXY`: names, domains that
     /// begin with a dot, addresses and networks.
-    #[must_use]
     pub fn new(url: Uri, exceptions: &[String]) -> Self {
         let proxies = Proxies::new("", &url.to_string(), &exceptions.join(","));
         Self { url, proxies: Arc::new(proxies) }
     }
 
     /// Returns true if this server is reached through the proxy.
-    #[must_use]
     pub fn serves(&self, host: &str, port: u16) -> bool {
         self.proxy_for(&Server { host: host.to_owned(), port, tls: None }).is_some()
     }

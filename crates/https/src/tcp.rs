@@ -19,7 +19,6 @@ const HEAD_START: Duration = Duration::from_millis(250);
 const ADDRESSES_MAX: usize = 64;
 
 /// Returns the address of this machine for itself: 127.0.0.1, or ::1 without IPv4.
-#[must_use]
 pub fn loopback() -> IpAddr {
     match UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)) {
         Ok(_) => Ipv4Addr::LOCALHOST.into(),

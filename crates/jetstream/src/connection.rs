@@ -32,7 +32,6 @@ pub(crate) struct Session {
 
 impl Connection {
     /// Returns a closed connection. JetStream will answer on subjects below `inbox`.
-    #[must_use]
     pub fn new(config: BrokerConfig, inbox: String) -> Self {
         Self { inbox, ping: config.ping_interval, state: Mutex::new((Relays::new(config), None)) }
     }

@@ -54,33 +54,28 @@ impl Lab {
     }
 
     /// Returns the folder with all files.
-    #[must_use]
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
     /// Returns the CA, for issuing more certificates. If each region has its own CA, returns that
     /// of the first region.
-    #[must_use]
     pub fn pki(&self) -> &Pki {
         &self.keys.pki
     }
 
     /// Returns the issuer of v2 tokens. If each region has its own issuer, returns that of the
     /// first region.
-    #[must_use]
     pub fn tokens(&self) -> &Tokens {
         &self.keys.tokens
     }
 
     /// Returns the regions, in the order of their start.
-    #[must_use]
     pub fn regions(&self) -> &[Region] {
         &self.regions
     }
 
     /// Returns the region with this name.
-    #[must_use]
     pub fn region(&self, name: &str) -> Option<&Region> {
         self.regions.iter().find(|region| region.name() == name)
     }
@@ -91,7 +86,6 @@ impl Lab {
     }
 
     /// Returns the gateway with this name.
-    #[must_use]
     pub fn gateway(&self, name: &str) -> Option<&Gateway> {
         self.regions.iter().flat_map(Region::gateways).find(|gateway| gateway.name() == name)
     }
@@ -104,7 +98,6 @@ impl Lab {
 
     /// Returns the relay through which the gateway `from` dials the gateway `to`, or `None` if
     /// links have no relays.
-    #[must_use]
     pub fn link_relay(&self, from: &str, to: &str) -> Option<&Relay> {
         self.relays.link(from, to)
     }
@@ -112,21 +105,18 @@ impl Lab {
     /// Returns the relays of all links between two regions, in both directions. If both names are
     /// the same, returns those between the gateways of that region. The list is empty if links have
     /// no relays.
-    #[must_use]
     pub fn link_relays(&self, region: &str, other: &str) -> Vec<&Relay> {
         self.relays.links(region, other)
     }
 
     /// Returns the relays between a region's gateways and its broker, one for each server. The list
     /// is empty unless [`Relayed::LinksAndBrokers`] is set.
-    #[must_use]
     pub fn broker_relays(&self, region: &str) -> &[Relay] {
         self.relays.brokers(region)
     }
 
     /// Returns the content of `lab.json` with the current process ids. An id is 0 if the process
     /// does not run.
-    #[must_use]
     pub fn manifest(&self) -> Manifest {
         let entries = self.regions.iter().map(|region| (region.name().to_owned(), region.entry()));
         Manifest {

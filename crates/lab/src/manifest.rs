@@ -107,7 +107,6 @@ pub enum ManifestError {
 
 impl Manifest {
     /// Returns the path of the file in a lab's folder.
-    #[must_use]
     pub fn file(dir: &Path) -> PathBuf {
         dir.join("lab.json")
     }

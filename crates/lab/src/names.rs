@@ -22,26 +22,22 @@ pub const COLLECTIVES: [&str; 2] = [COLLECTIVE_V1, COLLECTIVE_V2];
 const REGIONS: [&str; 6] = ["eu", "us", "ap", "sa", "af", "oc"];
 
 /// Returns the name of a region. Regions are numbered from 0.
-#[must_use]
 pub fn region(index: usize) -> String {
     REGIONS.get(index).map_or_else(|| format!("r{}", index + 1), |name| (*name).to_owned())
 }
 
 /// Returns the name of a gateway, such as `eu-1`. Gateways are numbered from 1.
-#[must_use]
 pub fn gateway(region: &str, number: usize) -> String {
     format!("{region}-{number}")
 }
 
 /// Returns the identity of a node, such as `n1.eu.example.net`. Nodes are numbered from 1.
-#[must_use]
 pub fn node(region: &str, number: usize) -> String {
     format!("n{number}.{region}.example.net")
 }
 
 /// Returns the name of a privileged certificate. Nodes of the region accept requests that it signs
 /// for other callers.
-#[must_use]
 pub fn privileged(region: &str) -> String {
     format!("{region}.privileged.mcollective")
 }

@@ -108,7 +108,6 @@ impl Cluster {
     }
 
     /// Returns the servers, in order.
-    #[must_use]
     pub fn servers(&self) -> &[Server] {
         &self.servers
     }
@@ -119,13 +118,11 @@ impl Cluster {
     }
 
     /// Returns the client URL of each server: `nats://localhost:PORT`.
-    #[must_use]
     pub fn urls(&self) -> Vec<String> {
         self.servers.iter().map(Server::url).collect()
     }
 
     /// Returns the monitoring URL of each server: `http://localhost:PORT`.
-    #[must_use]
     pub fn monitors(&self) -> Vec<String> {
         self.servers.iter().map(Server::monitor).collect()
     }

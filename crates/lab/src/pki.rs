@@ -99,20 +99,17 @@ impl Pki {
     }
 
     /// Returns the path of the CA's certificate (PEM).
-    #[must_use]
     pub fn ca(&self) -> PathBuf {
         self.folder.join("ca.pem")
     }
 
     /// Returns the path of the CA's private key (PEM). With this key, anyone can issue a
     /// certificate for any name.
-    #[must_use]
     pub fn ca_key(&self) -> PathBuf {
         self.folder.join("ca-key.pem")
     }
 
     /// Returns the paths for the certificate `name`, whether or not it exists.
-    #[must_use]
     pub fn files(&self, name: &str) -> TlsFiles {
         TlsFiles {
             certificate: self.folder.join(format!("{name}.pem")),

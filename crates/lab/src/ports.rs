@@ -35,7 +35,6 @@ pub fn free() -> Result<u16, NoPort> {
 pub struct NoPort;
 
 /// Returns the address of a port on this machine.
-#[must_use]
 pub fn local(port: u16) -> SocketAddr {
     (loopback(), port).into()
 }

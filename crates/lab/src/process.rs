@@ -92,7 +92,6 @@ pub enum ProcessError {
 impl ProcessError {
     /// Returns true if the process ended because another program took its port. Checks the error
     /// text of the operating system, which Go and Rust programs both log.
-    #[must_use]
     pub fn is_port_race(&self) -> bool {
         matches!(self, Self::Ended { tail, .. } if tail.contains("ddress already in use"))
     }
@@ -100,7 +99,6 @@ impl ProcessError {
 
 impl Process {
     /// Creates a process without starting it. Its output is appended to `log`.
-    #[must_use]
     pub fn new(name: &str, program: &Path, arguments: Vec<OsString>, log: &Path) -> Self {
         Self {
             name: name.to_owned(),
@@ -173,19 +171,16 @@ impl Process {
     }
 
     /// Returns the name of the process in messages.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// Returns the path of the log.
-    #[must_use]
     pub fn log(&self) -> &Path {
         &self.log
     }
 
     /// Returns the process id, or `None` if the process has not started or is known to have ended.
-    #[must_use]
     pub fn pid(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }

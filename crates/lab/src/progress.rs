@@ -28,7 +28,6 @@ pub struct Terminal {
 
 impl Terminal {
     /// Creates a value that shows nothing until the first stage begins.
-    #[must_use]
     pub fn new() -> Self {
         let style = ProgressStyle::with_template("{spinner} {msg} {pos}/{len} {wide_bar}")
             .expect("the template is well formed");

@@ -86,7 +86,6 @@ impl Relay {
     }
 
     /// Returns the address on which the relay listens.
-    #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -138,7 +137,6 @@ impl Relay {
     }
 
     /// Returns the number of bytes forwarded so far, on all connections.
-    #[must_use]
     pub fn bytes(&self, direction: Direction) -> u64 {
         self.bytes.counter(direction).load(Ordering::Relaxed)
     }

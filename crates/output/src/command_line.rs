@@ -15,7 +15,6 @@ pub struct CommandLine {
 
 impl CommandLine {
     /// Creates a command line from constant words, such as `antiphon routes`.
-    #[must_use]
     pub const fn new(words: &'static str) -> Self {
         Self { text: Cow::Borrowed(words), operands: None }
     }
@@ -56,7 +55,6 @@ impl CommandLine {
     }
 
     /// Returns the text of the command line.
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
     }
@@ -69,7 +67,6 @@ impl fmt::Display for CommandLine {
 }
 
 /// Quotes a word if necessary, so that sh, bash, zsh and fish read it as it is.
-#[must_use]
 pub fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@+,=%".contains(c);
     // zsh replaces `=ls` by the path of that command, and fish `%self` by its process id.

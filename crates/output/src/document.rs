@@ -19,7 +19,6 @@ const WRITABLE: &str = "documents have text keys, and go to memory";
 ///
 /// # Panics
 /// Panics if the document is not a struct or a map with text keys.
-#[must_use]
 pub fn sorted(document: &impl Serialize) -> Map<String, serde_json::Value> {
     let Ok(serde_json::Value::Object(fields)) = serde_json::to_value(document) else {
         panic!("{WRITABLE}");
@@ -31,7 +30,6 @@ pub fn sorted(document: &impl Serialize) -> Map<String, serde_json::Value> {
 ///
 /// # Panics
 /// Panics if a key of the document is not a text.
-#[must_use]
 pub fn json(document: &impl Serialize, indent: usize) -> String {
     let indent = b" ".repeat(indent);
     let mut text = Vec::new();
@@ -45,7 +43,6 @@ pub fn json(document: &impl Serialize, indent: usize) -> String {
 ///
 /// # Panics
 /// Panics if a key of the document is not a text.
-#[must_use]
 pub fn json_line(document: &impl Serialize) -> String {
     json_value(document) + "\n"
 }
@@ -54,7 +51,6 @@ pub fn json_line(document: &impl Serialize) -> String {
 ///
 /// # Panics
 /// Panics if a key of the value is not a text.
-#[must_use]
 pub fn json_value(value: &(impl Serialize + ?Sized)) -> String {
     escaped(serde_json::to_string(value).expect(WRITABLE))
 }
@@ -77,7 +73,6 @@ fn escaped(json: String) -> String {
 ///
 /// # Panics
 /// Panics if a key of the document is not a text.
-#[must_use]
 pub fn yaml(document: &impl Serialize) -> String {
     let json = serde_json::to_string(document).expect(WRITABLE);
     let document: Value = serde_json::from_str(&json).expect("it was just written");

@@ -8,7 +8,6 @@ const DAY: u64 = 24 * HOUR;
 
 /// Formats a duration in its two largest units: `3d 4h`, `2m 5s`, `42s`. Below a second, the unit
 /// is milliseconds: `350ms`.
-#[must_use]
 pub fn span(span: Duration) -> String {
     let seconds = span.as_secs();
     match seconds {
@@ -29,7 +28,6 @@ fn two(seconds: u64, large: (u64, char), small: (u64, char)) -> String {
 }
 
 /// Formats a long duration in whole days, and below three days with hours: `89 days`, `1d 4h`.
-#[must_use]
 pub fn days(time: Duration) -> String {
     match time.as_secs() / DAY {
         0..3 => span(time),
@@ -38,7 +36,6 @@ pub fn days(time: Duration) -> String {
 }
 
 /// Formats a round-trip time: `840us`, `1.2ms`, `85ms`, `1.2s`.
-#[must_use]
 pub fn round_trip(rtt: Duration) -> String {
     match rtt.as_micros() {
         micros @ 0..1_000 => format!("{micros}us"),
@@ -49,7 +46,6 @@ pub fn round_trip(rtt: Duration) -> String {
 }
 
 /// Formats a size in bytes: `0 B`, `999 B`, `1.5 KiB`, `64 MiB`.
-#[must_use]
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     if bytes < 1024 {
@@ -74,14 +70,12 @@ pub fn bytes(bytes: u64) -> String {
 }
 
 /// Formats a number of bytes per second, short enough for tables: `0/s`, `1.5k/s`, `64M/s`.
-#[must_use]
 pub fn rate(bytes: u64) -> String {
     let text = self::bytes(bytes).replace(" B", "").replace(' ', "").replace("iB", "");
     format!("{}/s", text.replace('K', "k"))
 }
 
 /// Formats a share that is given in thousandths: `0%`, `2.5%`, `10%`.
-#[must_use]
 pub fn permille(share: u32) -> String {
     match (share / 10, share % 10) {
         (whole @ ..10, tenths @ 1..) => format!("{whole}.{tenths}%"),
@@ -90,13 +84,11 @@ pub fn permille(share: u32) -> String {
 }
 
 /// Formats a count with its noun: `1 link`, `3 links`.
-#[must_use]
 pub fn count(count: u64, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 /// Formats a time since 1970-01-01 UTC as RFC 3339, with milliseconds.
-#[must_use]
 pub fn moment(unix: Duration) -> String {
     // The format has no digits for later years than 9999.
     const LAST: Duration = Duration::from_secs(253_402_300_799);
@@ -111,7 +103,6 @@ pub fn list<T: ToString>(texts: impl IntoIterator<Item = T>) -> String {
 
 /// Shortens an error message for operators. Removes links to the manuals of libraries, and causes
 /// that repeat the text before them.
-#[must_use]
 pub fn reason(text: &str) -> String {
     let words = text.split_whitespace().filter(|word| !word.starts_with(LIBRARY_MANUALS));
     let words: Vec<&str> = words.collect();

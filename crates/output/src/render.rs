@@ -16,7 +16,6 @@ const GAP: u16 = 2;
 ///
 /// If the table is too wide, optional columns are left out, starting with the rightmost. If it is
 /// still too wide, texts are wrapped.
-#[must_use]
 pub fn table(table: &Table, screen: Screen) -> String {
     let mut shown: Vec<usize> = (0..table.columns.len()).collect();
     loop {

@@ -19,7 +19,6 @@ impl Screen {
     /// The width is that of the terminal. If the output goes elsewhere, `COLUMNS` sets the width;
     /// without it, rows are not wrapped, for `grep` and `awk`. Colours are used on a terminal
     /// unless `NO_COLOR` is set (<https://no-color.org>).
-    #[must_use]
     pub fn detect() -> Self {
         let terminal = io::stdout().is_terminal();
         let measured = if terminal { comfy_table::Table::new().width() } else { None };

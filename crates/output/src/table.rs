@@ -73,7 +73,6 @@ pub enum Tone {
 
 impl Table {
     /// Creates a table without rows.
-    #[must_use]
     pub fn new(columns: Vec<Column>) -> Self {
         Self { columns, rows: Vec::new(), empty: None, lines_max: None }
     }
@@ -91,7 +90,6 @@ impl Table {
     }
 
     /// Creates a list of names and values, without a header.
-    #[must_use]
     pub fn pairs(pairs: Vec<(&'static str, Cell)>) -> Self {
         let rows = pairs.into_iter().map(|(name, value)| vec![name.into(), value]).collect();
         Self { rows, ..Self::new(vec![Column::words(""), Column::words("")]) }
@@ -106,7 +104,6 @@ impl Table {
     }
 
     /// Returns true if the table has a header line.
-    #[must_use]
     pub fn has_header(&self) -> bool {
         self.columns.iter().any(|column| !column.name.is_empty())
     }
@@ -114,13 +111,11 @@ impl Table {
 
 impl Column {
     /// Creates a column of words that is always shown.
-    #[must_use]
     pub const fn words(name: &'static str) -> Self {
         Self { name, align: Align::Left, room: Room::Always, width_max: None }
     }
 
     /// Creates a column of numbers that is always shown.
-    #[must_use]
     pub const fn numbers(name: &'static str) -> Self {
         Self { name, align: Align::Right, room: Room::Always, width_max: None }
     }

@@ -4,14 +4,12 @@ use std::borrow::Cow;
 
 /// Replaces control characters other than line feeds and tabs, because text from another host must
 /// not control the user's terminal.
-#[must_use]
 pub fn clean(text: &str) -> Cow<'_, str> {
     without(text, |c| c.is_control() && !matches!(c, '\n' | '\t'))
 }
 
 /// Replaces all control characters except tabs. With line feeds, text from another host could add
 /// lines that look like ours.
-#[must_use]
 pub fn clean_line(text: &str) -> Cow<'_, str> {
     without(text, |c| c.is_control() && c != '\t')
 }

@@ -44,19 +44,16 @@ impl Fleet {
     }
 
     /// Returns the value of a fact on a node. `None` if the node does not have the fact.
-    #[must_use]
     pub fn fact(&self, fact: &str, node: &str) -> Option<&Name> {
         self.facts.get(fact)?.get(node)
     }
 
     /// Returns the region of a node.
-    #[must_use]
     pub fn region(&self, node: &str) -> Option<&Name> {
         self.regions.get(node)
     }
 
     /// Returns the nodes of a set.
-    #[must_use]
     pub fn set(&self, name: &str) -> &[Name] {
         self.sets.get(name).map_or(&[], Vec::as_slice)
     }

@@ -98,13 +98,11 @@ impl Playbook {
     }
 
     /// Returns true if the value of an input must never be shown or stored.
-    #[must_use]
     pub fn is_secret(&self, input: &str) -> bool {
         self.inputs.get(input).is_some_and(|input| input.secret)
     }
 
     /// Masks the secret inputs in the values of placeholders.
-    #[must_use]
     pub fn mask_inputs(&self, values: &Values) -> Values {
         let masked = |(name, value): (&String, &Value)| {
             let value =

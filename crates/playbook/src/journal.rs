@@ -68,7 +68,6 @@ pub struct Replayed {
 
 impl Replayed {
     /// Returns the outcome if the run has ended.
-    #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {
         self.run.is_done().then(|| self.run.outcome())
     }

@@ -25,14 +25,12 @@ pub struct Mask(Vec<String>);
 
 impl Mask {
     /// Collects the secrets among the inputs of a playbook.
-    #[must_use]
     pub fn new(playbook: &Playbook, inputs: &Map<String, Value>) -> Self {
         let secrets = inputs.iter().filter(|(name, _)| playbook.is_secret(name));
         Self::of(secrets.map(|(_, value)| value))
     }
 
     /// Creates a mask for these secrets.
-    #[must_use]
     pub fn of<'a>(secrets: impl IntoIterator<Item = &'a Value>) -> Self {
         let mut forms = Vec::new();
         secrets.into_iter().for_each(|secret| add_parts(secret, &mut forms));
@@ -45,19 +43,16 @@ impl Mask {
     }
 
     /// Returns true if there are no secrets.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// Masks the secrets in a text.
-    #[must_use]
     pub fn text(&self, text: &str) -> String {
         self.0.iter().fold(text.to_owned(), |text, secret| mask_one(text, secret))
     }
 
     /// Masks the secrets in a value: in texts and keys, and numbers and booleans that are secrets.
-    #[must_use]
     pub fn value(&self, value: Value) -> Value {
         let is_secret = |value: &Value| self.0.contains(&value.to_string());
         match value {

@@ -223,7 +223,6 @@ impl Playbook {
     }
 
     /// Returns all steps, including nested ones, in the order of the file.
-    #[must_use]
     pub fn all_steps(&self) -> Vec<Arc<Step>> {
         let mut all = Vec::new();
         for steps in [&self.steps, &self.on_success, &self.on_failure, &self.always] {
@@ -233,7 +232,6 @@ impl Playbook {
     }
 
     /// Returns the facts by which rollouts divide regions, with the values that the playbook names.
-    #[must_use]
     pub fn rollout_facts(&self) -> BTreeMap<Name, BTreeSet<Name>> {
         let mut facts: BTreeMap<Name, BTreeSet<Name>> = BTreeMap::new();
         for step in self.all_steps() {
@@ -280,7 +278,6 @@ impl Grouping {
 
 impl NodeSet {
     /// Returns the node set with its placeholders replaced.
-    #[must_use]
     pub fn expand(&self, values: &Values) -> Self {
         let text = |text: &String| expand_text(text, values);
         let texts = |texts: &[String]| texts.iter().map(text).collect();

@@ -61,14 +61,12 @@ pub enum Request {
 
 impl Request {
     /// Returns true if the request goes to nodes, and false for an operation on this host.
-    #[must_use]
     pub fn is_for_nodes(&self) -> bool {
         matches!(self, Self::Action { .. } | Self::Task { .. })
     }
 
     /// Returns the names of the inputs that contain secrets. `masked` is the same request with masked
     /// secrets.
-    #[must_use]
     pub fn secret_inputs(&self, masked: &Self) -> BTreeSet<String> {
         let (Self::Action { inputs, .. } | Self::Task { inputs, .. }) = self else {
             return BTreeSet::new();
@@ -82,7 +80,6 @@ impl Request {
     }
 
     /// Returns the request with its placeholders replaced.
-    #[must_use]
     pub fn expand(&self, values: &Values) -> Self {
         self.map(|text| expand_text(text, values), |value| expand_value(value, values))
     }

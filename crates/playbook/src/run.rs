@@ -94,7 +94,6 @@ enum Active {
 impl Run {
     /// Creates a run that has not started. `setup` must contain all inputs, including secret ones.
     /// Without these, the run can only replay a journal.
-    #[must_use]
     pub fn new(playbook: Playbook, mut setup: Setup) -> Self {
         setup.decide(&playbook);
         let values = setup.values(&playbook, Secrets::Plain);
@@ -155,7 +154,6 @@ impl Run {
     }
 
     /// Returns the time at which the run next needs [`Event::Tick`].
-    #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
         match &self.active {
             Some(Active::Pause { until, .. }) => Some(*until),
@@ -165,7 +163,6 @@ impl Run {
     }
 
     /// Returns the request whose answers the run is waiting for.
-    #[must_use]
     pub fn open_ask(&self) -> Option<AskId> {
         match &self.active {
             Some(Active::Asking(asking)) => {
@@ -176,19 +173,16 @@ impl Run {
     }
 
     /// Returns true if the run has ended.
-    #[must_use]
     pub fn is_done(&self) -> bool {
         self.phase == Phase::Done
     }
 
     /// Returns the progress of each region in the current step.
-    #[must_use]
     pub fn regions(&self) -> &BTreeMap<Name, Region> {
         self.board.regions()
     }
 
     /// Describes what the run is doing.
-    #[must_use]
     pub fn position(&self) -> String {
         let mut parts = Vec::new();
         if let Some(Active::Confirm { question, .. }) = &self.active {
@@ -210,7 +204,6 @@ impl Run {
     }
 
     /// Describes the next step. `None` at the end.
-    #[must_use]
     pub fn upcoming(&self) -> Option<String> {
         self.stack.iter().rev().find_map(|frame| match frame {
             Frame::List(list) => list.upcoming(),
@@ -219,7 +212,6 @@ impl Run {
     }
 
     /// Returns the outcome. Before the end, it describes the run so far.
-    #[must_use]
     pub fn outcome(&self) -> Outcome {
         let left = self.left.iter().map(|(taken, why)| Left {
             step: taken.path.clone(),

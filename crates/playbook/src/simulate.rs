@@ -73,7 +73,6 @@ const RESUMED: Event = Event::Resumed { published: true, decision: Some(Decision
 impl Trial {
     /// Prepares a playbook. Its expectations are removed, so that they accept every node that
     /// works.
-    #[must_use]
     pub fn new(playbook: &Playbook, setup: Setup) -> Self {
         let playbook = without_expectations(playbook);
         let mut trial = Self { playbook, setup, steps: BTreeMap::new() };
@@ -91,14 +90,12 @@ impl Trial {
     }
 
     /// Returns the playbook without its expectations. The journals of simulated runs belong to it.
-    #[must_use]
     pub fn playbook(&self) -> &Playbook {
         &self.playbook
     }
 
     /// Runs the playbook in virtual time. Programs and webhooks are not executed and count as
     /// successful, unless `fail_at` names their step. Questions to the user are answered with yes.
-    #[must_use]
     pub fn run(&self, trouble: &Trouble) -> Simulated {
         let mut run = Run::new(self.playbook.clone(), self.setup.clone());
         let (mut records, mut news, mut reached) = (Vec::new(), Vec::new(), BTreeSet::new());

@@ -40,7 +40,6 @@ impl fmt::Display for Group {
 }
 
 /// Describes what a wave changes: `eu and us`, or `eu, rack=r7`.
-#[must_use]
 pub fn place(regions: &[Name], group: Option<&Group>) -> String {
     let regions = regions.join(" and ");
     group.map_or_else(|| regions.clone(), |group| format!("{regions}, {group}"))
@@ -48,20 +47,17 @@ pub fn place(regions: &[Name], group: Option<&Group>) -> String {
 
 impl Wave {
     /// Describes what the wave changes: `eu and us`, or `eu, rack=r7`.
-    #[must_use]
     pub fn place(&self) -> String {
         place(&self.regions, self.group.as_ref())
     }
 
     /// Returns true if the nodes do not have the fact by which the rollout divides regions.
-    #[must_use]
     pub fn lacks_fact(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.value.is_none())
     }
 
     /// Returns how many of the `remaining` nodes are changed at the same time. Nodes without the
     /// fact are changed one at a time, because each may belong to another group.
-    #[must_use]
     pub fn batch(&self, rollout: &Rollout, remaining: usize) -> usize {
         if self.lacks_fact() { 1 } else { rollout.batch.of_at_least_one(remaining) }
     }

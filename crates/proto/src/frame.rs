@@ -14,14 +14,12 @@ use crate::{
 };
 
 /// Encodes a frame for a peer. An end-to-end part that was received is sent unchanged.
-#[must_use]
 pub fn encode_sequenced(sequenced: &Sequenced<impl Deref<Target = Frame>>) -> v1::SequencedFrame {
     OutgoingFrame::from(sequenced).into_message()
 }
 
 /// Decodes a frame. Its payload and verbatim part are slices of `message.end`, not copies. If the
 /// hop header or end-to-end part is invalid, only this frame is lost, and the session continues.
-#[must_use]
 pub fn decode_sequenced(message: v1::SequencedFrame) -> Sequenced<Result<Box<Frame>, Malformed>> {
     let v1::SequencedFrame { epoch, number, weight, hop, end } = message;
     let frame = decode_frame(hop, end).map_err(|error| Malformed { reason: error.to_string() });
@@ -29,7 +27,6 @@ pub fn decode_sequenced(message: v1::SequencedFrame) -> Sequenced<Result<Box<Fra
 }
 
 /// Encodes an end-to-end part, as the gateway that creates it does.
-#[must_use]
 pub fn encode_end(end: &EndToEnd) -> Bytes {
     v1::EndToEnd::from(end).encode_to_vec().into()
 }

@@ -47,7 +47,6 @@ pub struct Greeting {
 
 impl Greeting {
     /// Creates this gateway's greeting, with the protocol versions and features of this build.
-    #[must_use]
     pub fn own(fabric: RegionId, hello: Hello) -> Self {
         Self {
             fabric,
@@ -61,13 +60,11 @@ impl Greeting {
     }
 
     /// Returns true if both gateways have this feature.
-    #[must_use]
     pub fn shares(&self, other: &Self, feature: &str) -> bool {
         self.features.contains(feature) && other.features.contains(feature)
     }
 
     /// Returns the newest version that both gateways support, if any.
-    #[must_use]
     pub fn common_protocol(&self, other: &Self) -> Option<u32> {
         let newest = self.protocol.min(other.protocol);
         (newest >= self.protocol_oldest.max(other.protocol_oldest)).then_some(newest)

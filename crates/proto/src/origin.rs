@@ -24,13 +24,11 @@ pub struct Signed {
 }
 
 /// Returns the bytes to sign for an encoded end-to-end part, or `None` if it is already signed.
-#[must_use]
 pub fn origin_message(end: &Bytes) -> Option<Bytes> {
     split(end).is_none().then(|| message(end))
 }
 
 /// Appends the signature by the region of origin to an encoded end-to-end part.
-#[must_use]
 pub fn with_origin(end: &Bytes, key: OriginKey, signature: &[u8]) -> Bytes {
     let (key, signature) = (Bytes::copy_from_slice(&key.0), Bytes::copy_from_slice(signature));
     let origin = Some(v1::Origin { key, signature });
@@ -42,7 +40,6 @@ pub fn with_origin(end: &Bytes, key: OriginKey, signature: &[u8]) -> Bytes {
 }
 
 /// Returns the signature of an encoded end-to-end part, if it has one.
-#[must_use]
 pub fn signed(end: &Bytes) -> Option<Signed> {
     let (before, origin) = split(end)?;
     let key = OriginKey(<[u8; 32]>::try_from(&*origin.key).ok()?);

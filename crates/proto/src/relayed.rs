@@ -14,7 +14,6 @@ use crate::{
 const CONTEXT: &[u8] = b"antiphon signed message\0";
 
 /// Returns the bytes that the region of origin signs.
-#[must_use]
 pub fn relayed_text(to: &str, message: &[u8]) -> Vec<u8> {
     [CONTEXT, to.as_bytes(), b"\0", message].concat()
 }

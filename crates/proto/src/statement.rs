@@ -47,7 +47,6 @@ pub enum StatementBody {
 
 impl Statement {
     /// Encodes the statement for [`v1::Sealed::statement`].
-    #[must_use]
     pub fn encode(&self) -> Bytes {
         let body = match &self.body {
             StatementBody::Advert(draft) => v1::statement::Body::Advert(draft.into()),

@@ -29,7 +29,6 @@ pub struct Chance(ChaCha8Rng);
 
 impl Chance {
     /// Creates the stream of a concern.
-    #[must_use]
     pub fn new(seed: u64, concern: Concern) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(match concern {

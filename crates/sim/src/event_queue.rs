@@ -45,7 +45,6 @@ impl<T> EventQueue<T> {
     }
 
     /// Returns the time of the next event.
-    #[must_use]
     pub(crate) fn next_at(&self) -> Option<Duration> {
         self.heap.peek().map(|entry| entry.at)
     }

@@ -45,7 +45,6 @@ pub trait Machine: Debug + Send {
 pub type Make = fn(Config, u64, Now) -> Box<dyn Machine>;
 
 /// Creates the state machine of the daemon.
-#[must_use]
 pub fn gateway(config: Config, seed: u64, now: Now) -> Box<dyn Machine> {
     Box::new(Gateway::new(config, seed, now))
 }

@@ -47,7 +47,6 @@ pub enum Flow {
 
 impl Path {
     /// Creates a path with a constant one-way delay, without losses or limits.
-    #[must_use]
     pub fn with_latency(latency: Duration) -> Self {
         Self {
             latency_min: latency,
@@ -86,13 +85,11 @@ pub struct Network {
 
 impl Network {
     /// Creates a network with the same path between all gateways.
-    #[must_use]
     pub fn new(default: Path) -> Self {
         Self { default, paths: Vec::new(), lines: Vec::new(), resting: false }
     }
 
     /// Returns the path from one gateway to another.
-    #[must_use]
     pub fn path(&self, from: Slot, to: Slot) -> Path {
         let path = self.paths.get(from.0).and_then(|paths| paths.get(to.0));
         path.copied().flatten().unwrap_or(self.default)
@@ -106,13 +103,11 @@ impl Network {
     }
 
     /// Returns true if data passes in both directions.
-    #[must_use]
     pub fn passes(&self, a: Slot, b: Slot) -> bool {
         self.path(a, b).flow == Flow::Open && self.path(b, a).flow == Flow::Open
     }
 
     /// Returns true if connections between these gateways are reset or refused.
-    #[must_use]
     pub fn is_cut(&self, a: Slot, b: Slot) -> bool {
         self.path(a, b).flow == Flow::Cut || self.path(b, a).flow == Flow::Cut
     }

@@ -25,7 +25,6 @@ const LATENCY: Duration = Duration::from_millis(20);
 const INSPECTION_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs a plan with one seed. `make` creates the machines.
-#[must_use]
 pub fn run(plan: &Plan, seed: u64, make: Make) -> Outcome {
     let mut state = RunState::new(plan, seed, make);
     state.run_until(plan.run_for + plan.settle);
@@ -36,7 +35,6 @@ pub fn run(plan: &Plan, seed: u64, make: Make) -> Outcome {
 }
 
 /// Returns the world of a plan at this time, or at the end of the plan if that is earlier.
-#[must_use]
 pub fn world_at(plan: &Plan, seed: u64, make: Make, at: Duration) -> World {
     let mut state = RunState::new(plan, seed, make);
     state.run_until(at.min(plan.run_for + plan.settle));
@@ -53,7 +51,6 @@ pub struct Schedule {
 }
 
 /// Runs a plan. Calls `show` in regular intervals, and at the end.
-#[must_use]
 pub fn watch(
     plan: &Plan,
     seed: u64,
@@ -129,7 +126,6 @@ impl<'a> RunState<'a> {
 }
 
 /// Creates the world of a plan, in its initial state.
-#[must_use]
 pub fn build(plan: &Plan, seed: u64, make: Make) -> World {
     let mut world = World::new(seed, Path::with_latency(LATENCY), make);
     if plan.pings == Pings::Folded {
@@ -295,7 +291,6 @@ fn garbage(world: &mut World, region: &RegionId) {
 }
 
 /// Returns the number of raised alarms, by kind.
-#[must_use]
 pub(crate) fn alarms(world: &World) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::new();
     for (_, _, alarm) in world.watch().alarms() {
@@ -305,7 +300,6 @@ pub(crate) fn alarms(world: &World) -> BTreeMap<&'static str, u64> {
 }
 
 /// Returns the number of dropped messages, by reason.
-#[must_use]
 pub(crate) fn drops(world: &World) -> BTreeMap<&'static str, u64> {
     let drops = world.watch().drops().iter();
     drops.map(|(reason, count): (&DropReason, &u64)| (reason.label(), *count)).collect()

@@ -131,7 +131,6 @@ pub struct RegionSpec {
 
 impl RegionSpec {
     /// Returns true if the gateways of this region dial those of another one.
-    #[must_use]
     pub fn dials(&self, name: &str, other: &Self) -> bool {
         let listed = self.peers.as_ref().is_none_or(|peers| peers.iter().any(|peer| peer == name));
         listed && other.reach.is_all()
@@ -485,7 +484,6 @@ impl Scenario {
 
     /// Returns the faults, each with its start, its end if it has one, and a description such as
     /// `partition eu, us`.
-    #[must_use]
     pub fn faults(&self) -> Vec<(Duration, Option<Duration>, String)> {
         let steps = self.step.iter().map(Spanned::get_ref);
         let mut faults: Vec<_> = steps
@@ -496,7 +494,6 @@ impl Scenario {
     }
 
     /// Returns the scenario as TOML.
-    #[must_use]
     pub fn to_toml(&self) -> String {
         toml::to_string(self).expect("plain tables of plain values")
     }

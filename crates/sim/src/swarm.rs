@@ -40,7 +40,6 @@ impl Default for Shape {
 }
 
 /// Returns the scenario for a seed.
-#[must_use]
 pub fn scenario(seed: u64, shape: &Shape) -> Scenario {
     let changes = match seed {
         ..=LISTED_FROM => Changes::Nothing,
@@ -52,13 +51,11 @@ pub fn scenario(seed: u64, shape: &Shape) -> Scenario {
 }
 
 /// Returns the scenario for a seed with halts, lifts, and gateways that start with old files.
-#[must_use]
 pub fn scenario_with_halts(seed: u64, shape: &Shape) -> Scenario {
     draw::scenario(seed, shape, Changes::Halts)
 }
 
 /// Returns the scenario for a seed with a signed list of regions, which changes during the faults.
-#[must_use]
 pub fn scenario_with_list(seed: u64, shape: &Shape) -> Scenario {
     draw::scenario(seed, shape, Changes::List)
 }

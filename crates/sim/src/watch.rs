@@ -210,38 +210,32 @@ pub struct Watch {
 
 impl Watch {
     /// Returns the violations, but not more than 100.
-    #[must_use]
     pub fn violations(&self) -> &[Violation] {
         &self.violations
     }
 
     /// Returns the regions, in the order in which they were added.
-    #[must_use]
     pub fn regions(&self) -> &[RegionId] {
         &self.regions
     }
 
     /// Returns the number of dropped messages, by reason.
-    #[must_use]
     pub fn drops(&self) -> &BTreeMap<DropReason, u64> {
         &self.drops
     }
 
     /// Returns the number of dropped messages, by second and reason.
-    #[must_use]
     pub fn drops_per_second(&self) -> &BTreeMap<(u64, DropReason), u64> {
         &self.drops_per_second
     }
 
     /// Returns the number of answers that clients received, by second. Seconds without answers are
     /// left out.
-    #[must_use]
     pub fn delivered_per_second(&self) -> &BTreeMap<u64, u64> {
         &self.delivered_per_second
     }
 
     /// Returns the alarms that were raised, in order.
-    #[must_use]
     pub fn alarms(&self) -> &[(Duration, Slot, Alarm)] {
         &self.alarms
     }

@@ -128,7 +128,6 @@ pub(crate) enum QueuedEvent {
 impl World {
     /// Creates an empty world. `path` is the default path between gateways, and `make` creates the
     /// machines.
-    #[must_use]
     pub fn new(seed: u64, path: Path, make: Make) -> Self {
         Self {
             now: Duration::ZERO,
@@ -160,13 +159,11 @@ impl World {
     }
 
     /// Returns the correct time on both clocks.
-    #[must_use]
     pub fn now(&self) -> Now {
         Now { mono: self.now, unix: BEGIN + self.now }
     }
 
     /// Returns the observations so far.
-    #[must_use]
     pub fn watch(&self) -> &Watch {
         &self.watch
     }
@@ -177,13 +174,11 @@ impl World {
     }
 
     /// Returns the hash of the trace so far.
-    #[must_use]
     pub fn trace_hash(&self) -> u64 {
         self.trace.hash()
     }
 
     /// Returns the number of events that machines have handled.
-    #[must_use]
     pub fn handled(&self) -> u64 {
         self.handled
     }
@@ -216,26 +211,22 @@ impl World {
     }
 
     /// Returns the host name.
-    #[must_use]
     pub fn name(&self, slot: Slot) -> &str {
         &self.process(slot).name
     }
 
     /// Returns the configuration with which the host starts its gateway.
-    #[must_use]
     pub fn config(&self, slot: Slot) -> &Config {
         &self.process(slot).config
     }
 
     /// Returns the state that the gateway reports, or `None` if no gateway is running.
-    #[must_use]
     pub fn snapshot(&self, slot: Slot) -> Option<Snapshot> {
         let process = self.process(slot);
         process.machine.as_ref().map(|machine| machine.snapshot(process.clocks(self.now)))
     }
 
     /// Returns the running gateway and the time on its clocks, or `None` if no gateway is running.
-    #[must_use]
     pub fn gateway(&self, slot: Slot) -> Option<(&Gateway, Now)> {
         let process = self.process(slot);
         let gateway = process.machine.as_ref()?.gateway()?;
@@ -243,7 +234,6 @@ impl World {
     }
 
     /// Returns true if a process is running on the host, even if it is paused.
-    #[must_use]
     pub fn is_alive(&self, slot: Slot) -> bool {
         self.process(slot).is_alive()
     }
@@ -255,7 +245,6 @@ impl World {
     }
 
     /// Returns the network.
-    #[must_use]
     pub fn network(&self) -> &Network {
         &self.network
     }

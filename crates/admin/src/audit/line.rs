@@ -196,7 +196,6 @@ pub struct SignedCaller {
 
 /// Returns a time since 1970-01-01 UTC as text. Later years than 9999 have no form in RFC 3339, so
 /// they become the end of that year: queries of other gateways contain any time.
-#[must_use]
 pub fn timestamp(unix: Duration) -> String {
     const LAST: Duration = Duration::from_millis(253_402_300_799_999);
     humantime::format_rfc3339_millis(UNIX_EPOCH + unix.min(LAST)).to_string()

@@ -27,13 +27,11 @@ impl AuditQuery {
     }
 
     /// Returns the wanted caller.
-    #[must_use]
     pub fn wanted_caller(&self) -> Option<&String> {
         self.login.as_ref().or(self.caller.as_ref())
     }
 
     /// Compares an event with everything in the query but its times.
-    #[must_use]
     pub fn compare<'a>(&self, event: &'a AuditEvent) -> Match<'a> {
         if !self.id_ends.is_empty() {
             let id = event.request().map(|entry| id_end(&entry.request));
@@ -131,7 +129,6 @@ impl Match<'_> {
 }
 
 /// Returns the end of a request id. Ids of protocol v2 begin with the time, so their ends differ more.
-#[must_use]
 pub fn id_end(id: &str) -> &str {
     let at = id.char_indices().rev().nth(ID_END - 1).map_or(0, |(at, _)| at);
     id.get(at..).unwrap_or(id)

@@ -67,13 +67,11 @@ impl Request {
     }
 
     /// Returns the text of the file.
-    #[must_use]
     pub fn to_text(&self) -> String {
         to_text(REQUEST_FORMAT, self)
     }
 
     /// Returns a fingerprint of the whole content, for two people to compare.
-    #[must_use]
     pub fn fingerprint(&self) -> String {
         fingerprint(&self.to_text())
     }
@@ -81,7 +79,6 @@ impl Request {
 
 impl ListFile {
     /// Returns the file with all entries and the signers of a list.
-    #[must_use]
     pub fn of(list: &RegionList) -> Self {
         Self {
             fabric: list.fabric().clone(),
@@ -102,7 +99,6 @@ impl ListFile {
     }
 
     /// Returns the text of the file.
-    #[must_use]
     pub fn to_text(&self) -> String {
         let sealed = |all: &[SignedEntry]| all.iter().map(|signed| signed.sealed.clone()).collect();
         let document = ListDocument {
@@ -115,13 +111,11 @@ impl ListFile {
     }
 
     /// Returns a fingerprint of the whole content, signers included, for two people to compare.
-    #[must_use]
     pub fn fingerprint(&self) -> String {
         fingerprint(&Self { base: Vec::new(), ..self.clone() }.to_text())
     }
 
     /// Returns the list as a gateway with the file's signers has it.
-    #[must_use]
     pub fn list(&self) -> RegionList {
         let mut list = RegionList::new(self.fabric.clone(), self.signers.clone());
         list.merge(self.entries.iter().cloned(), Source::Stored);

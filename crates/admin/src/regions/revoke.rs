@@ -78,21 +78,18 @@ impl Revocable {
     }
 
     /// Returns true if a region trusts the CA of these certificates, for gateways or for callers.
-    #[must_use]
     pub fn is_trusted_by(&self, region: &Description) -> bool {
         bundles(region).any(|cas| cas.accepts(&self.lineage))
     }
 
     /// Returns the subject of a CA among these certificates that a region trusts by itself, so that
     /// its revocation would have no effect.
-    #[must_use]
     pub fn listed_ca(&self, region: &Description) -> Option<String> {
         let denied = denied(&self.revoked);
         bundles(region).find_map(|cas| cas.denied_ca(&denied).map(str::to_owned))
     }
 
     /// Returns the revocations for the certificates that are not `known` yet. Each fits into an entry.
-    #[must_use]
     pub fn without(&self, known: &Revoked) -> Vec<Revoked> {
         let note = self.name.clone();
         let keys = &self.revoked.keys - &known.keys;
@@ -112,7 +109,6 @@ impl Revocable {
 }
 
 /// Returns a revocation in the form in which certificates are checked against it.
-#[must_use]
 pub fn denied(revoked: &Revoked) -> Denied {
     let Revoked { gateways, hosts, keys, serials, note: _ } = revoked;
     Denied {
@@ -124,7 +120,6 @@ pub fn denied(revoked: &Revoked) -> Denied {
 }
 
 /// Parses CAs of the list. Returns `None` if the text has none, or an invalid one.
-#[must_use]
 pub fn bundle(pem: &str) -> Option<TrustBundle> {
     TrustBundle::from_pem(pem.as_bytes(), Path::new("list")).ok()
 }

@@ -17,7 +17,6 @@ const DESCRIPTION_BYTES_MAX: usize = 48 << 10;
 const HOST_BYTES_MAX: usize = 253;
 
 /// Returns the public key of an operator's key.
-#[must_use]
 pub fn public_key(key: &Seed) -> OperatorKey {
     OperatorKey(*key.public().as_bytes())
 }

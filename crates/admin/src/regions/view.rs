@@ -71,7 +71,6 @@ impl RegionsView {
 
     /// Returns true if the gateway has applied and stored an entry with the signatures of its own
     /// signers, or a later entry that replaces it.
-    #[must_use]
     pub fn confirms(&self, entry: &SignedEntry) -> bool {
         // Any peer can add signatures of other keys, and gateways need not agree on those.
         let signers = || self.settings.iter().flat_map(|settings| &settings.signers);

@@ -47,7 +47,6 @@ pub struct CaInUse<'a> {
 impl CaInUse<'_> {
     /// Returns the stage of its expiry at `now`. Unlike for certificates, the length of its
     /// lifetime does not count, because replacing a CA always takes days.
-    #[must_use]
     pub fn expiry_stage(&self, now: Duration) -> Option<ExpiryStage> {
         Lifetime { end: self.ca.not_after, length: None }.expiry_stage(now)
     }
@@ -93,7 +92,6 @@ impl Report {
 
     /// Returns the CAs in use, ordered by expiry. A CA that was renewed with the same key is
     /// returned twice if some files have only its old certificate.
-    #[must_use]
     pub fn cas_in_use(&self) -> Vec<CaInUse<'_>> {
         let mut all = CasByExpiry::default();
         for (setting, cas) in self.ca_settings() {

@@ -27,7 +27,6 @@ pub struct CertificateFacts {
 
 impl CertificateFacts {
     /// Returns its lifetime.
-    #[must_use]
     pub fn lifetime(&self) -> Lifetime {
         Lifetime { end: self.not_after, length: self.life }
     }
@@ -97,7 +96,6 @@ pub struct OwnCertificate {
 
 impl OwnCertificate {
     /// Returns the period of validity.
-    #[must_use]
     pub fn lifetime(&self) -> Lifetime {
         Lifetime { end: self.not_after, length: Some(self.life) }
     }

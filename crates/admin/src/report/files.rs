@@ -28,7 +28,6 @@ pub struct UnappliedConfig {
 
 impl FileFacts {
     /// Returns true if all files agree with the state of the gateway.
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -42,7 +42,6 @@ pub struct LinkTraffic {
 
 impl LinkTraffic {
     /// Returns the lifetime of the peer's certificate that expires first.
-    #[must_use]
     pub fn peer_certificate(&self) -> Option<Lifetime> {
         Some(Lifetime { end: self.certificate_end?, length: self.certificate_life })
     }

@@ -67,7 +67,6 @@ pub struct RevokedFacts {
 
 impl RevokedFacts {
     /// Returns for how long the next list has been overdue at `now`.
-    #[must_use]
     pub fn late(&self, now: Duration) -> Option<Duration> {
         now.checked_sub(self.next_update?).filter(|late| !late.is_zero())
     }
@@ -107,7 +106,6 @@ pub struct AuthorityFacts {
 
 impl AuthorityFacts {
     /// Returns the CAs of a bundle, ordered by name.
-    #[must_use]
     pub fn of_bundle(bundle: &TrustBundle) -> Vec<Self> {
         let mut all: Vec<_> = bundle.authorities().map(Self::from).collect();
         all.sort();

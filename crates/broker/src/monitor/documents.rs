@@ -64,7 +64,6 @@ pub struct VarzCluster {
 impl Varz {
     /// Returns true for Choria's broker. It names its system account `system` without a
     /// configuration file, which the program nats-server needs for that.
-    #[must_use]
     pub fn is_choria(&self) -> bool {
         self.system_account == "system" && self.config_digest.is_empty()
     }
@@ -190,7 +189,6 @@ pub struct Connection {
 impl Connection {
     /// Returns true for the connection to another server, whose subscriptions are those of that
     /// server's clients.
-    #[must_use]
     pub fn is_leaf(&self) -> bool {
         self.kind == "Leafnode"
     }

@@ -51,7 +51,6 @@ pub(super) struct LastListeners(Mutex<BTreeMap<String, (MonitorUrl, u64)>>);
 
 impl Monitors {
     /// Begins a question about this subject.
-    #[must_use]
     pub fn question<'a>(&'a self, subject: &'a str) -> Question<'a> {
         let deadline = Instant::now() + TIMEOUT;
         Question {
@@ -115,7 +114,6 @@ impl<'a> Question<'a> {
     }
 
     /// Returns the first monitoring port that has missed the deadline.
-    #[must_use]
     pub fn late(&self) -> Option<&'a MonitorUrl> {
         self.late.get().copied()
     }

@@ -39,7 +39,6 @@ pub struct ServerUrlError {
 
 impl ServerUrl {
     /// Returns true if the URL begins with `tls://`.
-    #[must_use]
     pub fn wants_tls(&self) -> bool {
         self.scheme == Scheme::Tls
     }

@@ -5,7 +5,6 @@ use std::fmt::Write;
 use super::{Answer, CATEGORIES, State, show::Checked, show::next_of};
 
 /// Returns the XML document. A warning fails its case only if `strict` is set.
-#[must_use]
 pub fn document(checked: &Checked, strict: bool) -> String {
     let mut suites = String::new();
     for category in CATEGORIES {

@@ -84,13 +84,11 @@ impl Outcome {
     }
 
     /// Returns what the check should have looked at, and could not.
-    #[must_use]
     pub fn gap(&self) -> Option<&str> {
         self.unknown.as_deref().filter(|_| !self.inapplicable)
     }
 
     /// Returns the state in which the check ended.
-    #[must_use]
     pub fn state(&self) -> State {
         match self.findings.iter().map(|finding| finding.severity).max() {
             Some(Severity::Problem) => State::Problem,
@@ -102,7 +100,6 @@ impl Outcome {
 
     /// Returns one line: the worst finding and the number of others, the reason why the result is
     /// unknown, or what was checked.
-    #[must_use]
     pub fn line(&self) -> String {
         let accepted = first_of(&self.accepted).map(|text| format!("accepted: {text}"));
         let good = accepted.unwrap_or_else(|| self.good.clone());

@@ -107,7 +107,6 @@ struct Gateway<'a> {
 }
 
 /// Returns the releases for programs.
-#[must_use]
 pub fn document<'a>(report: Option<&'a Report>, commit: Option<&'a str>) -> Document<'a> {
     let gateways = report.into_iter().flat_map(gateways).map(|(member, version)| Gateway {
         gateway: &member.gateway,

@@ -14,7 +14,6 @@ const fn colour(mark: Mark) -> &'static str {
 
 /// Returns the topology in the DOT language. Names need no escaping, because they are validated
 /// tokens.
-#[must_use]
 pub fn dot(topology: &Topology) -> String {
     let mut text = format!("graph \"{}\" {{\n", topology.fabric);
     text.push_str("  node [shape=box, style=rounded];\n");

@@ -6,7 +6,6 @@ use super::{LinkState, Mark, Topology, dot::label};
 
 /// Returns the topology as a Mermaid flowchart. Names need no escaping, because they are validated
 /// tokens. The ids of the nodes are numbers, because some names are Mermaid keywords.
-#[must_use]
 pub fn mermaid(topology: &Topology) -> String {
     let mut text = String::from("flowchart LR\n");
     let mut ids = std::collections::BTreeMap::new();

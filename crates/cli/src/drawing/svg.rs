@@ -23,7 +23,6 @@ svg { background: var(--paper); }
 ";
 
 /// Returns the topology as an SVG document. It follows the viewer's setting for light or dark mode.
-#[must_use]
 pub fn svg(topology: &Topology) -> String {
     let map = map_of(topology).condensed();
     let bundles = topology.bundles();

@@ -16,7 +16,6 @@ use crate::output::{
 
 /// Returns the topology as a table. Each row has a region, its gateways, and the regions that it
 /// has links to.
-#[must_use]
 pub fn tables(topology: &Topology) -> Vec<Table> {
     let bundles = topology.bundles();
     vec![table(topology.regions.iter().map(|region| row(region, &bundles)).collect())]
@@ -24,7 +23,6 @@ pub fn tables(topology: &Topology) -> Vec<Table> {
 
 /// Returns the table for a large fabric: a row for each hub and each region with a fault, and one
 /// for all others.
-#[must_use]
 pub fn summary(topology: &Topology) -> Table {
     let (regions, bundles) = (&topology.regions, topology.bundles());
     let index = |name: &RegionId| regions.binary_search_by(|region| region.name.cmp(name)).ok();

@@ -13,7 +13,6 @@ use crate::output::{
 };
 
 /// Returns one table for each certificate. The first is the holder's, and contains the verdict.
-#[must_use]
 pub fn tables(inspected: &InspectedFile) -> Vec<Table> {
     let all = inspected.certificates.iter().enumerate();
     all.map(|(index, certificate)| {
@@ -152,7 +151,6 @@ struct Member<'a> {
 }
 
 /// Returns the document for programs.
-#[must_use]
 pub fn document(inspected: &InspectedFile) -> Document<'_> {
     let member = inspected.member.as_ref().map(|(fabric, identity, rule)| Member {
         fabric,

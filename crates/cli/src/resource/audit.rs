@@ -53,7 +53,6 @@ pub enum Entry {
 
 impl Entry {
     /// Returns the time of the event, or when the gap began.
-    #[must_use]
     pub fn time(&self) -> &str {
         match self {
             Self::Event(line) | Self::Claim { line, .. } => &line.timestamp,
@@ -62,7 +61,6 @@ impl Entry {
     }
 
     /// Returns true for a request of which the log may lack names of nodes.
-    #[must_use]
     pub fn lacks_names(&self) -> bool {
         let Self::Event(line) = self else { return false };
         line.event.request().is_some_and(AuditedRequest::lacks_names)
@@ -70,7 +68,6 @@ impl Entry {
 }
 
 /// Returns one row for each entry.
-#[must_use]
 pub fn rows(entries: &[Entry]) -> Table {
     let columns = vec![
         Column::words("TIME"),

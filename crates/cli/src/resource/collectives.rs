@@ -60,7 +60,6 @@ impl Name {
 /// `NODES` shows `17+` if there may be more nodes than the gateway knows. `AGE` is the time since
 /// the gateways of the region read their brokers' lists of nodes. Other regions advertise only the
 /// readings that find a change.
-#[must_use]
 pub fn rows(report: &Report) -> Table {
     let columns = vec![
         Column::words("COLLECTIVE"),
@@ -225,7 +224,6 @@ struct Hints<'a> {
 }
 
 /// Returns the collectives for programs.
-#[must_use]
 pub fn document(report: &Report) -> Document<'_> {
     let holdings = holdings(&report.core);
     let names: BTreeSet<&Name> = holdings.keys().map(|(name, _)| name).collect();

@@ -57,7 +57,6 @@ enum Dependency {
 }
 
 /// Finds what depends on these CAs in the reports of all gateways.
-#[must_use]
 pub fn document<'a>(cas: &'a [AuthorityFacts], archive: &'a Archive) -> Document<'a> {
     let reports = archive.reports.iter();
     let dependents: Vec<_> = reports.clone().flat_map(|report| of_gateway(cas, report)).collect();
@@ -103,7 +102,6 @@ fn of_gateway<'a>(cas: &[AuthorityFacts], report: &'a Report) -> Vec<Dependent<'
 }
 
 /// Returns one row for each certificate and setting.
-#[must_use]
 pub fn rows(document: &Document<'_>) -> Table {
     let columns = ["GATEWAY", "REGION", "WHAT", "TO DO"].map(Column::words).into();
     let mut table = Table::new(columns).or_say("no gateway that answered uses this CA");

@@ -32,7 +32,6 @@ struct Count {
 }
 
 /// Returns one row for each reason and destination.
-#[must_use]
 pub fn rows(snapshot: &Snapshot) -> Table {
     let columns = vec![
         Column::words("REASON"),
@@ -59,7 +58,6 @@ pub fn rows(snapshot: &Snapshot) -> Table {
 }
 
 /// Returns the latest drops, newest first, at most `limit`.
-#[must_use]
 pub fn example_rows(report: &Report, limit: usize) -> Table {
     let columns = vec![
         Column::numbers("AGO"),
@@ -116,7 +114,6 @@ pub struct Recent {
 }
 
 /// Returns the drops of the last minute.
-#[must_use]
 pub fn recent(report: &Report) -> Recent {
     let count = report.core.drops.iter().map(|view| view.recent).total();
     Recent { count, units: report.recent_losses() }
@@ -178,7 +175,6 @@ struct Example<'a> {
 }
 
 /// Returns the drops for programs, with all examples, newest first.
-#[must_use]
 pub fn document(report: &Report) -> Document<'_> {
     let core = &report.core;
     let drops = counts(core).into_iter().map(|((reason, to), count)| Drops { reason, to, count });

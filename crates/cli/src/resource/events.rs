@@ -13,7 +13,6 @@ use crate::output::{
 use crate::source::archive::Silent;
 
 /// Returns a row for each event, the oldest first.
-#[must_use]
 pub fn rows(answers: &[Answer<NodeChangesView>]) -> Table {
     let columns = vec![
         Column::words("TIME"),
@@ -52,7 +51,6 @@ struct Event<'a> {
 }
 
 /// Returns the events that one gateway has read from its broker, for programs.
-#[must_use]
 pub fn document(answer: &Answer<NodeChangesView>) -> Document<'_> {
     let events = answer.content.changes.iter().map(|event| Event {
         at: event.at.into(),

@@ -16,7 +16,6 @@ use crate::output::{
 const TEXT_WIDTH: u16 = 28;
 
 /// Returns one row for each order.
-#[must_use]
 pub fn rows(report: &Report) -> Table {
     let columns = vec![
         Column::words("WHAT"),
@@ -146,7 +145,6 @@ enum Kind {
 }
 
 /// Returns the orders for programs.
-#[must_use]
 pub fn document(report: &Report) -> Document<'_> {
     Document { header: report.into(), halts: standing(&report.core).filter_map(entry).collect() }
 }

@@ -22,7 +22,6 @@ use crate::{
 };
 
 /// Returns a summary in one sentence, and one row for each collective.
-#[must_use]
 pub fn tables(report: &Report) -> Vec<Table> {
     let summary =
         summary(report).unwrap_or_else(|| "this gateway forwards all requests".to_owned());
@@ -33,7 +32,6 @@ pub fn tables(report: &Report) -> Vec<Table> {
 type Observed<'a> = (&'a ObservedView, Duration);
 
 /// Returns one row for each region and collective that is observed, for `--all-gateways`.
-#[must_use]
 pub fn by_region(view: &View) -> Table {
     let mut table = Table::new(columns()).or_say("all requests are forwarded");
     table.columns.insert(0, Column::words("REGION"));
@@ -49,7 +47,6 @@ pub fn by_region(view: &View) -> Table {
 
 /// Returns what the gateways of each region would have done, in one sentence. Regions that forward
 /// all requests are left out.
-#[must_use]
 pub fn summaries(view: &View) -> Vec<(&RegionId, String)> {
     let regions = longest(view).into_iter();
     regions
@@ -131,7 +128,6 @@ fn forwarded(core: &Snapshot) -> impl Iterator<Item = &str> {
 
 /// Returns what the gateway would have done with the requests that it observed, in one sentence.
 /// Returns `None` if it observes nothing.
-#[must_use]
 pub fn summary(report: &Report) -> Option<String> {
     let observed = &report.core.observed;
     if observed.is_empty() {
@@ -223,7 +219,6 @@ struct Entry<'a> {
 }
 
 /// Returns the collectives for programs.
-#[must_use]
 pub fn document(report: &Report) -> Document<'_> {
     let core = &report.core;
     let observed = core.observed.iter().map(|view| Entry {

@@ -20,7 +20,6 @@ use crate::output::{
 const CONDITION_WIDTH: u16 = 40;
 
 /// Returns the source of the policy, and one row for each rule in the order of evaluation.
-#[must_use]
 pub fn tables(report: &Report) -> Vec<Table> {
     vec![origin(report), rules(&report.core.policy)]
 }
@@ -152,7 +151,6 @@ fn hits(view: &PolicyView, direction: Direction, rule: Option<&str>) -> u64 {
 }
 
 /// Returns the requests that a new policy would treat differently.
-#[must_use]
 pub fn changes(trial: &PolicyTrial) -> Table {
     let columns = vec![
         Column::words("DIRECTION"),

@@ -73,7 +73,6 @@ enum State {
 }
 
 /// Describes a list. `refused` are the regions that the gateway's own file refuses.
-#[must_use]
 pub fn document(list: &RegionList, refused: &BTreeSet<RegionId>) -> Document {
     let entries: BTreeMap<Digest, &SignedEntry> = list.entries().map(|it| (it.id, it)).collect();
     let described = |id: &Digest| entries.get(id).copied().map(Described::from);

@@ -15,7 +15,6 @@ use crate::output::{
 use crate::resource::cost_text;
 
 /// Returns one row for each other region.
-#[must_use]
 pub fn rows(snapshot: &Snapshot) -> Table {
     let columns = vec![
         Column::words("REGION"),
@@ -31,7 +30,6 @@ pub fn rows(snapshot: &Snapshot) -> Table {
 }
 
 /// Returns one row for each gateway of a region.
-#[must_use]
 pub fn rows_to(snapshot: &Snapshot, region: &RegionId) -> Table {
     let columns = vec![
         Column::words("GATEWAY"),
@@ -48,7 +46,6 @@ pub fn rows_to(snapshot: &Snapshot, region: &RegionId) -> Table {
 }
 
 /// Returns one row for each possible next hop to a region, used or not.
-#[must_use]
 pub fn rows_all(report: &Report, only: Option<&RegionId>) -> Table {
     let columns = vec![
         Column::words("REGION"),
@@ -93,7 +90,6 @@ fn way_row(region: &RegionId, way: &PeerPath) -> Vec<Cell> {
 
 /// Returns true if there is a route to the region, or `None` if no gateway has advertised the
 /// region.
-#[must_use]
 pub fn is_reachable(snapshot: &Snapshot, region: &RegionId) -> Option<bool> {
     let view = snapshot.regions.iter().find(|view| view.region == *region)?;
     Some(view.ours || view.route.is_some())
@@ -186,7 +182,6 @@ struct Way<'a> {
 }
 
 /// Returns the routes for programs: all, or those to one region and its gateways.
-#[must_use]
 pub fn document<'a>(report: &'a Report, only: Option<&RegionId>) -> Document<'a> {
     let snapshot = &report.core;
     let wanted = |region: &RegionId| only.is_none_or(|only| only == region);

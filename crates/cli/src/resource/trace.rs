@@ -17,7 +17,6 @@ pub use delivery::Delivery;
 pub use document::{Document, document};
 
 /// Returns the verdict and the hops for each traced region, and the node's answer at the end.
-#[must_use]
 pub fn tables(traces: &[Trace], delivery: Option<&Delivery>) -> Vec<Table> {
     let traces = traces.iter().flat_map(|trace| [head(trace), hops(trace)]);
     traces.chain(delivery.map(Delivery::table)).collect()

@@ -136,7 +136,6 @@ struct Second<'a> {
 }
 
 /// Returns the document for the given runs, with all their measurements.
-#[must_use]
 pub fn document(runs: &[super::Run]) -> Document<'_> {
     Document {
         version: env!("CARGO_PKG_VERSION"),

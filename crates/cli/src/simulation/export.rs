@@ -25,7 +25,6 @@ const REACHABLE_BY: Duration = Duration::from_secs(110);
 /// Returns the scenario as TOML: regions, gateways, transit, spokes, and links whose latency is
 /// half the measured round trip. Values that gateways do not know keep their defaults: nodes, loss
 /// and bandwidth. Comments list the collectives that each region exports.
-#[must_use]
 pub fn export<'a>(reports: impl Iterator<Item = &'a Report>) -> String {
     let reports: Vec<&Report> = reports.collect();
     let snapshots: Vec<&Snapshot> = reports.iter().map(|report| &report.core).collect();

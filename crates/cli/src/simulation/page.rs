@@ -17,7 +17,6 @@ const PAGE_STYLE: &str = include_str!("page/page.css");
 
 /// Returns one page with all runs. It begins with an index if there are several. Each run has its
 /// topology, timeline and numbers.
-#[must_use]
 pub fn page(runs: &[Run]) -> String {
     let title = match runs {
         [run] => format!("{}, seed {}", run.name(), run.outcome.seed),

@@ -68,7 +68,6 @@ fn outage(scenario: &Scenario, step: &StepSpec) -> Result<Outage, String> {
 
 /// Returns how long the nodes of each region take to answer a client in `from`. Each region has an
 /// entry for every time at which this changes. The value is `None` while it cannot be reached.
-#[must_use]
 pub fn reach(
     scenario: &Scenario,
     from: &str,

@@ -93,7 +93,6 @@ struct Failed<'a> {
 
 impl Seed {
     /// Creates the result from an outcome.
-    #[must_use]
     pub fn new(outcome: &Outcome, wall: Duration) -> Self {
         Self {
             seed: outcome.seed,
@@ -107,7 +106,6 @@ impl Seed {
     }
 
     /// Returns true if no invariant was violated.
-    #[must_use]
     pub fn is_good(&self) -> bool {
         self.violations.is_empty()
     }
@@ -120,7 +118,6 @@ impl Swarm {
     }
 
     /// Returns the tables for people, with at most `told_max` failures.
-    #[must_use]
     pub fn tables(&self, told_max: usize) -> Vec<Table> {
         let mut tables = vec![self.summary()];
         if self.failed().next().is_some() {
@@ -176,7 +173,6 @@ impl Swarm {
     }
 
     /// Returns the document for programs. `again` returns the command line that repeats a seed.
-    #[must_use]
     pub fn document(&self, again: impl Fn(u64) -> CommandLine) -> Document<'_> {
         let failed = self.failed().map(|seed| Failed {
             seed: seed.seed,

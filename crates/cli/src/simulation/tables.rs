@@ -15,7 +15,6 @@ const SHOWN_MAX: usize = 10;
 
 /// Returns one row for each run, or the details of a single run, followed by the violations of
 /// invariants.
-#[must_use]
 pub fn tables(runs: &[Run]) -> Vec<Table> {
     let mut tables = Vec::new();
     match runs {

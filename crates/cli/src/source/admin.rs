@@ -74,13 +74,11 @@ pub struct AdminConnection {
 
 impl AdminArgs {
     /// Returns the arguments for the first gateway of a lab, or without options if there is no lab.
-    #[must_use]
     pub fn of_lab(lab: Option<PathBuf>) -> Self {
         Self { lab, ..Self::default() }
     }
 
     /// Returns the arguments that a command has by default if this context is in use.
-    #[must_use]
     pub fn of_context(context: &Context) -> Self {
         let command = context.set_defaults(Self::augment_args(Command::new("gateway")));
         let matches = command.try_get_matches_from(["gateway"]);
@@ -111,7 +109,6 @@ impl AdminArgs {
 
     /// Returns the arguments for the connection, and the gateway to query through it. Without a
     /// lab, `--gateway` names a gateway to which the command has no connection of its own.
-    #[must_use]
     pub fn connection_and_target(&self) -> (Self, Option<GatewayId>) {
         let mut first = self.clone();
         let other = if self.lab.is_none() { first.gateway.take() } else { None };
@@ -119,7 +116,6 @@ impl AdminArgs {
     }
 
     /// Returns true if the user named a gateway.
-    #[must_use]
     pub fn is_named(&self) -> bool {
         let by_variable = std::env::var(ADMIN_VARIABLE).is_ok_and(|text| !text.is_empty());
         self.admin.is_some() || self.lab.is_some() || by_variable
@@ -131,7 +127,6 @@ impl AdminArgs {
     }
 
     /// Returns the folder of the lab, if the user named one.
-    #[must_use]
     pub fn lab(&self) -> Option<&Path> {
         self.lab.as_deref()
     }
@@ -170,7 +165,6 @@ impl AdminArgs {
 
 impl AdminConnection {
     /// Returns the address of the gateway.
-    #[must_use]
     pub fn address(&self) -> &Address {
         &self.address
     }

@@ -18,7 +18,6 @@ pub struct Target {
 
 impl Target {
     /// Returns the gateway that made this snapshot.
-    #[must_use]
     pub fn of(core: &Snapshot) -> Self {
         Self { gateway: core.gateway.clone(), region: core.region.clone() }
     }

@@ -46,7 +46,6 @@ impl View {
     }
 
     /// Creates a view of one report.
-    #[must_use]
     pub fn of_one(report: Report) -> Self {
         let (silent, held) = (Vec::new(), BTreeMap::new());
         let asked = report.core.gateway.clone();
@@ -54,7 +53,6 @@ impl View {
     }
 
     /// Creates a view of all reports in an archive.
-    #[must_use]
     pub fn of_all(archive: Archive) -> Self {
         let Archive { reports, silent, asked, .. } = archive;
         let reports = reports.into_iter().map(Arc::new).collect();
@@ -71,7 +69,6 @@ impl View {
     }
 
     /// Returns the amount of detail that suits the size of the fabric.
-    #[must_use]
     pub fn detail(&self) -> Detail {
         Detail::of(self.reports().map(|report| report.core.regions.len()).max().unwrap_or_default())
     }
@@ -90,7 +87,6 @@ impl View {
     }
 
     /// Returns the time of these reports, by the clock of the gateway that was queried first.
-    #[must_use]
     pub fn at(&self) -> Duration {
         self.asked_first().next().map(|report| report.at).unwrap_or_default()
     }
@@ -105,7 +101,6 @@ impl View {
     }
 
     /// Returns the version of a gateway's topology advert that each other gateway holds.
-    #[must_use]
     pub fn held_of(&self, report: &Report) -> BTreeMap<GatewayId, Stamp> {
         match self.scope {
             Scope::One => self.held.clone(),

@@ -92,7 +92,6 @@ impl Matrix {
     }
 
     /// Returns true if the links between any two regions are held down.
-    #[must_use]
     pub fn has_held(&self) -> bool {
         self.cells.values().any(|cell| cell.held)
     }
@@ -103,7 +102,6 @@ impl Matrix {
     }
 
     /// Returns the traffic from one region to another.
-    #[must_use]
     pub fn cell(&self, from: &RegionId, to: &RegionId) -> Crossing {
         self.cells.get(&(from.clone(), to.clone())).copied().unwrap_or_default()
     }
@@ -111,7 +109,6 @@ impl Matrix {
 
 impl Crossing {
     /// Returns one of the values in a readable form, and its meaning.
-    #[must_use]
     pub fn show(&self, metric: Metric) -> (String, Tone) {
         match (self.cut, self.held, metric) {
             (true, ..) => return ("cut".to_owned(), Tone::Problem),

@@ -88,7 +88,6 @@ impl State {
     }
 
     /// Returns the traffic between regions, or `None` if there is no report yet.
-    #[must_use]
     pub fn matrix(&self) -> Option<Matrix> {
         Some(Matrix::new(self.now.as_ref()?, self.before.as_ref()))
     }

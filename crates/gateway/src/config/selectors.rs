@@ -44,14 +44,12 @@ impl From<&CallerTrust> for CallerIds {
 
 /// Returns the caller id that an operator means: `alice.mcollective` is short for
 /// `choria=alice.mcollective`.
-#[must_use]
 pub fn complete_caller(text: &str) -> String {
     let is_whole = text.is_empty() || text.contains('=') || text.starts_with('*');
     if is_whole { text.to_owned() } else { CallerParts::plain_id(text) }
 }
 
 /// Returns the reason why no caller matches a pattern, or `None` if one may match.
-#[must_use]
 pub fn unmatched_caller(pattern: &Pattern, ids: &CallerIds) -> Option<String> {
     caller(pattern.as_str(), ids).map(|reason| format!("{pattern} matches no caller: {reason}"))
 }

@@ -34,13 +34,11 @@ pub struct CallerTrust {
 
 impl CallerTrust {
     /// Returns true if at least one CA or key is trusted.
-    #[must_use]
     pub fn has_trusted_keys(&self) -> bool {
         self.ca.is_some() || self.speaks_v2()
     }
 
     /// Returns true if tokens (protocol v2) prove some callers.
-    #[must_use]
     pub fn speaks_v2(&self) -> bool {
         !self.issuers.is_empty() || !self.trusted_signers.is_empty()
     }
@@ -118,7 +116,6 @@ impl Callers {
 
     /// Returns true if the signature in a client's message proves the caller that the request
     /// names. Does not check the age of the request, because the nodes do that.
-    #[must_use]
     pub fn prove(&self, payload: &Bytes, now: UnixTime) -> bool {
         let request =
             Transport::decode(payload.clone()).ok().and_then(|transport| transport.request().ok());

@@ -15,7 +15,6 @@ pub struct OwnCertificates(Arc<Mutex<BTreeMap<Use, OwnCertificate>>>);
 
 impl OwnCertificates {
     /// Returns all certificates, ordered by their purpose.
-    #[must_use]
     pub fn all(&self) -> Vec<OwnCertificate> {
         self.lock().values().cloned().collect()
     }

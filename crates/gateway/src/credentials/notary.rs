@@ -101,7 +101,6 @@ pub enum StatementError {
 
 impl StatementError {
     /// Returns a stable label: lower-case words joined by `-`.
-    #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Malformed(_) | Self::WrongKind => "malformed",
@@ -115,7 +114,6 @@ impl StatementError {
 
 impl Notary {
     /// Creates a notary for one fabric.
-    #[must_use]
     pub fn new(fabric: RegionId, names: Arc<Names>, credentials: Credentials) -> Self {
         let current = Current::new(credentials, names);
         let current = RwLock::new(Arc::new(current));
@@ -124,7 +122,6 @@ impl Notary {
     }
 
     /// Returns the public key for the messages of our region that other regions carry.
-    #[must_use]
     pub fn origin_key(&self) -> OriginKey {
         self.origin.key()
     }
@@ -148,13 +145,11 @@ impl Notary {
 
     /// Returns the number of renewals. After a renewal, statements that were verified before may be
     /// rejected, and the other way round.
-    #[must_use]
     pub fn renewals(&self) -> u64 {
         self.renewals.load(Ordering::Acquire)
     }
 
     /// Returns the credentials in use.
-    #[must_use]
     pub fn credentials(&self) -> Credentials {
         self.current().credentials.clone()
     }
@@ -201,7 +196,6 @@ impl Notary {
 
     /// Returns the advert if exactly these bytes were verified within the last minute with the
     /// credentials in use.
-    #[must_use]
     pub fn known_advert(&self, sealed: &Bytes) -> Option<Advert> {
         if !self.current().verified().contains(sealed, UnixTime::now()) {
             return None;

@@ -22,7 +22,6 @@ impl OriginPair {
     ///
     /// # Panics
     /// Panics if the system provides no random numbers. TLS cannot work then either.
-    #[must_use]
     pub fn generate() -> Self {
         let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new());
         let document = document.expect("the system provides random numbers");
@@ -36,7 +35,6 @@ impl OriginPair {
     }
 
     /// Adds our signature to an encoded end-to-end part, unless it is signed already.
-    #[must_use]
     pub fn sign(&self, end: Bytes) -> Bytes {
         let Some(message) = antiphon_proto::origin_message(&end) else { return end };
         let signature = self.pair.sign(&message);

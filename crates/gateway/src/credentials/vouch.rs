@@ -84,21 +84,18 @@ pub enum VouchError {
 
 impl Vouching {
     /// Returns the settings from which this was loaded.
-    #[must_use]
     pub fn settings(&self) -> &Vouch {
         &self.settings
     }
 
     /// Returns true if this region vouches for callers of the other region. Requests of regions
     /// without an entry keep their original signature.
-    #[must_use]
     pub fn concerns(&self, from: &RegionId) -> bool {
         self.listed.contains_key(from) || self.groups.iter().any(|group| group.from.contains(from))
     }
 
     /// Describes for operators how our nodes see a caller of another region. `None` stands for any
     /// caller.
-    #[must_use]
     pub fn describe(&self, from: &RegionId, caller: Option<&str>) -> String {
         let Some(caller) = caller else {
             return "its gateways sign requests from there again: --caller NAME shows the name that \
@@ -160,7 +157,6 @@ impl Vouching {
 
 impl VouchError {
     /// Returns a stable label: lower-case words joined by `-`.
-    #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Malformed(_) => "malformed",

@@ -55,7 +55,6 @@ pub struct LinkConfig {
 
 impl LinkConfig {
     /// Returns the defaults, with queues that hold everything that the core may have sent.
-    #[must_use]
     pub fn new(limits: &Limits, periods: &Periods) -> Self {
         /// Smallest weight of a frame; see `Frame::weight`.
         const FRAME_WEIGHT_MIN: u64 = 256;

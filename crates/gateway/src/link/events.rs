@@ -48,7 +48,6 @@ impl LinkEvents {
     }
 
     /// Returns the numbers of queued control events and data events.
-    #[must_use]
     pub fn waiting(&self) -> (usize, usize) {
         (self.control.len(), self.data.len())
     }

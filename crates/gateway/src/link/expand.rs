@@ -53,7 +53,6 @@ pub struct Expander {
 
 impl Expander {
     /// Creates an expander that rejects batches of more than `bytes_max` bytes.
-    #[must_use]
     pub fn new(compression: Compression, bytes_max: usize) -> Self {
         Self { compression, bytes_max, context: None }
     }

@@ -62,7 +62,6 @@ enum DialOrder {
 /// Accepts and dials connections until `shutdown` is cancelled. Must be called in a runtime.
 ///
 /// If a task of the links panics, all links end, and [`LinkEvents::recv`] returns `None`.
-#[must_use]
 pub fn start(links: Links, shutdown: &CancellationToken) -> (LinkHandle, LinkEvents) {
     let Links { config, transport, own, notary } = links;
     let (events, received) = events::channel(&config);
@@ -144,14 +143,12 @@ impl LinkHandle {
     }
 
     /// Returns the counters of each link that is up.
-    #[must_use]
     pub fn stats(&self) -> Vec<LinkTraffic> {
         self.registry.stats()
     }
 
     /// Returns TCP's counts of sent and repeated segments, for each link for which the system
     /// reports them.
-    #[must_use]
     pub fn segments(&self) -> Vec<LinkFact> {
         let Some(diagnostics) = Diagnostics::open() else { return Vec::new() };
         let meters = self.registry.meters().into_iter();
@@ -159,7 +156,6 @@ impl LinkHandle {
     }
 
     /// Returns the counters over all links.
-    #[must_use]
     pub fn counters(&self) -> LinkCounters {
         self.registry.counters()
     }

@@ -87,14 +87,12 @@ pub struct MemoryTransport {
 
 impl MemoryNetwork {
     /// Creates a network without endpoints, in which every path is open and has no delay.
-    #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
     /// Adds a gateway at an endpoint. `not_after` is when its simulated certificate expires, since
     /// 1970-01-01 UTC. It replaces any gateway that was there before.
-    #[must_use]
     pub fn add_gateway(
         &self,
         endpoint: Endpoint,

@@ -50,7 +50,6 @@ pub struct PublicationTest {
 }
 
 /// Returns a test for each subscription of the gateway.
-#[must_use]
 pub fn subscriptions(config: &Config) -> BTreeSet<SubscriptionTest> {
     let ours = format!("antiphon_{}", config.fabric);
     let mut tries = BTreeSet::new();
@@ -100,7 +99,6 @@ pub fn subscriptions(config: &Config) -> BTreeSet<SubscriptionTest> {
 }
 
 /// Returns a test for each publication of the gateway, except for its beacon.
-#[must_use]
 pub fn publications(config: &Config) -> BTreeSet<PublicationTest> {
     let mut tries = BTreeSet::new();
     let mut add = |subject: String, real_subject: String| {

@@ -62,7 +62,6 @@ pub enum End {
 
 impl Begin {
     /// Creates the first line for a recording of this release.
-    #[must_use]
     pub fn new(config: Config, seed: u64, now: Now) -> Self {
         let version = env!("CARGO_PKG_VERSION").to_owned();
         Self { format: FORMAT, version, config, seed, now }
@@ -71,7 +70,6 @@ impl Begin {
 
 impl Line {
     /// Creates the line for one event. If `whole` is true, it includes the actions themselves.
-    #[must_use]
     pub fn turn(now: Now, event: Event, actions: &[Action], whole: bool) -> Self {
         let (kinds, digest) = (kinds(actions), digest(actions));
         let actions = whole.then(|| actions.to_vec());
@@ -80,7 +78,6 @@ impl Line {
 }
 
 /// Returns the kinds of the actions, in order: `Publish`, `Send`...
-#[must_use]
 pub fn kinds(actions: &[Action]) -> Vec<String> {
     actions.iter().map(|action| kind(&value(action))).collect()
 }
@@ -92,7 +89,6 @@ pub(super) fn kind(value: &Value) -> String {
 }
 
 /// Returns a hash of the actions in hex: FNV-1a over their JSON.
-#[must_use]
 pub fn digest(actions: &[Action]) -> String {
     let text = serde_json::to_vec(actions).unwrap_or_default();
     let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);

@@ -92,20 +92,17 @@ impl<R: BufRead> Replay<R> {
     }
 
     /// Returns the values from which the state machine started.
-    #[must_use]
     pub fn begin(&self) -> &Begin {
         &self.begin
     }
 
     /// Returns the state machine in its current state.
-    #[must_use]
     pub fn machine(&self) -> &Gateway {
         &self.machine
     }
 
     /// Returns the reason why the recording ended. `None` if the replay has not reached the end, or
     /// if the process was killed.
-    #[must_use]
     pub fn end(&self) -> Option<End> {
         self.end
     }

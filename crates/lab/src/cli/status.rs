@@ -69,7 +69,6 @@ pub fn status(dir: &Path) -> Result<Status, StatusError> {
 
 impl Status {
     /// Returns true if all processes run.
-    #[must_use]
     pub fn is_complete(&self) -> bool {
         self.rows.iter().all(|row| !row.pids.is_empty())
     }

@@ -77,7 +77,6 @@ impl Options {
 
     /// Returns settings for three regions, each with two gateways, ten nodes and one broker server.
     /// All processes end when the lab is dropped.
-    #[must_use]
     pub fn new(dir: &Path, program: &Path) -> Self {
         Self {
             dir: dir.to_owned(),

@@ -50,26 +50,22 @@ pub struct Nodes {
 
 impl Region {
     /// Returns the name of the region.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// Returns the CA of this region's broker, gateways, nodes and callers, for issuing more
     /// certificates.
-    #[must_use]
     pub fn pki(&self) -> &Pki {
         &self.keys.pki
     }
 
     /// Returns the issuer of v2 tokens that this region's nodes accept, for issuing more tokens.
-    #[must_use]
     pub fn tokens(&self) -> &Tokens {
         &self.keys.tokens
     }
 
     /// Returns the broker.
-    #[must_use]
     pub fn broker(&self) -> &Cluster {
         &self.broker
     }
@@ -80,7 +76,6 @@ impl Region {
     }
 
     /// Returns the gateways, in order.
-    #[must_use]
     pub fn gateways(&self) -> &[Gateway] {
         &self.gateways
     }
@@ -91,7 +86,6 @@ impl Region {
     }
 
     /// Returns the nodes, grouped by process.
-    #[must_use]
     pub fn nodes(&self) -> &[Nodes] {
         &self.nodes
     }
@@ -155,37 +149,31 @@ impl Gateway {
     }
 
     /// Returns the name of the gateway.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// Returns the path of the configuration file.
-    #[must_use]
     pub fn config(&self) -> &Path {
         &self.config
     }
 
     /// Returns the address of the admin API for the option `--admin`: `unix:PATH`.
-    #[must_use]
     pub fn admin(&self) -> String {
         format!("unix:{}", self.socket.display())
     }
 
     /// Returns the address that serves `/metrics`, `/healthz` and `/readyz`.
-    #[must_use]
     pub fn http(&self) -> SocketAddr {
         self.http
     }
 
     /// Returns the address on which the gateway accepts links. Relays forward to it.
-    #[must_use]
     pub fn link(&self) -> SocketAddr {
         self.link
     }
 
     /// Returns the process.
-    #[must_use]
     pub fn process(&self) -> &Process {
         &self.process
     }
@@ -215,13 +203,11 @@ impl Nodes {
     }
 
     /// Returns the identities of the nodes.
-    #[must_use]
     pub fn identities(&self) -> &[String] {
         &self.identities
     }
 
     /// Returns the process of the nodes.
-    #[must_use]
     pub fn process(&self) -> &Process {
         &self.process
     }

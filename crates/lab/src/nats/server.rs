@@ -63,37 +63,31 @@ impl Server {
     }
 
     /// Returns the name of the server, which it also sends to clients.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
     /// Returns the URL for clients: `nats://localhost:PORT`.
-    #[must_use]
     pub fn url(&self) -> String {
         format!("nats://localhost:{}", self.ports.client)
     }
 
     /// Returns the port for clients on this machine.
-    #[must_use]
     pub fn port(&self) -> u16 {
         self.ports.client
     }
 
     /// Returns the monitoring URL: `http://localhost:PORT`.
-    #[must_use]
     pub fn monitor(&self) -> String {
         format!("http://localhost:{}", self.ports.monitor)
     }
 
     /// Returns the path of the configuration file.
-    #[must_use]
     pub fn config(&self) -> &Path {
         &self.config
     }
 
     /// Returns the process.
-    #[must_use]
     pub fn process(&self) -> &Process {
         &self.process
     }

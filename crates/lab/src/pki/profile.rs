@@ -24,7 +24,6 @@ impl Profile {
     /// Returns the profile of a broker on this machine, for `localhost` and its loopback
     /// address. The certificate is valid for both TLS roles, because the servers of a cluster connect to each
     /// other.
-    #[must_use]
     pub fn broker(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -39,7 +38,6 @@ impl Profile {
 
     /// Returns the profile of a gateway. Its URI contains fabric, region and gateway. The
     /// certificate is valid for both TLS roles, because gateways dial each other.
-    #[must_use]
     pub fn gateway(fabric: &str, region: &str, gateway: &str) -> Self {
         Self {
             name: gateway.to_owned(),
@@ -54,7 +52,6 @@ impl Profile {
 
     /// Returns the profile of a node or user. The name is used as common name and DNS name. The
     /// certificate is valid only for TLS clients.
-    #[must_use]
     pub fn client(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -80,7 +77,6 @@ impl Profile {
     }
 
     /// Returns the common name, which is also the name of the files.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }

@@ -55,19 +55,16 @@ impl Tokens {
     }
 
     /// Returns the path of the issuer's seed.
-    #[must_use]
     pub fn seed(&self) -> PathBuf {
         self.folder.join("issuer.seed")
     }
 
     /// Returns the path of the issuer's public key.
-    #[must_use]
     pub fn public(&self) -> PathBuf {
         self.folder.join("issuer.public")
     }
 
     /// Returns the issuer's public key.
-    #[must_use]
     pub fn public_key(&self) -> PublicKey {
         self.issuer.public()
     }

@@ -147,7 +147,6 @@ pub struct Asked {
 
 impl Asked {
     /// Returns the request to send. **It may contain secrets.**
-    #[must_use]
     pub fn to_send(&self) -> &Request {
         self.plain.as_deref().unwrap_or(&self.request)
     }

@@ -5,14 +5,12 @@ use crate::Mask;
 
 impl Run {
     /// Returns the mask for the secrets of the run.
-    #[must_use]
     pub fn mask(&self) -> &Mask {
         &self.mask
     }
 
     /// Returns an event as the journal stores it, without the secrets of the run. Every event must pass
     /// through this method before [`Run::handle`], so that a replayed run makes the same decisions.
-    #[must_use]
     pub fn without_secrets(&self, event: Event) -> Event {
         // The mask may be empty although there are secrets, because it does not contain empty ones.
         if !self.playbook.inputs.values().any(|input| input.secret) {

@@ -37,7 +37,6 @@ pub enum Secrets {
 
 impl Setup {
     /// Returns the values of placeholders at the start of the run.
-    #[must_use]
     pub fn values(&self, playbook: &Playbook, secrets: Secrets) -> Values {
         let mut values: Values = [
             ("run.id".to_owned(), Value::from(self.id.as_str())),

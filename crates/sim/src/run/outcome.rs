@@ -133,7 +133,6 @@ impl Outcome {
 
     /// Creates the result of a run that panicked, because of a defect in a machine or in the
     /// simulation.
-    #[must_use]
     pub fn panicked(seed: u64, why: &str) -> Self {
         let (at, invariant) = (Duration::ZERO, Invariant::Progress.label());
         let violations = vec![ViolationReport { at, invariant, what: format!("panic: {why}") }];
@@ -141,7 +140,6 @@ impl Outcome {
     }
 
     /// Returns true if no invariant was violated.
-    #[must_use]
     pub fn is_good(&self) -> bool {
         self.violations.is_empty()
     }

@@ -163,7 +163,6 @@ impl Plan {
     }
 
     /// Returns the same plan with another treatment of pings.
-    #[must_use]
     pub fn with_pings(&self, pings: Pings) -> Self {
         Self { pings, ..self.clone() }
     }

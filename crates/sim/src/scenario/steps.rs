@@ -106,7 +106,6 @@ pub(crate) type Acts = Vec<(Duration, Act)>;
 
 impl StepSpec {
     /// Returns the change and its targets as text, such as `partition eu, us`.
-    #[must_use]
     pub fn describe(&self) -> String {
         let table = toml::Table::try_from(self).unwrap_or_default();
         let verb = table.iter().find(|(key, _)| !["at", "for", "every"].contains(&key.as_str()));

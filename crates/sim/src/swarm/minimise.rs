@@ -7,7 +7,6 @@ use crate::{machine::Make, run::run, scenario::Scenario};
 ///
 /// Removes one part after the other, as long as the violation remains. In the result, no single part
 /// can be removed. Runs the simulation once for each attempt.
-#[must_use]
 pub fn minimise(scenario: &Scenario, seed: u64, make: Make) -> Scenario {
     let Some(wanted) = first_broken(scenario, seed, make) else { return scenario.clone() };
     let mut smallest = scenario.clone();

@@ -100,7 +100,6 @@ impl Watch {
 
     /// Returns the nodes of one region that must answer a request but have not. Nodes may stay
     /// silent because of policies, hints and moves.
-    #[must_use]
     pub fn missing_required(&self, asked: &SentRequest, region: &RegionId) -> Vec<Identity> {
         // Spokes reach others only through a hub, so a malicious one can cut them off.
         let is_cut_off = |id: &RegionId| {
@@ -189,14 +188,12 @@ impl Watch {
 
     /// Returns how many copies of requests to single nodes were published in a region without the
     /// node. Counts only requests that were sent in this period.
-    #[must_use]
     pub fn strays(&self, since: Duration, until: Duration) -> u64 {
         let strays = self.strays.iter().filter(|(asked_at, _)| (since..until).contains(*asked_at));
         strays.map(|(_, count)| count).sum()
     }
 
     /// Returns the number of messages that the gateways of a region have published.
-    #[must_use]
     pub fn published_in(&self, region: &RegionId, kind: UnitKind) -> u64 {
         self.published.get(&(region.clone(), kind)).copied().unwrap_or(0)
     }

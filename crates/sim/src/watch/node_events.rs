@@ -19,7 +19,6 @@ pub struct SentEvent {
 
 impl Watch {
     /// Returns all events with a number, in order.
-    #[must_use]
     pub fn events(&self) -> &[SentEvent] {
         &self.events
     }

@@ -54,7 +54,6 @@ impl Recipients {
     }
 
     /// Returns the name of the agent that handles the request.
-    #[must_use]
     pub fn agent(&self) -> &str {
         match self {
             Self::AllNodes => "discovery",
@@ -96,19 +95,16 @@ impl SentRequest {
 
 impl Watch {
     /// Returns the request with this number.
-    #[must_use]
     pub fn request(&self, number: u64) -> Option<&SentRequest> {
         self.asked.get(usize::try_from(number.checked_sub(1)?).ok()?)
     }
 
     /// Returns all requests, in order.
-    #[must_use]
     pub fn requests(&self) -> &[SentRequest] {
         &self.asked
     }
 
     /// Returns the nodes that should have answered a request but have not.
-    #[must_use]
     pub fn missing(&self, asked: &SentRequest) -> Vec<Identity> {
         let silent =
             |node: &&Identity| !asked.answers.contains_key(*node) && !self.is_apart(asked, node);
@@ -126,14 +122,12 @@ impl Watch {
     }
 
     /// Returns the nodes of one region that should have answered a request but have not.
-    #[must_use]
     pub fn missing_of(&self, asked: &SentRequest, region: &RegionId) -> Vec<Identity> {
         let here = |node: &Identity| self.region_of(node) == Some(region);
         self.missing(asked).into_iter().filter(here).collect()
     }
 
     /// Returns the number of nodes that should answer a request.
-    #[must_use]
     pub fn expected(&self, asked: &SentRequest) -> u64 {
         let nodes = match &asked.whom {
             Recipients::AllNodes if self.spokes.contains(&asked.region) => {
@@ -153,13 +147,11 @@ impl Watch {
     }
 
     /// Returns true if all addressed nodes have answered.
-    #[must_use]
     pub fn is_complete(&self, asked: &SentRequest) -> bool {
         asked.answers.len() as u64 >= self.expected(asked)
     }
 
     /// Returns the number of nodes in a region.
-    #[must_use]
     pub fn nodes_of(&self, region: &RegionId) -> usize {
         self.nodes.keys().filter(|node| self.region_of(node) == Some(region)).count()
     }

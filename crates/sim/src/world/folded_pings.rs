@@ -44,7 +44,6 @@ impl World {
     }
 
     /// Returns the number of pings and answers that were folded.
-    #[must_use]
     pub fn folded(&self) -> u64 {
         self.folded
     }

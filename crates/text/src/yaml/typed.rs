@@ -15,7 +15,6 @@ const LINE_UNKNOWN: usize = 0;
 impl YamlNode {
     /// Returns the line of the value at a path of keys and list indices, or of the last part of the
     /// path that exists.
-    #[must_use]
     pub fn line_of(&self, path: &[String]) -> usize {
         let Some((step, rest)) = path.split_first() else { return self.line };
         let line = match &self.kind {

@@ -40,13 +40,11 @@ impl Events {
     }
 
     /// Returns the number of events so far.
-    #[must_use]
     pub fn count(&self) -> usize {
         self.count
     }
 
     /// Returns true if the line would increase [`Self::count`].
-    #[must_use]
     pub fn is_new(&self, line: &AuditLine) -> bool {
         let is_silent = matches!(
             line.event,
@@ -88,7 +86,6 @@ impl Events {
     }
 
     /// Returns true if a line belongs to one of the requests.
-    #[must_use]
     pub fn is_about_request(&self, line: &AuditLine) -> bool {
         line.event.request().is_some()
             && (self.position(line).is_some() || self.journeys.explains(line))

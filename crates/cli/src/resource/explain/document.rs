@@ -121,7 +121,6 @@ enum Next {
 }
 
 /// Returns the explanation for programs.
-#[must_use]
 pub fn document<'a>(answer: &'a Answer<Explanation>, supposed: &'a [String]) -> Document<'a> {
     let explanation = &answer.content;
     let checks = explanation.checks.iter().map(|check| Check {

@@ -160,7 +160,6 @@ struct Change<'a> {
 }
 
 /// Returns the policy for programs.
-#[must_use]
 pub fn document(report: &Report) -> Document<'_> {
     let facts = &report.daemon.policy;
     let view = &report.core.policy;
@@ -218,7 +217,6 @@ fn limits(view: &PolicyView) -> Vec<Limit<'_>> {
 }
 
 /// Returns the result of applying or trying a new policy, for programs.
-#[must_use]
 pub fn applied(outcome: &PolicyOutcome) -> Applied<'_> {
     let changes = outcome.trial.changes.iter().map(|change| Change {
         direction: change.direction,

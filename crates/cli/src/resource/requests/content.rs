@@ -10,7 +10,6 @@ const DOWNLOAD: &str = "download";
 
 /// Returns the caller as users type it, without `choria=`. Returns `None` if no gateway that
 /// answered knows it.
-#[must_use]
 pub fn caller(request: &RequestView) -> Option<&str> {
     let caller = request.caller()?;
     let name = caller.strip_prefix(CallerParts::CHORIA).and_then(|rest| rest.strip_prefix('='));
@@ -18,7 +17,6 @@ pub fn caller(request: &RequestView) -> Option<&str> {
 }
 
 /// Returns the agent and its action, or the name of the task.
-#[must_use]
 pub fn what(request: &RequestView) -> Option<String> {
     let Some(RequestContent { agent, action, task, .. }) = &request.content else {
         return request.asked.as_ref().map(|asked| asked.agent.clone());
@@ -33,7 +31,6 @@ pub fn what(request: &RequestView) -> Option<String> {
 
 /// Returns the nodes: `all`, the name of one, or `32 named nodes`, with the conditions that they
 /// must satisfy.
-#[must_use]
 pub fn nodes(request: &RequestView) -> Option<String> {
     let Some(RequestContent { nodes, conditions, .. }) = &request.content else {
         return request.asked.as_ref().map(|asked| asked.target.clone());

@@ -137,7 +137,6 @@ struct Published<'a> {
 }
 
 /// Returns the requests that one gateway remembers, for programs.
-#[must_use]
 pub fn document(answer: &Answer<RequestsView>) -> Document<'_> {
     let view = &answer.content;
     Document {

@@ -34,7 +34,6 @@ impl Merged {
     }
 
     /// Returns the region of the client, if it is known.
-    #[must_use]
     pub fn client_region(&self) -> Option<&RegionId> {
         let content = self.request.content.as_ref().map(|content| &content.from);
         let entry = || self.parts.iter().find(|part| part.record.asked.is_some());
@@ -43,7 +42,6 @@ impl Merged {
 }
 
 /// Merges the gateways' records and returns the latest requests, the newest first, at most `limit`.
-#[must_use]
 pub fn merge(answers: &[Answer<RequestsView>], limit: usize) -> Vec<Merged> {
     let mut all: BTreeMap<&str, Merged> = BTreeMap::new();
     for answer in answers {

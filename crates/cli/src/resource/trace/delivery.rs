@@ -24,13 +24,11 @@ pub struct Delivery {
 
 impl Delivery {
     /// Returns true if the node answered.
-    #[must_use]
     pub const fn is_good(&self) -> bool {
         self.took.is_some()
     }
 
     /// Returns the table for people.
-    #[must_use]
     pub fn table(&self) -> Table {
         Table::pairs(vec![
             ("node", self.identity.as_str().into()),

@@ -114,7 +114,6 @@ struct Ping<'a> {
 }
 
 /// Returns the traces for programs.
-#[must_use]
 pub fn document<'a>(
     header: Header<'a>,
     traces: &'a [Trace],

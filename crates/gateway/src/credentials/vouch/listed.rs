@@ -53,7 +53,6 @@ impl fmt::Display for RegionTemplate {
 
 impl Vouching {
     /// Returns these keys and callers together with those of the list. Reads no file.
-    #[must_use]
     pub fn with_list(&self, list: &BTreeMap<RegionId, ListedCallers>) -> Self {
         let mut groups = Vec::new();
         for group in &self.groups {
@@ -85,7 +84,6 @@ impl Vouching {
 
     /// Returns the listed regions that `from = "listed"` covers, each with the reason if its name is
     /// refused. Requests of such a region are dropped.
-    #[must_use]
     pub const fn listed(&self) -> &BTreeMap<RegionId, Option<String>> {
         &self.listed
     }

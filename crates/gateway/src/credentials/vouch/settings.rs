@@ -110,7 +110,6 @@ impl Vouch {
 
 impl VouchedCallers {
     /// Returns true if tokens (protocol v2) prove some of these callers.
-    #[must_use]
     pub fn speaks_v2(&self) -> bool {
         self.trust.speaks_v2()
     }

@@ -46,7 +46,6 @@ impl Voucher {
     }
 
     /// Returns the current keys and callers.
-    #[must_use]
     pub fn current(&self) -> Arc<Vouching> {
         Arc::clone(&self.0.borrow().current)
     }

@@ -101,7 +101,6 @@ impl AdminListener {
     }
 
     /// Returns the address on TCP, if there is one. The system may have chosen the port.
-    #[must_use]
     pub fn address(&self) -> Option<SocketAddr> {
         self.port.as_ref()?.listener.local_addr().ok()
     }
