@@ -9,26 +9,38 @@ const SETTLED: Duration = Duration::from_secs(15 * 60);
 /// The largest step that is not a jump.
 const STEP_MAX: Duration = Duration::from_secs(60);
 
-/// A wall clock that follows a jump back at once, and a jump ahead only when it has lasted.
+/// A wall clock that follows a jump back at once, and a jump ahead only when it has lasted, or
+/// when it leads to the time of another region.
 #[derive(Debug, Default)]
 pub(crate) struct SteadyClock {
     /// The last reading that was trusted.
     trusted: Option<Now>,
     /// The monotonic time since which the wall clock is ahead.
     ahead_since: Option<Duration>,
+    /// The last time that a gateway of another region has reported.
+    witnessed: Option<Now>,
 }
 
 impl SteadyClock {
+    /// Notes the time on the clock of another region, which may be up to a minute old. That of our
+    /// own region proves nothing, because its gateways probably share a time server.
+    pub(crate) fn witness(&mut self, unix: Duration, mono: Duration) {
+        self.witnessed = Some(Now { mono, unix });
+    }
+
     /// Takes a reading. Returns the time since 1970-01-01 UTC, and true if that time has jumped.
     pub(crate) fn read(&mut self, now: Now) -> (Duration, bool) {
         let expected = |then: Now| then.unix.saturating_add(now.mono.saturating_sub(then.mono));
+        let is_confirmed =
+            self.witnessed.is_some_and(|then| expected(then).abs_diff(now.unix) <= 2 * STEP_MAX);
         let expected = self.trusted.map_or(now.unix, expected);
         if now.unix > expected.saturating_add(STEP_MAX)
+            && !is_confirmed
             && now.mono < *self.ahead_since.get_or_insert(now.mono) + SETTLED
         {
             return (expected, false);
         }
-        *self = Self { trusted: Some(now), ahead_since: None };
+        (self.trusted, self.ahead_since) = (Some(now), None);
         (now.unix, now.unix.abs_diff(expected) > STEP_MAX)
     }
 }

@@ -124,6 +124,13 @@ impl Gateway {
             {
                 continue;
             }
+            if let AdvertDraft { made: Some(made), content: AdvertContent::Topology(_), .. } =
+                &advert.draft
+                && advert.draft.gateway == gateway
+                && advert.draft.region != self.me.region
+            {
+                self.rules.orders.witness(*made, self.now.mono);
+            }
             if self.is_too_far_ahead(stamp) {
                 self.drop_misdated(&advert, Duration::from_micros(stamp.incarnation.0));
                 continue;

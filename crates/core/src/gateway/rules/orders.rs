@@ -85,6 +85,11 @@ impl OrderState {
         self.stale = true;
     }
 
+    /// Notes the date of an advert that a peer in another region has just made.
+    pub(crate) fn witness(&mut self, made: Duration, now: Duration) {
+        self.clock.witness(made, now);
+    }
+
     pub(crate) fn is_stale(&self) -> bool {
         self.stale
     }
@@ -94,7 +99,6 @@ impl OrderState {
     fn audit(&mut self, policy: &Policy, ours: &RegionId) -> Vec<Action> {
         let mut followed = self.store.views(policy);
         // A halt that arrives together with its lift has never stopped anything here.
-
         followed.retain(|view| view.holds || (view.followed && self.store.is_lift(view)));
         followed.retain(|view| view.region != *ours);
         let key = |OrderView { order, region, .. }: &OrderView| {

@@ -228,6 +228,21 @@ fn halt_that_one_gateway_takes_for_expired_is_a_disagreement_until_its_clock_is_
 }
 
 #[test]
+fn halt_holds_everywhere_if_it_is_given_just_after_a_clock_was_put_forward() {
+    let mut net = Net::default();
+    net.behind.insert("us", Duration::from_secs(7200));
+    ["eu", "us"].into_iter().for_each(|region| net.start(region, |_| {}));
+    net.link("eu", "us");
+    net.run(10);
+    net.behind.clear();
+    net.handle("us", order(caller("alice"), Some(Duration::from_secs(60))));
+    net.run(1);
+    assert!(net.gateways.values().all(|gateway| halted(gateway) == ["alice"]));
+    net.run(60);
+    assert!(net.gateways.values().all(|gateway| halted(gateway).is_empty()));
+}
+
+#[test]
 fn halts_cost_an_idle_fabric_nothing() {
     let idle_messages = |halts: usize| {
         let mut net = Net::row(&["eu", "us", "ap"]);
