@@ -206,6 +206,11 @@ test-regions: ## test: Follow docs/regions.md under load: change regions, gatewa
 	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && $(if $(filter dev,$(PROFILE)),RATE=20) \
 	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::regions:: --nocapture
 
+.PHONY: test-sites
+test-sites: ## test: Run a hub with SITES=50 real sites, of which twelve are off, with and without a list
+	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && SITES=$(or $(SITES),50) \
+	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::sites:: --nocapture --test-threads 1
+
 .PHONY: test-choria
 # Not part of .ci/run: it needs Go and tmux, and compiles Choria's modules: 2 minutes of processor time.
 test-choria: build ## test: Follow docs/choria.md, and test events and buckets, with Choria's own programs, which it builds with Go
@@ -309,8 +314,8 @@ check: check-scripts ## start: Check format, lints, documentation and dependenci
 sim: ## simulate: Run the long simulations, which must find planted defects
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
 
-sim-spokes: ## measure: Simulate a hub with two gateways and 1,000 sites, and count their bytes
-	$(CARGO) test --locked --release -p antiphon-sim --test sim spokes:: -- --ignored --nocapture
+sim-spokes: ## measure: Simulate a hub with two gateways and SITES=1000 sites: their bytes, and three nights
+	SITES=$(or $(SITES),1000) $(CARGO) test --locked --release -p antiphon-sim --test sim spokes:: -- --ignored --nocapture
 
 sim-speed: ## measure: Measure simulated seconds per real second: 30 gateways, all linked
 	$(CARGO) bench --locked -p antiphon-bench --bench speed

@@ -37,6 +37,7 @@ mod renewal;
 mod rolling;
 mod services;
 mod shown;
+mod sites;
 mod ssh;
 mod strangers;
 mod tasks;

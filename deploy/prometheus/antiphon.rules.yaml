@@ -5,12 +5,14 @@ groups:
   - name: antiphon
     rules:
       # Three days, so that an alert from Friday evening still fires on Monday morning. A region
-      # that was taken out of service fires for as long: silence it.
+      # that was taken out of service fires for as long: silence it. Here and below, "unless ...
+      # antiphon_region_away" spares the sites whose hub allows them to be off.
       - alert: AntiphonRegionDown
         expr: |-
           group by (fabric, region) (last_over_time(antiphon_info[3d]))
           unless
           group by (fabric, region) ((antiphon_joined == 1) * on (instance, job) group_left (fabric, region) antiphon_info)
+          unless on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info)
         for: 1m
         labels:
           severity: critical
@@ -22,6 +24,7 @@ groups:
         expr: |-
           (antiphon_region_reachable == 0 unless on (instance, job) antiphon_observes == 1)
           * on (instance, job) group_left (fabric, gateway) antiphon_info
+          unless on (instance, job) (antiphon_info and on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info))
         for: 1m
         labels:
           severity: critical
@@ -37,6 +40,7 @@ groups:
           topk by (instance, job) (1,
             max by (instance, job, fabric, region, gateway) (max_over_time(timestamp(antiphon_info)[3d:1m]))
           )
+          unless on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info)
         for: 2m
         labels:
           severity: warning
@@ -115,6 +119,7 @@ groups:
         expr: |-
           (antiphon_link_up == 0)
           * on (instance, job) group_left (fabric) antiphon_info
+          unless on (instance, job) (antiphon_info and on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info))
         for: 5m
         labels:
           severity: warning
@@ -156,7 +161,10 @@ groups:
       - alert: AntiphonInDoubt
         expr: |-
           sum by (fabric, region, gateway, to) (
-            (delta(antiphon_units_in_doubt[15m]) > 0)
+            (
+              delta(antiphon_units_in_doubt[15m]) > 0
+              unless delta(antiphon_units_in_doubt[15m]) <= delta(antiphon_units_in_doubt_away[15m])
+            )
             * on (instance, job) group_left (fabric, region, gateway) antiphon_info
           )
         for: 0m
@@ -335,6 +343,7 @@ groups:
         expr: |-
           (antiphon_bucket_lag_seconds > 60)
           * on (instance, job) group_left (fabric, region, gateway) antiphon_info
+          unless on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info)
         for: 1m
         labels:
           severity: warning

@@ -914,3 +914,48 @@ tests:
             exp_annotations:
               summary: 'Fabric acme runs 2 releases'
               description: 'A release works with the one before it. Finish the upgrade.'
+  - name: sites that are away
+    # After five minutes shop-1 is switched off, and shop-2 loses its line to the hub but is still scraped.
+    # The hub allows both until minute 30.
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="dc-1:7442", job="antiphon", fabric="acme", region="dc", gateway="dc-1", version="0.3.0", incarnation="7"}'
+        values: '1+0x60'
+      - series: 'antiphon_info{instance="shop-1-1:7442", job="antiphon", fabric="acme", region="shop-1", gateway="shop-1-1", version="0.3.0", incarnation="7"}'
+        values: '1+0x4 stale'
+      - series: 'antiphon_info{instance="shop-2-1:7442", job="antiphon", fabric="acme", region="shop-2", gateway="shop-2-1", version="0.3.0", incarnation="7"}'
+        values: '1+0x60'
+      - series: 'antiphon_joined{instance="dc-1:7442", job="antiphon"}'
+        values: '1+0x60'
+      - series: 'antiphon_joined{instance="shop-1-1:7442", job="antiphon"}'
+        values: '1+0x4 stale'
+      - series: 'antiphon_joined{instance="shop-2-1:7442", job="antiphon"}'
+        values: '1+0x60'
+      - series: 'up{instance="shop-1-1:7442", job="antiphon"}'
+        values: '1+0x4 0+0x55'
+      - series: 'antiphon_region_away{instance="dc-1:7442", job="antiphon", region="shop-1"}'
+        values: '_x5 1+0x24 stale'
+      - series: 'antiphon_region_away{instance="dc-1:7442", job="antiphon", region="shop-2"}'
+        values: '_x5 1+0x24 stale'
+      - series: 'antiphon_region_reachable{instance="shop-2-1:7442", job="antiphon", region="dc"}'
+        values: '1+0x4 0+0x55'
+      - series: 'antiphon_link_up{instance="shop-2-1:7442", job="antiphon", region="dc", gateway="dc-1"}'
+        values: '1+0x4 0+0x55'
+      - series: 'antiphon_bucket_lag_seconds{instance="shop-2-1:7442", job="antiphon", bucket="CONFIG"}'
+        values: '0+0x4 60+60x55'
+      - series: 'antiphon_units_in_doubt{instance="dc-1:7442", job="antiphon", from="dc", to="shop-1", kind="request", collective="mcollective"}'
+        values: '0+0x9 3+0x50'
+      - series: 'antiphon_units_in_doubt_away{instance="dc-1:7442", job="antiphon", from="dc", to="shop-1", kind="request", collective="mcollective"}'
+        values: '0+0x9 3+0x50'
+    promql_expr_test:
+      - expr: count(ALERTS{alertname!="AntiphonNoSpare"})
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname!="AntiphonNoSpare", alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="AntiphonBucketBehind"}', value: 1}
+          - {labels: '{alertname="AntiphonGatewayDown"}', value: 1}
+          - {labels: '{alertname="AntiphonLinkDown"}', value: 1}
+          - {labels: '{alertname="AntiphonRegionDown"}', value: 1}
+          - {labels: '{alertname="AntiphonRegionUnreachable"}', value: 1}

@@ -206,7 +206,7 @@ async fn without_broker(fabric: &mut Fabric) {
     let eu = fabric.lab.gateway("eu-1").unwrap();
     until(eu, &["gateways", "--region", "ap"], 0, "away").await;
     until(eu, &["routes", "ap"], 2, "no route from eu-1 to region ap").await;
-    until(eu, &["status"], 2, "no route to region ap").await;
+    until(eu, &["status"], 2, "region ap is lost since").await;
     lists(eu).await;
     shown::in_state(eu, "broker").await;
 }
@@ -246,7 +246,7 @@ async fn out_of_reach(fabric: &mut Fabric) {
         assert!(said.error.contains(&us.admin()), "{command}: {}", said.error);
     }
     let eu = fabric.lab.gateway("eu-1").unwrap();
-    let everybody = until(eu, &["status", "-A", "--timeout", "1s"], 2, "silent").await;
+    let everybody = until(eu, &["status", "-A", "--timeout", "1s"], 2, "no answer").await;
     assert!(everybody.error.contains("us-1 of us: "), "{}", everybody.error);
     shown::in_state(eu, "gone").await;
     start(fabric, "us-1").await;
@@ -307,6 +307,6 @@ async fn a_certificate_that_ends_is_told_before_and_after() {
     until(us, &["status"], 2, "problem: its certificate expires in").await;
     until(us, &["status"], 2, "problem: its certificate has expired").await;
     let eu = fabric.lab.gateway("eu-1").unwrap();
-    until(eu, &["status"], 2, "no route to region us").await;
+    until(eu, &["status"], 2, "region us is lost since").await;
     until(eu, &["links"], 0, "down").await;
 }

@@ -174,7 +174,7 @@ async fn every_command_has_the_whole_result_or_names_what_is_missing() {
     with_a_stopped_gateway(&fabric, task).await;
 
     fabric.lab.gateway_mut("us-1").unwrap().process_mut().kill();
-    until(&fabric, "regions", ["us", "no route"]).await;
+    until(&fabric, "regions", ["us", "lost"]).await;
     tokio::join!(with_a_lost_region(&fabric, task), playbooks_and_inventories(&fabric));
 
     for name in ["eu-1", "eu-2"] {
@@ -212,7 +212,7 @@ async fn with_a_stopped_gateway(fabric: &Fabric, task: &str) {
     }
     let (screen, page) = tokio::join!(top(fabric), console(fabric));
     assert!(screen.contains("us") && !screen.contains("silent"), "{screen}");
-    assert!(page.contains("us-1") && !page.contains("no route"), "{page}");
+    assert!(page.contains("us-1") && !page.contains("is lost"), "{page}");
 }
 
 async fn with_a_lost_region(fabric: &Fabric, task: &str) {
@@ -222,7 +222,7 @@ async fn with_a_lost_region(fabric: &Fabric, task: &str) {
             Reads::Nodes => warns(&text) && json.lists("missing_regions", "us"),
             Reads::BareNodes => warns(&text) && warns(&json),
             Reads::Regions => {
-                let reason = "none of its gateways can be reached";
+                let reason = "lost since";
                 text.err.contains(&format!("region us: {reason}")) && json.out.contains(reason)
             }
             Reads::State | Reads::Memory => {
@@ -235,7 +235,7 @@ async fn with_a_lost_region(fabric: &Fabric, task: &str) {
     }
     let (screen, page) = tokio::join!(top(fabric), console(fabric));
     assert!(screen.contains("silent:") && screen.contains("us-1"), "{screen}");
-    assert!(page.contains("no route"), "{page}");
+    assert!(page.contains("region us is lost"), "{page}");
     for line in ["archive all.gz", "trace us --timeout 1s", "explain mcollective.broadcast.agent.x"]
     {
         let ended = run(fabric, line).await;

@@ -118,7 +118,7 @@ async fn certificates_of_a_minute_are_renewed_under_load_and_end_when_vault_stay
         tells_sealed(gateway).await;
         let other = if gateway.name().starts_with("eu") { "us" } else { "eu" };
         let shown = shown(gateway).await;
-        assert!(shown.contains(&format!("no route to region {other}")), "{shown}");
+        assert!(shown.contains(&format!("region {other} is lost")), "{shown}");
         let log = fs::read_to_string(gateway.process().log()).unwrap();
         assert!(log.contains("a certificate has expired"), "{log}");
     }

@@ -1,6 +1,6 @@
-//! Replies for commands of 0.1.0, which reject a whole reply that contains a reason they do not know.
+//! Replies for earlier commands, which reject a whole reply that contains a reason they do not know.
 //!
-//! Later commands name their release in each query. Gateways pass a query on unchanged, so the gateway
+//! Commands since 0.2.0 name their release in each query. Gateways pass a query on unchanged, so the gateway
 //! that answers learns it even through one of 0.1.0.
 
 use antiphon_core::DropReason;
@@ -47,57 +47,83 @@ pub(crate) fn with_release(query: &impl Serialize) -> serde_json::Result<Vec<u8>
     serde_json::to_vec(&query)
 }
 
-/// Returns true if a query names no release, like those of 0.1.0.
-#[must_use]
-pub fn is_earlier(query: &[u8]) -> bool {
-    !serde_json::from_slice::<Value>(query).is_ok_and(|query| query.get(RELEASE_KEY).is_some())
+/// The release of an earlier command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Earlier {
+    V0_1,
+    V0_2,
 }
 
-/// Replaces the reasons that 0.1.0 does not know. Drop reasons become `unknown`, and keep their counts.
-pub fn translate(reply: &mut Value) {
-    match reply {
-        Value::Array(items) => items.iter_mut().for_each(translate),
-        Value::Object(fields) => {
-            // The reason of an order is an operator's text.
-            let is_order = fields.contains_key("by");
-            for (key, value) in fields {
-                translate_field(key, value, is_order);
-                translate(value);
-            }
+impl Earlier {
+    /// Returns the earlier release with this name. Commands of 0.1.0 name none.
+    #[must_use]
+    pub fn of(release: &str) -> Option<Self> {
+        if release.is_empty() {
+            Some(Self::V0_1)
+        } else {
+            release.starts_with("0.2.").then_some(Self::V0_2)
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
-}
 
-fn translate_field(key: &str, value: &mut Value, is_order: bool) {
-    if REASON_KEYS.contains(&key) && !is_order && value.as_str().is_some_and(is_later) {
-        *value = DropReason::Unknown.label().into();
-    } else if COUNT_KEYS.contains(&key) {
-        add_up_later(value);
-    } else if REGION_COUNT_KEYS.contains(&key) {
-        value.as_object_mut().into_iter().flat_map(Map::values_mut).for_each(add_up_later);
-    } else if key == "rejection"
-        && let Some(why) = value.get("why").and_then(Value::as_str)
-        && !has(REJECTIONS, why)
-    {
-        // 0.1.0 has no unknown rejection, but shows the name of a rule.
-        *value = json!({"why": "policy-export", "rule": why});
+    /// Returns the earlier release that has sent a query.
+    #[must_use]
+    pub fn of_query(query: &[u8]) -> Option<Self> {
+        let query = serde_json::from_slice::<Value>(query).unwrap_or_default();
+        Self::of(query.get(RELEASE_KEY).and_then(Value::as_str).unwrap_or_default())
     }
-}
 
-/// Moves the counts of later reasons to `unknown`.
-fn add_up_later(counts: &mut Value) {
-    let Some(counts) = counts.as_object_mut() else { return };
-    let later: Vec<String> = counts.keys().filter(|label| is_later(label)).cloned().collect();
-    for label in later {
-        let count = counts.remove(&label).and_then(|count| count.as_u64()).unwrap_or_default();
-        let sum = counts.entry(DropReason::Unknown.label()).or_insert_with(|| 0.into());
-        *sum = sum.as_u64().unwrap_or_default().saturating_add(count).into();
+    /// Replaces the reasons that the release does not know. Drop reasons become `unknown`, and keep
+    /// their counts.
+    pub fn translate(self, reply: &mut Value) {
+        match reply {
+            Value::Array(items) => items.iter_mut().for_each(|item| self.translate(item)),
+            Value::Object(fields) => {
+                // The reason of an order is an operator's text.
+                let is_order = fields.contains_key("by");
+                for (key, value) in fields {
+                    self.translate_field(key, value, is_order);
+                    self.translate(value);
+                }
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
     }
-}
 
-fn is_later(label: &str) -> bool {
-    DropReason::from_label(label).is_some() && !has(REASONS, label)
+    fn translate_field(self, key: &str, value: &mut Value, is_order: bool) {
+        let is_later = value.as_str().is_some_and(|label| self.lacks(label));
+        if REASON_KEYS.contains(&key) && !is_order && is_later {
+            *value = DropReason::Unknown.label().into();
+        } else if COUNT_KEYS.contains(&key) {
+            self.add_up_later(value);
+        } else if REGION_COUNT_KEYS.contains(&key) {
+            let regions = value.as_object_mut().into_iter().flat_map(Map::values_mut);
+            regions.for_each(|counts| self.add_up_later(counts));
+        } else if (self, key) == (Self::V0_1, "rejection")
+            && let Some(why) = value.get("why").and_then(Value::as_str)
+            && !has(REJECTIONS, why)
+        {
+            // 0.1.0 has no unknown rejection, but shows the name of a rule.
+            *value = json!({"why": "policy-export", "rule": why});
+        }
+    }
+
+    /// Moves the counts of later reasons to `unknown`.
+    fn add_up_later(self, counts: &mut Value) {
+        let Some(counts) = counts.as_object_mut() else { return };
+        let later: Vec<String> = counts.keys().filter(|label| self.lacks(label)).cloned().collect();
+        for label in later {
+            let count = counts.remove(&label).and_then(|count| count.as_u64()).unwrap_or_default();
+            let sum = counts.entry(DropReason::Unknown.label()).or_insert_with(|| 0.into());
+            *sum = sum.as_u64().unwrap_or_default().saturating_add(count).into();
+        }
+    }
+
+    fn lacks(self, label: &str) -> bool {
+        match self {
+            Self::V0_1 => DropReason::from_label(label).is_some() && !has(REASONS, label),
+            Self::V0_2 => label == DropReason::Away.label(),
+        }
+    }
 }
 
 fn has(labels: &str, label: &str) -> bool {
@@ -118,13 +144,13 @@ mod tests {
 
     fn translated(reply: impl Serialize) -> Value {
         let mut reply = json!({"said": [reply]});
-        translate(&mut reply);
+        Earlier::V0_1.translate(&mut reply);
         reply["said"][0].take()
     }
 
     #[test]
     fn no_later_reason_reaches_an_earlier_command() {
-        let later = DropReason::ALL.iter().filter(|reason| is_later(reason.label()));
+        let later = DropReason::ALL.iter().filter(|reason| Earlier::V0_1.lacks(reason.label()));
         assert!(later.clone().count() >= 4);
         for &reason in later {
             let counts = BTreeMap::from([(reason, 1)]);
@@ -161,7 +187,15 @@ mod tests {
     }
 
     #[test]
+    fn a_command_of_0_2_lacks_only_the_reason_away() {
+        let mut reply = json!({"dropped": {"away": 1, "replayed": 2}, "reason": "away"});
+        Earlier::of_query(br#"{"release":"0.2.0"}"#).unwrap().translate(&mut reply);
+        assert_eq!(reply, json!({"dropped": {"unknown": 1, "replayed": 2}, "reason": "unknown"}));
+    }
+
+    #[test]
     fn only_queries_of_later_commands_name_a_release() {
+        let is_earlier = |query: &[u8]| Earlier::of_query(query).is_some();
         assert!(is_earlier(b"") && is_earlier(b"null") && is_earlier(br#"{"limit":1}"#));
         let report = with_release(&ReportQuery).unwrap();
         assert!(!is_earlier(&report) && Topic::Report.read(&report).is_ok());

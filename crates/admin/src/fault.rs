@@ -83,7 +83,7 @@ pub enum Fault<'a> {
     MonitorSlow(&'a str),
     /// The gateway knows no other region.
     NoOtherRegion,
-    /// There is no route to this region, or only one over a suspect link.
+    /// This region is lost: there is no route to it, or only one over a suspect link.
     NoRoute(&'a RegionView),
     /// Not all known gateways of another region can publish there.
     GatewaysMissing { region: &'a RegionId, usable: u64, known: u64 },

@@ -26,4 +26,6 @@ pub struct EffectsView {
     pub gateways: Vec<(GatewayId, RegionId)>,
     /// The regions that it expects, and of which it knows no gateway.
     pub lost: Vec<RegionId>,
+    /// The sites that are away. They are in no other field.
+    pub away: Vec<RegionId>,
 }

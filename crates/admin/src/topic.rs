@@ -1,4 +1,4 @@
-//! The topics on which gateways answer. Only a reload changes anything.
+//! The topics on which gateways answer. Only `Forget` and `Reload` change anything.
 //!
 //! A topic has one entry in the table below, and one arm in the gateway's `shell/answers.rs`. Names
 //! and the JSON of queries and replies travel between releases, so new fields need defaults.
@@ -62,6 +62,8 @@ table::topics! {
     Effects(EffectsQuery) -> Answer<EffectsView> {
         name: "order-effects", right: Change, audience: Fabric, paged: false
     }
+    /// The end of the wait for a region that is away or lost.
+    Forget(ForgetQuery) -> () { name: "forget", right: Change, audience: Siblings, paged: false }
     /// A reload of the gateway's own files.
     Reload(ReloadQuery) -> ReloadOutcome {
         name: "reload", right: Change, audience: Siblings, paged: false
@@ -105,6 +107,16 @@ pub struct TraceQuery {
     pub timeout: Duration,
 }
 
+/// A request to stop expecting a region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForgetQuery {
+    /// The region.
+    pub region: RegionId,
+    /// The operator, for the audit log.
+    pub by: String,
+}
+
+impl Reply for () {}
 impl Reply for Option<Stamp> {}
 impl Reply for Trace {}
 impl Reply for AuditPage {}

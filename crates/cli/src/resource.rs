@@ -37,15 +37,18 @@ use crate::{
         document::sorted,
         human,
         screen::message,
-        summary::Detail,
+        summary::{Detail, fold_alike},
         table::{Cell, Table, Tone},
     },
     source::{
-        Extra,
+        Extra, absence,
         view::{Scope, View},
     },
     suggest::did_you_mean,
 };
+
+/// The position of the state in the tables of gateways and of links.
+const STATE_COLUMN: usize = 2;
 
 /// A resource, with the options of its command.
 #[derive(Clone, Debug)]
@@ -170,11 +173,15 @@ impl Resource {
             (Self::Status { .. }, Scope::One) => Some(status::rows_with(report, Detail::Summary)),
             (Self::Status { .. }, Scope::All) => Some(status::brief_summary(view)),
             (Self::Regions, Scope::One) => Some(regions::brief(&report.core)),
-            (Self::Regions, Scope::All)
+            (Self::Gateways, Scope::One) => {
+                Some(fold_alike(gateways::rows(report, &view.held), "gateway", STATE_COLUMN))
+            }
+            (Self::Links, Scope::One) => {
+                Some(fold_alike(links::rows(report), "link", STATE_COLUMN))
+            }
+            (Self::Regions | Self::Gateways | Self::Links, Scope::All)
             | (
-                Self::Gateways
-                | Self::Links
-                | Self::Routes { .. }
+                Self::Routes { .. }
                 | Self::Collectives
                 | Self::Policy
                 | Self::Halts
@@ -291,8 +298,9 @@ fn cost_text(cost: impl Into<u64>) -> String {
 
 /// Returns the cost and the next hops of the route to a region.
 fn region_route_cells(region: &antiphon_core::RegionView) -> [Cell; 2] {
-    if region.suspect {
-        return ["-".into(), Cell::from("does not answer").tone(Tone::Problem)];
+    if region.is_away() || region.is_lost() {
+        let tone = if region.is_away() { Tone::Plain } else { Tone::Problem };
+        return ["-".into(), Cell::from(absence::state(region)).tone(tone)];
     }
     route_cells(region.route.as_ref())
 }

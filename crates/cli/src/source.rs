@@ -1,5 +1,6 @@
 //! The sources of reports: one gateway, others through it, or a file.
 
+pub mod absence;
 pub mod admin;
 pub mod archive;
 pub(crate) mod arrivals;
@@ -14,7 +15,7 @@ pub mod view;
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use antiphon_admin::{AdvertQuery, Report, ReportQuery};
-use antiphon_core::{GatewayId, GatewayState, RegionId, Stamp};
+use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId, RegionView, Stamp};
 use anyhow::anyhow;
 use tokio::task::JoinSet;
 
@@ -131,11 +132,14 @@ fn known(report: &Report, name: &GatewayId) -> Result<Target, Failure> {
 
 /// Returns the other gateways in a report that have not left.
 pub(crate) fn others(report: &Report) -> Vec<Target> {
-    let members = report.core.gateways.iter();
-    let others = members.filter(|member| {
-        member.gateway != report.core.gateway && member.state != Some(GatewayState::Left)
-    });
-    others.map(Target::from).collect()
+    let others = report.core.gateways.iter().filter(|it| it.gateway != report.core.gateway);
+    others.filter(|member| !has_left(report, member)).map(Target::from).collect()
+}
+
+/// Returns true if a gateway has stopped in order, unless its region is now away or lost.
+fn has_left(report: &Report, member: &MemberView) -> bool {
+    let is_missed = |view: &RegionView| view.region == member.region && view.absence.is_some();
+    member.state == Some(GatewayState::Left) && !report.core.regions.iter().any(is_missed)
 }
 
 /// Returns the gateways that have stopped in order, or only those of one region. What they remembered
@@ -143,7 +147,7 @@ pub(crate) fn others(report: &Report) -> Vec<Target> {
 pub(crate) fn stopped(report: &Report, region: Option<&RegionId>) -> Vec<Silent> {
     let members = report.core.gateways.iter().filter(|member| {
         member.gateway != report.core.gateway
-            && member.state == Some(GatewayState::Left)
+            && has_left(report, member)
             && region.is_none_or(|region| *region == member.region)
     });
     members
@@ -195,7 +199,9 @@ pub(crate) async fn ask_others<T: Send + 'static, F>(
 where
     F: Future<Output = Result<Result<T, String>, Failure>> + Send + 'static,
 {
-    ask_all(asked, others(own), ask).await
+    let (answers, mut silent) = ask_all(asked, others(own), ask).await?;
+    absence::excuse(&mut silent, &own.core);
+    Ok((answers, silent))
 }
 
 /// Queries gateways through the connected one, in parallel. Returns their answers in any order, and

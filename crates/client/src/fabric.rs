@@ -14,6 +14,29 @@ pub trait Fabric: Debug + Send + Sync {
     /// Returns the regions that should get a request, but do not. The error is a message that names
     /// the gateway that could not be asked. The future must end by itself.
     fn unreached(&self, query: ReachQuery) -> ReachFuture;
+
+    /// Returns true if a region in the last answer is a site that may be off. The result of a command
+    /// is complete without it.
+    fn is_away(&self, _region: &str) -> bool {
+        false
+    }
+
+    /// Returns the names of all regions at the time of the last answer; `None` if they are not known.
+    fn regions(&self) -> Option<Vec<String>> {
+        None
+    }
+}
+
+/// The most sites that the line about them names.
+const AWAY_NAMED_MAX: usize = 20;
+
+/// Returns the line for people about the sites that are away; `None` if there are none.
+pub fn away_line<T: ToString>(sites: impl IntoIterator<Item = T>) -> Option<String> {
+    let sites: Vec<String> = sites.into_iter().map(|site| site.to_string()).collect();
+    let (named, more) = sites.split_at(sites.len().min(AWAY_NAMED_MAX));
+    let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+    let count = antiphon_output::human::count(sites.len() as u64, "site");
+    (!sites.is_empty()).then(|| format!("{count} away: {}{more}", named.join(", ")))
 }
 
 /// The answer of [`Fabric::unreached`].
@@ -56,6 +79,10 @@ pub(crate) struct Missing {
     #[serde(rename = "missing_regions", skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("$comment" = "since 0.2.0"))]
     pub(crate) regions: Vec<MissingRegion>,
+    /// The sites that were away, which their hub allows. Left out if there are none.
+    #[serde(rename = "away_regions", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    pub(crate) away: Vec<MissingRegion>,
     /// A text for people about each PuppetDB or gateway that could not be asked. Left out if there
     /// are none.
     #[serde(rename = "missing_sources", skip_serializing_if = "Vec::is_empty")]
@@ -66,7 +93,12 @@ pub(crate) struct Missing {
 impl Missing {
     /// Adds the regions and sources that are not listed yet.
     pub(crate) fn add(&mut self, mut other: Self) {
-        other.regions.retain(|new| self.regions.iter().all(|known| known.region != new.region));
+        let is_new = |new: &MissingRegion| {
+            self.regions.iter().chain(&self.away).all(|known| known.region != new.region)
+        };
+        other.regions.retain(is_new);
+        other.away.retain(is_new);
+        self.away.append(&mut other.away);
         other.sources.retain(|new| !self.sources.contains(new));
         self.regions.append(&mut other.regions);
         self.sources.append(&mut other.sources);

@@ -42,7 +42,7 @@ pub use console::Console;
 pub use environment::Environment;
 pub use error::one_line;
 pub use expression::ExpressionError;
-pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery};
+pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery, away_line};
 pub use filter::{
     FactFilterError, FilterError, FilterWords, RegexError, literal_identities, parse_fact,
 };

@@ -6,6 +6,6 @@ pub(crate) mod database;
 pub(crate) mod dialer;
 pub(crate) mod discovery;
 pub(crate) mod hints;
-pub(crate) mod lost;
 mod origin_keys;
+pub(crate) mod roster;
 pub(crate) mod routes;

@@ -28,7 +28,9 @@ use self::{
     region::LocalRegion,
     rules::{Rules, verification::VerifiedCaller},
 };
-use crate::{Action, Config, Creator, DialFailure, Event, GatewayState, LinkId, Now, RegionId};
+use crate::{
+    Action, Config, Creator, DialFailure, DialTarget, Event, GatewayState, LinkId, Now, RegionId,
+};
 
 /// The state machine of one gateway: what it knows, and every decision that it makes.
 ///
@@ -167,6 +169,12 @@ impl Gateway {
                 if failure == DialFailure::Ourselves {
                     self.fabric.role.task.wake();
                 }
+                if let (DialTarget::Member { gateway, .. }, DialFailure::Refused { .. }) =
+                    (&target, &failure)
+                    && let Some(region) = self.region_of_member(gateway).cloned()
+                {
+                    self.on_region_refused(&region);
+                }
                 self.members.dialer.on_failed(&target, &failure, self.now.mono, &mut self.rng);
             }
             Event::Trace { asked, to, timeout } => self.on_trace(asked, to, timeout),
@@ -178,6 +186,8 @@ impl Gateway {
             Event::OrderSigned { entry } => self.on_order_signed(*entry),
             Event::OrdersRestored { orders } => self.rules.restore_orders(orders),
             Event::RegionsRestored { regions } => self.on_regions_restored(regions),
+            Event::RegionRefused { region } => self.on_region_refused(&region),
+            Event::Forget { region } => self.on_forget(region),
             Event::PolicyApplied { policy } => self.on_policy(*policy),
             Event::Reconfigured { config } => self.on_reconfigured(*config),
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),

@@ -49,7 +49,7 @@ pub use model::control::{
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;
 pub use model::event::{Beacon, BrokerInfo, DialFailure, Event, FromBroker, Malformed, Member};
-pub use model::expected::ExpectedRegion;
+pub use model::expected::{Absence, AbsenceCause, EXPECTED_MAX, ExpectedRegion};
 pub use model::explanation::{
     Arrival, Assumption, CandidateView, Check, CheckResult, ExplainError, ExplainQuery,
     Explanation, Leg, MessageKind, NextStep, NodeHint, PathToRegion,
@@ -94,7 +94,7 @@ pub use model::snapshot::{
     LineView, LinkStatus, LinkView, LocalView, MemberView, ObservedView, PolicyTrial, PolicyView,
     QueueView, RegionView, Snapshot, TallyView,
 };
-pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, Spokes};
+pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, SpokeReport, Spokes};
 pub use model::tally::{Tally, TallyKey, UnitKind};
 
 /// The NATS header that marks messages which come out of the fabric. Its value is

@@ -7,6 +7,7 @@ use std::{io, path::Path, pin::pin, process::ExitCode, time::Duration};
 use antiphon_admin::ReloadQuery;
 use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
+use antiphon_identity::CLOCK_IS_BEHIND;
 use anyhow::Context;
 use sd_notify::NotifyState;
 use tokio::{
@@ -52,7 +53,9 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
         Ok(config) => config,
         Err(problems) => {
             eprintln!("{problems}");
-            return Exit::Usage.into();
+            // The supervisor has to try again, because the clock may still be set.
+            let may_pass = problems.list().iter().all(|it| it.reason.contains(CLOCK_IS_BEHIND));
+            return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
         }
     };
     if purpose == RunPurpose::Observe {

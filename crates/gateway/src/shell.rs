@@ -73,7 +73,7 @@ use broker::not_permitted;
 pub(crate) use broker::{BEACON_PREFIX, BrokerOut};
 pub(crate) use buckets::Buckets;
 pub(crate) use copies::copy_nodes;
-pub(crate) use expected::ExpectedFile;
+pub(crate) use expected::ExpectedStorage;
 pub(crate) use inputs::Inputs;
 pub(crate) use interest::{InterestOut, interest};
 pub use orders::OrdersFileError;
@@ -133,8 +133,7 @@ pub(crate) struct Shell {
     pub(crate) answers: Answers,
     pub(crate) audit: AuditLog,
     pub(crate) orders: OrderStorage,
-    /// The regions to expect at the next start; `None` without a folder for state.
-    pub(crate) regions: Option<ExpectedFile>,
+    pub(crate) expected: ExpectedStorage,
     pub(crate) list: Regions,
     pub(crate) trust_users: TrustUsers,
     pub(crate) reloadable: Reloadable,
@@ -183,6 +182,7 @@ impl Shell {
             self.handle(input)?;
             self.handle_queued();
             self.follow_list();
+            self.store_regions();
         }
         self.close_links().await;
         self.close_broker().await;
@@ -246,7 +246,6 @@ impl Shell {
                 self.reverify_adverts();
                 self.sample_links();
                 self.drive(Event::Tick);
-                self.store_regions();
             }
             Input::Broker(event) => self.on_broker(event.ok_or(ShellError::BrokerEnded)?),
             Input::Link(event) => self.on_link(event.ok_or(ShellError::LinksEnded)?),

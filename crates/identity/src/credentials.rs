@@ -22,6 +22,10 @@ pub use files::{CredentialFiles, KeyAccess};
 
 mod files;
 
+/// The end of the error for a certificate that is not valid yet. A machine without a battery boots
+/// with an old date, so this error may pass by itself.
+pub const CLOCK_IS_BEHIND: &str = "this machine's clock may be behind";
+
 /// The identity of a process: its certificate chain, the key of the first certificate, and the CAs
 /// that it trusts. Cheap to clone.
 ///
@@ -101,7 +105,7 @@ pub enum CredentialsError {
         not_after: Date,
     },
     /// The certificate is not valid yet.
-    #[error("certificate file {}: not valid before {not_before}", path.display())]
+    #[error("certificate file {}: not valid before {not_before}: {CLOCK_IS_BEHIND}", path.display())]
     NotYetValid {
         /// The file.
         path: PathBuf,

@@ -26,6 +26,7 @@ mod legacy;
 mod verifier;
 
 pub use broker::{BrokerTls, UnknownCurves};
+pub use verifier::RejectedPeer;
 
 const HTTP_2: &[u8] = b"h2";
 const RING_SPEAKS_TLS: &str = "ring has cipher suites of TLS 1.2 and 1.3";
@@ -40,7 +41,18 @@ const BUNDLE_NOT_EMPTY: &str = "a bundle holds at least one CA, and only CRLs th
 /// error.
 #[must_use]
 pub fn link_server_config(credentials: &Credentials, names: &Arc<Names>) -> Arc<ServerConfig> {
-    let verifier = LinkVerifier::new(credentials.trust(), names);
+    link_server_config_noting(credentials, names, RejectedPeer::default())
+}
+
+/// Returns the same configuration, which also notes the client that it has last rejected.
+#[must_use]
+pub fn link_server_config_noting(
+    credentials: &Credentials,
+    names: &Arc<Names>,
+    rejected: RejectedPeer,
+) -> Arc<ServerConfig> {
+    let mut verifier = LinkVerifier::new(credentials.trust(), names);
+    verifier.rejected = rejected;
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .expect(RING_SPEAKS_TLS)

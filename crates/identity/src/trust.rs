@@ -96,6 +96,14 @@ pub struct Authority<'a> {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TrustError {
+    /// No CA of the file is valid yet.
+    #[error("CA file {}: not valid yet at {now}: {}", path.display(), crate::CLOCK_IS_BEHIND)]
+    NotYetValid {
+        /// The file.
+        path: PathBuf,
+        /// The time of the check.
+        now: Date,
+    },
     /// The file is missing or unreadable.
     #[error("CA file {}: cannot be read", path.display())]
     Read {
@@ -266,6 +274,9 @@ impl TrustBundle {
     pub fn require_valid(&self, path: &Path, now: UnixTime) -> Result<(), TrustError> {
         if self.validities.iter().any(|validity| validity.contains(now)) {
             return Ok(());
+        }
+        if self.validities.iter().any(|validity| now < validity.not_before) {
+            return Err(TrustError::NotYetValid { path: path.to_owned(), now: Date(now) });
         }
         Err(TrustError::OutOfDate { path: path.to_owned(), now: Date(now) })
     }

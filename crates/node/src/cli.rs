@@ -32,10 +32,11 @@ pub async fn run(configs: Vec<PathBuf>, options: Options) -> ExitCode {
     let configs = match load(&configs, &options) {
         Ok(configs) => configs,
         Err(ConfigError(problems)) => {
-            for problem in problems {
-                error!("{problem}");
-            }
-            return Exit::Usage.into();
+            problems.iter().for_each(|problem| error!("{problem}"));
+            // The supervisor has to try again, because the clock may still be set.
+            let may_pass =
+                problems.iter().all(|it| it.reason.contains(antiphon_identity::CLOCK_IS_BEHIND));
+            return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
         }
     };
     match serve(configs, &options).await {

@@ -16,6 +16,7 @@ use crate::{
     ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem, SPOKE_LINKS_MAX,
     field::{list, micros, name, nested, state},
     hello::{endpoint, version},
+    spokes::{decode_absence, encode_absence},
     v1,
 };
 
@@ -35,8 +36,11 @@ impl From<&AdvertDraft> for v1::Advert {
                 AdvertContent::Hints(hints) => v1::advert::Content::Hints((&**hints).into()),
                 AdvertContent::HintsPart(part) => v1::advert::Content::HintsPart((&**part).into()),
                 AdvertContent::Orders(orders) => v1::advert::Content::Orders(orders.into()),
-                AdvertContent::SpokeLinks(links) => {
-                    v1::advert::Content::SpokeLinks(v1::SpokeLinks { adjacencies: entries(links) })
+                AdvertContent::SpokeLinks(report) => {
+                    v1::advert::Content::SpokeLinks(v1::SpokeLinks {
+                        adjacencies: entries(&report.links),
+                        absent: report.absent.iter().map(encode_absence).collect(),
+                    })
                 }
             }),
         }
@@ -68,10 +72,14 @@ impl TryFrom<v1::Advert> for AdvertDraft {
                 v1::advert::Content::Orders(orders) => {
                     AdvertContent::Orders(nested("orders", orders)?)
                 }
-                v1::advert::Content::SpokeLinks(links) => AdvertContent::SpokeLinks(Arc::new(
-                    adjacencies(links.adjacencies, SPOKE_LINKS_MAX)
-                        .map_err(|error| error.within("spoke_links"))?,
-                )),
+                v1::advert::Content::SpokeLinks(report) => {
+                    let absent = list("spoke_links.absent", report.absent, SPOKE_LINKS_MAX)?;
+                    AdvertContent::SpokeLinks(Arc::new(antiphon_core::SpokeReport {
+                        links: adjacencies(report.adjacencies, SPOKE_LINKS_MAX)
+                            .map_err(|error| error.within("spoke_links"))?,
+                        absent: absent.into_iter().map(decode_absence).collect::<Result<_, _>>()?,
+                    }))
+                }
             },
         })
     }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, ArrivedRequest, Control, Epoch, Incarnation,
-    Open, OrderEntry, OrderKey, Pace, RECEIPTS_MAX, RegionId, Stamp, regions::SealedEntry,
+    ADVERTS_MAX, Accept, Ack, AdvertKey, AdvertKind, ArrivedRequest, Control, EXPECTED_MAX, Epoch,
+    Incarnation, Open, OrderEntry, OrderKey, Pace, RECEIPTS_MAX, RegionId, Stamp,
+    regions::SealedEntry,
 };
 use antiphon_wire::Fingerprint;
 use bytes::Bytes;
@@ -82,6 +83,9 @@ pub fn encode_control(message: &Control) -> v1::ControlMessage {
         }
         Control::Spokes(notice) => Body::Spokes(notice.into()),
         Control::Unheard(unheard) => Body::Unheard(*unheard),
+        Control::Expected(regions) => Body::Expected(v1::ExpectedRegions {
+            regions: regions.iter().map(Into::into).collect(),
+        }),
         Control::Goodbye => Body::Goodbye(v1::Goodbye {}),
         Control::Undrain => Body::Undrain(v1::Undrain {}),
         Control::Registered(nodes) => {
@@ -142,6 +146,11 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
             }
             Body::Spokes(notice) => Self::Message(Control::Spokes(notice.try_into()?)),
             Body::Unheard(unheard) => Self::Message(Control::Unheard(unheard)),
+            Body::Expected(expected) => {
+                let regions = list("expected.regions", expected.regions, EXPECTED_MAX)?.into_iter();
+                let regions = regions.map(TryInto::try_into).collect::<Result<_, _>>()?;
+                Self::Message(Control::Expected(regions))
+            }
             Body::Goodbye(v1::Goodbye {}) => Self::Message(Control::Goodbye),
             Body::Undrain(v1::Undrain {}) => Self::Message(Control::Undrain),
             Body::Registered(registered) => {

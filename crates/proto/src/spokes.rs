@@ -1,10 +1,23 @@
-//! Conversions of notices about spokes.
+//! Conversions of notices about spokes, and of absent regions.
 
 use std::time::Duration;
 
-use antiphon_core::{SPOKE_PATTERNS_MAX, SpokeNotice, Spokes};
+use antiphon_core::{
+    Absence, AbsenceCause, ExpectedRegion, Offer, RegionId, SPOKE_PATTERNS_MAX, SpokeNotice, Spokes,
+};
 
-use crate::{FieldError, advert::set, field::micros, v1};
+use crate::{
+    COLLECTIVES_MAX, FieldError,
+    advert::set,
+    field::{micros, name, required},
+    v1,
+};
+
+/// The causes of an absence, in the order of their numbers.
+const CAUSES: [AbsenceCause; 6] = {
+    use AbsenceCause::{Refused, Running, Stopped, Together, Unreachable, Unseen};
+    [Unreachable, Stopped, Unseen, Running, Refused, Together]
+};
 
 impl From<&SpokeNotice> for v1::SpokeNotice {
     fn from(SpokeNotice { spokes, spread }: &SpokeNotice) -> Self {
@@ -24,5 +37,52 @@ impl TryFrom<v1::SpokeNotice> for SpokeNotice {
         let except = set("spokes.except", &notice.except, SPOKE_PATTERNS_MAX)?;
         let spread = Duration::from_micros(notice.spread_us);
         Ok(Self { spokes: Spokes { regions, except }, spread })
+    }
+}
+
+pub(crate) fn encode_absence((region, absence): (&RegionId, &Absence)) -> v1::Absence {
+    let cause = (0..).zip(CAUSES).find(|(_, cause)| *cause == absence.cause);
+    v1::Absence {
+        region: region.to_string(),
+        since_s: absence.since.as_secs(),
+        cause: cause.map_or(0, |(number, _)| number),
+        away: absence.is_away,
+    }
+}
+
+pub(crate) fn decode_absence(absence: v1::Absence) -> Result<(RegionId, Absence), FieldError> {
+    let v1::Absence { region, since_s, cause, away } = absence;
+    let cause = usize::try_from(cause).ok().and_then(|number| CAUSES.get(number).copied());
+    let cause = cause.unwrap_or(AbsenceCause::Unreachable);
+    let absence = Absence { since: Duration::from_secs(since_s), cause, is_away: away };
+    Ok((name("absence.region", &region)?, absence))
+}
+
+impl From<&ExpectedRegion> for v1::ExpectedRegion {
+    fn from(it: &ExpectedRegion) -> Self {
+        Self {
+            absence: it.absence.map(|absence| encode_absence((&it.region, &absence))),
+            gateways: it.gateways.iter().map(ToString::to_string).collect(),
+            collectives: it.offer.collectives.iter().map(ToString::to_string).collect(),
+            hubs: it.hubs.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::ExpectedRegion> for ExpectedRegion {
+    type Error = FieldError;
+
+    fn try_from(it: v1::ExpectedRegion) -> Result<Self, FieldError> {
+        let (region, absence) = decode_absence(required("expected.absence", it.absence)?)?;
+        let collectives = set("expected.collectives", &it.collectives, COLLECTIVES_MAX)?;
+        Ok(Self {
+            region,
+            gateways: set("expected.gateways", &it.gateways, COLLECTIVES_MAX)?,
+            offer: Offer { collectives, ..Offer::default() },
+            native: [].into(),
+            hours: 0,
+            hubs: set("expected.hubs", &it.hubs, COLLECTIVES_MAX)?,
+            absence: Some(absence),
+        })
     }
 }

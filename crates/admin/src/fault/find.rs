@@ -28,7 +28,9 @@ impl Report {
         }
         faults.extend(self.expiry(Use::Link, daemon.certificate.lifetime()));
         faults.extend(daemon.troubles.outdated.iter().map(Fault::Outdated));
-        let down: Vec<_> = core.links.iter().filter(|link| !link.state.is_up()).collect();
+        let away = core.away();
+        let down = core.links.iter().filter(|it| !it.state.is_up() && !away.contains(&it.region));
+        let down: Vec<_> = down.collect();
         faults.extend((!down.is_empty()).then_some(Fault::LinksDown(down)));
         faults.extend(self.line_faults().map(|(peer, fault)| Fault::BadLine { peer, fault }));
         let overflows = daemon.link_overflows.saturating_add(daemon.broker.overflows);
@@ -91,7 +93,8 @@ impl Report {
     pub fn recent_losses(&self) -> u64 {
         let routed = self.core.drops.iter().filter(|view| view.to.is_some());
         // An event that our own policy keeps here has a destination, but was never on its way.
-        let lost = routed.filter(|view| view.reason != DropReason::PolicyExport);
+        let lost =
+            routed.filter(|it| ![DropReason::PolicyExport, DropReason::Away].contains(&it.reason));
         lost.map(|view| view.recent).fold(0, u64::saturating_add)
     }
 
@@ -150,8 +153,8 @@ fn region_faults(core: &Snapshot) -> Vec<Fault<'_>> {
     }
     let shut_out = &core.policy.policy.shut_out;
     let wanted = core.regions.iter().filter(|view| !view.ours && !shut_out.contains(&view.region));
-    let faults = wanted.filter_map(|view| {
-        if view.route.is_none() {
+    let faults = wanted.filter(|view| !view.is_away()).filter_map(|view| {
+        if view.is_lost() {
             return Some(Fault::NoRoute(view));
         }
         let usable = usable.get(&view.region).copied().unwrap_or_default();

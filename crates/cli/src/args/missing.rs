@@ -34,7 +34,7 @@ fn option() -> Arg {
         .value_name("NAMES")
         .value_delimiter(',')
         .action(ArgAction::Append)
-        .help("Accept that these regions cannot be reached, or all [default: as configured]")
+        .help("Accept that these regions cannot be reached: names, patterns with *, or all [default: as configured]")
 }
 
 #[cfg(test)]

@@ -45,6 +45,10 @@ pub struct Document<'a> {
     accepted: u64,
     /// The gateways that were asked.
     asked: Vec<Asked<'a>>,
+    /// The regions that are away, lost or have never joined. Left out if there are none.
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    absent: &'a [crate::source::absence::AbsentRegion],
     /// Ordered pairs of regions, and how the route between them was tested.
     pairs: Vec<Pair<'a>>,
     /// All checks.
@@ -143,6 +147,7 @@ pub fn document(checked: &Checked) -> Document<'_> {
         fabric: &checked.fabric,
         region: &checked.region,
         gateway: &checked.gateway,
+        absent: &checked.absent,
         before_start: checked.preflight,
         verdict: states.filter(|state| *state != State::Unknown).max().unwrap_or(State::Good),
         complete: checked.answers.iter().all(|answer| answer.outcome.gap().is_none()),

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     output::summary::Detail,
-    source::{nodes::FabricNodes, patience},
+    source::{absence, nodes::FabricNodes, patience, spokes::retain_regions},
 };
 
 /// Age up to which drops and policy refusals count as recent.
@@ -35,6 +35,9 @@ pub struct Evidence {
     pub asked: Vec<GatewayAnswer>,
     /// Gateways that did not answer, with the reason.
     pub silent: BTreeMap<String, String>,
+    /// The first report's snapshot as it came, if it has regions that are away or have never joined.
+    /// The checks see no report that has them: see [`Evidence::set_aside_absent`].
+    pub with_absent: Option<Snapshot>,
     /// True if all gateways were asked, not only one.
     pub whole: bool,
     /// Servers of brokers, as their monitoring ports describe them.
@@ -82,6 +85,30 @@ impl Spokes<'_> {
 }
 
 impl Evidence {
+    /// Takes the sites that are away out of the reports, so that no check misses them.
+    pub fn set_aside_absent(&mut self) {
+        let Some(first) = self.asked.first().map(|asked| &asked.report.core) else { return };
+        let first = (!absence::lines(first).is_empty()).then(|| first.clone());
+        let away = first.as_ref().map(Snapshot::away).unwrap_or_default();
+        for member in first.iter().flat_map(|core| &core.gateways) {
+            if away.contains(&member.region) {
+                self.silent.remove(member.gateway.as_str());
+            }
+        }
+        // In a lab, a site that has only lost its line still answers the command.
+        self.asked.retain(|asked| !away.contains(&asked.report.core.region));
+        for GatewayAnswer { report, .. } in &mut self.asked {
+            let own: BTreeSet<RegionId> = report.core.away().into_iter().cloned().collect();
+            retain_regions(report, |region| !away.contains(region) && !own.contains(region));
+        }
+        self.with_absent = first;
+    }
+
+    /// Returns the sites that are away.
+    pub(super) fn away(&self) -> impl Iterator<Item = &RegionView> {
+        self.with_absent.iter().flat_map(|core| &core.regions).filter(|view| view.is_away())
+    }
+
     /// Returns the reports of all gateways that answered, the one that the command asked first.
     pub(super) fn reports(&self) -> impl Iterator<Item = &Report> + Clone {
         self.asked.iter().map(|asked| &asked.report)
@@ -224,11 +251,13 @@ impl Evidence {
         self.asked.first().is_some_and(|asked| asked.report.core.spokes.contains(region))
     }
 
-    /// Returns true if the command runs at a spoke and this is the name of another one. The reports
-    /// then do not show whether that region exists.
+    /// Returns true if the command runs at a spoke and this is the name of another one, or if the
+    /// region is away or has never joined. The reports then do not show that it exists.
     pub(super) fn is_hidden(&self, region: &RegionId) -> bool {
         let own = self.asked.first().map(|asked| &asked.report.core);
-        own.is_some_and(|core| core.spokes.separates(&core.region, region))
+        own.is_some_and(|core| {
+            core.spokes.separates(&core.region, region) || core.never_joined.contains(region)
+        }) || self.away().any(|view| view.region == *region)
     }
 
     /// Returns true if the gateway that the command asked shuts this region out.

@@ -276,7 +276,8 @@ fn flapping(evidence: &Evidence) -> Outcome {
         }
     });
     let silent = bad_lines(evidence, |fault| matches!(fault, LineFault::FallsSilent { .. }));
-    let next = "run mtr between the two hosts to find where the line is interrupted";
+    let next = "if a NAT or a firewall forgets idle connections, shorten [link] ping; otherwise run \
+                mtr between the two hosts";
     let silent = silent.findings.into_iter().map(|finding| finding.next(Advice::hint(next)));
     Outcome::of(findings.chain(silent), "none")
 }

@@ -237,9 +237,10 @@ fn because(failed: Option<(&Report, &DialFacts)>) -> String {
 }
 
 fn alone(evidence: &Evidence) -> Outcome {
-    let others = |report: &Report| report.core.regions.iter().filter(|region| !region.ours).count();
+    let away = evidence.away().count();
+    let others = |report: &Report| away + report.core.regions.iter().filter(|it| !it.ours).count();
     // MEMB-007 reports gateways whose seeds fail.
-    let alone = evidence.faults().filter(|(_, fault)| *fault == Fault::NoOtherRegion);
+    let alone = evidence.faults().filter(|(_, fault)| away == 0 && *fault == Fault::NoOtherRegion);
     let findings = alone.filter(|(report, _)| !has_failed_seeds(report)).map(|(report, _)| {
         let finding = Finding::problem(format!("{} knows no other region", report.core.gateway));
         if report.daemon.regions.is_none() {
@@ -305,9 +306,10 @@ fn no_seeds(evidence: &Evidence) -> Outcome {
     let closed = evidence.closed_regions();
     let names = evidence.region_names();
     // A region needs no seeds if it can dial none of the others. Spokes dial their hubs.
+    let is_alone = names.len() == 1 && evidence.away().next().is_none();
     let needs_seeds = |region: &RegionId| {
         let is_dialled = |other: &RegionId| !closed.contains(other) && !evidence.is_spoke(other);
-        names.len() == 1 || names.iter().any(|other| *other != region && is_dialled(other))
+        is_alone || names.iter().any(|other| *other != region && is_dialled(other))
     };
     let findings = without
         .filter(|(region, _)| needs_seeds(region))

@@ -6,7 +6,7 @@ use antiphon_admin::usable_gateways;
 use antiphon_core::{GatewayId, GatewayState, RegionId};
 
 use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames};
-use crate::output::human;
+use crate::{output::human, resource::Total, source::absence};
 
 /// Most versions by which an advert may be outdated without a warning. Each change of an advert
 /// increments its version and reaches all gateways within seconds, and the reports are not taken at
@@ -80,13 +80,26 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint("run antiphon status on that gateway"),
         test: Test::Running(silent),
     },
+    Check {
+        code: "MEMB-017",
+        title: "Every site acts as a spoke",
+        meaning: "[spokes] matches a region whose gateway has not accepted that, because it has no \
+                  seeds, a seed has not answered, or one does not name it as a spoke. It dials and \
+                  expects the other sites.",
+        next: Advice::hint("list all gateways of the hub, and no others, in its [link] seeds"),
+        test: Test::Running(no_spoke),
+    },
 ];
 
 fn expected_regions(evidence: &Evidence) -> Outcome {
     let Some(expected) = evidence.expect_regions else {
         return Outcome::inapplicable("needs --expect-regions N").independent();
     };
-    expected_count(evidence.region_names().len() as u64, expected, "region")
+    expected_count(
+        (evidence.region_names().len() + evidence.away().count()) as u64,
+        expected,
+        "region",
+    )
 }
 
 fn expected_gateways(evidence: &Evidence) -> Outcome {
@@ -97,7 +110,8 @@ fn expected_gateways(evidence: &Evidence) -> Outcome {
     let there = members
         .values()
         .filter(|member| accepts_frames(member) && reachable.contains(&member.gateway));
-    expected_count(there.count() as u64, expected, "gateway")
+    let away = evidence.away().map(|view| view.gateways).total();
+    expected_count(away.saturating_add(there.count() as u64), expected, "gateway")
 }
 
 fn expected_count(found: u64, expected: u64, what: &str) -> Outcome {
@@ -160,12 +174,31 @@ fn none_usable(evidence: &Evidence) -> Outcome {
     // There is no route to a region that is shut out, however well its gateways work.
     let (shut_out, none): (Vec<&str>, Vec<&str>) =
         with_working(evidence, 0).into_iter().partition(|region| evidence.shuts_out(region));
-    let findings = none
-        .iter()
-        .map(|region| Finding::problem(format!("region {region} has no working gateway")));
+    let views = evidence.reports().take(1).flat_map(|report| &report.core.regions);
+    let lost = views.filter(|view| view.absence.is_some());
+    let lost: BTreeMap<_, _> = lost.map(|view| (view.region.as_str(), view)).collect();
+    let findings = none.iter().map(|region| {
+        let state = lost.get(region).map(|view| format!(", and is {}", absence::describe(view)));
+        Finding::problem(format!(
+            "region {region} has no working gateway{}",
+            state.unwrap_or_default()
+        ))
+    });
     let judged = human::count((evidence.region_names().len() - shut_out.len()) as u64, "region");
     let shut_out = coverage::regions(shut_out).map(|names| format!("the policy shuts out {names}"));
     Outcome::of(findings, judged).lacking(shut_out).independent()
+}
+
+fn no_spoke(evidence: &Evidence) -> Outcome {
+    let sites = evidence.reports().map(|report| &report.core);
+    let sites: Vec<_> = sites.filter(|core| evidence.is_spoke(&core.region)).collect();
+    if sites.is_empty() {
+        return Outcome::inapplicable("no site has answered").independent();
+    }
+    let findings = sites.iter().filter(|core| !core.spokes.contains(&core.region)).map(|core| {
+        Finding::warning(format!("{} matches [spokes], but does not act as a spoke", core.gateway))
+    });
+    Outcome::of(findings, human::count(sites.len() as u64, "gateway"))
 }
 
 fn same_view(evidence: &Evidence) -> Outcome {

@@ -352,7 +352,7 @@ fn queues(evidence: &Evidence) -> Outcome {
 
 fn collectives(evidence: &Evidence) -> Outcome {
     let mut holders: BTreeMap<&str, BTreeSet<&RegionId>> = BTreeMap::new();
-    for view in evidence.reports().flat_map(|report| &report.core.regions) {
+    for view in evidence.reports().flat_map(|report| &report.core.regions).chain(evidence.away()) {
         for collective in view.collectives.iter().chain(&view.observed) {
             holders.entry(collective).or_default().insert(&view.region);
         }

@@ -34,6 +34,10 @@ pub struct Checked {
     pub preflight: bool,
     /// Gateways that were asked, each with the error if it did not answer.
     pub asked: BTreeMap<String, Option<String>>,
+    /// The regions that are not reached.
+    pub absent: Vec<crate::source::absence::AbsentRegion>,
+    /// The lines for people about those of them that no check reports.
+    pub notes: Vec<String>,
     /// Test results for each pair of regions.
     pub pairs: Vec<Pair>,
     /// Results of the checks.

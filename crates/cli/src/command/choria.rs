@@ -86,7 +86,9 @@ async fn expected_regions(admin: AdminArgs, gateways: &Gateways) -> ExpectedRegi
     };
     let mut expected =
         ExpectedRegions { nearest: core.region.to_string(), ..ExpectedRegions::default() };
-    for view in core.regions.iter().filter(|view| !gateways.excludes(&view.region)) {
+    for view in
+        core.regions.iter().filter(|view| !gateways.excludes(&view.region) && !view.is_away())
+    {
         let is_empty = |collective: &String| {
             core.hints.iter().any(|hints| {
                 let same = hints.region == view.region && hints.collective == *collective;
@@ -101,10 +103,15 @@ async fn expected_regions(admin: AdminArgs, gateways: &Gateways) -> ExpectedRegi
 
 /// Returns which nodes did not answer a ping, and which have left since yesterday. Returns `None` if
 /// no node is missing, or if there is no gateway that can be asked without further options.
-async fn missing_nodes(admin: AdminArgs, pinged: PingedNodes) -> Option<String> {
+async fn missing_nodes(
+    admin: AdminArgs,
+    gateways: &Gateways,
+    pinged: PingedNodes,
+) -> Option<String> {
     let asking = async {
         let mut asked = admin.connect().await?;
-        let report = asked.report().await?;
+        let mut report = asked.report().await?;
+        report.core.regions.retain(|view| !gateways.is_unanswering(&view.region));
         let wanted = NodesQuery::seen_within(LEFT_WITHIN, report.at);
         query(&asked, &report.core, None, &wanted, NAMES_PATIENCE).await
     };
@@ -133,7 +140,7 @@ pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failu
         match ask {
             Ask::Ping(args) => {
                 let expected = expected_regions(admin.clone(), &gateways);
-                let explain = async |pinged| missing_nodes(admin, pinged).await;
+                let explain = async |pinged| missing_nodes(admin, &gateways, pinged).await;
                 Box::pin(args.run_explaining(&mut console, &environment, expected, explain)).await
             }
             Ask::Find(mut args) => {

@@ -32,7 +32,7 @@ use crate::{
     },
     resource::{Resource, document::AllGateways},
     source::{
-        SourceArgs,
+        SourceArgs, absence,
         view::{Scope, View},
     },
     suggest::did_you_mean,
@@ -146,10 +146,11 @@ fn show_summary(table: Table) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints which gateways did not answer. Returns true if there are any.
+/// Prints which gateways did not answer. Returns true if one of them should have.
 pub(super) fn print_unanswered(view: &View) -> bool {
     let mut by_reason: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    for silent in &view.silent {
+    let missing = absence::print_away(&view.silent);
+    for silent in &missing {
         match view.detail() {
             Detail::Whole => {
                 message(format_args!("{} of {}: {}", silent.gateway, silent.region, silent.reason));
@@ -160,7 +161,7 @@ pub(super) fn print_unanswered(view: &View) -> bool {
     for (reason, gateways) in by_reason {
         message(format_args!("{}: {reason}", names(gateways).unwrap_or_default()));
     }
-    !view.silent.is_empty()
+    !missing.is_empty()
 }
 
 /// Returns the tables for one gateway. For all gateways, returns a summary, or the same tables with

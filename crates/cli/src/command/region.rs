@@ -6,6 +6,7 @@ mod confirmations;
 mod convert;
 mod describe;
 pub(super) mod files;
+mod forget;
 mod identity;
 mod init;
 mod keys;
@@ -39,6 +40,8 @@ pub enum Command {
     Reinstate(revoke::ReinstateArgs),
     /// Shut out a whole region, even if it keeps running
     Remove(change::RemoveArgs),
+    /// Stop expecting a region that is off for good, and is in no list
+    Forget(forget::Args),
     /// Add your signature to the changes in a file
     Sign(sign::Args),
     /// Give a file to the fabric, and wait until all gateways have stored it
@@ -64,6 +67,7 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
         Command::Revoke(args) => revoke::run(&args),
         Command::Reinstate(args) => revoke::reinstate(&args),
         Command::Remove(args) => change::remove(&args),
+        Command::Forget(args) => forget::run(&args),
         Command::Sign(args) => sign::run(&args),
         Command::Apply(args) => apply::run(&args),
         Command::Export(source) => files::print_list(&source.load()?.file).map(|()| Exit::Good),

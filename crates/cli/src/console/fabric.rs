@@ -13,7 +13,7 @@ use crate::{
     drawing::{LinkState, Mark, Topology},
     output::summary::Detail,
     resource::finding::{Finding, brief_findings, findings},
-    source::view::View,
+    source::{absence, view::View},
 };
 
 /// The regions, gateways and links, with their states and traffic.
@@ -29,6 +29,9 @@ pub(super) struct Fabric {
     pub(super) links: Vec<Link>,
     /// Alarms of all gateways without duplicates, with their severity.
     pub(super) alarms: BTreeMap<String, Mark>,
+    /// The lines about sites that are away, and about regions that have never joined.
+    #[serde(default)]
+    pub(super) absent: Vec<String>,
 }
 
 /// One region.
@@ -120,6 +123,7 @@ impl Fabric {
             regions: regions.collect(),
             links: links::links(&topology, now, before),
             alarms: alarms(now, |_| true),
+            absent: first.map(|report| absence::lines(&report.core)).unwrap_or_default(),
             name: topology.fabric,
         }
     }
@@ -181,7 +185,9 @@ impl Fabric {
         let links = |fabric: &Self| -> Vec<LinkState> {
             fabric.links.iter().map(|link| link.state).collect()
         };
-        self.alarms != other.alarms || links(self) != links(other) || states(self) != states(other)
+        (&self.alarms, &self.absent) != (&other.alarms, &other.absent)
+            || links(self) != links(other)
+            || states(self) != states(other)
     }
 }
 

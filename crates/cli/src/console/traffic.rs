@@ -41,9 +41,13 @@ pub(super) struct Traffic {
 }
 
 impl Counts {
-    /// Returns the number of dropped messages.
+    /// Returns the number of dropped messages, without those for sites that were away.
     pub(super) fn lost(&self) -> u64 {
-        self.dropped.values().total()
+        self.dropped
+            .iter()
+            .filter(|(reason, _)| **reason != DropReason::Away)
+            .map(|it| it.1)
+            .total()
     }
 
     /// Returns the number of messages that were dropped or are in doubt.

@@ -8,6 +8,10 @@ use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId, Snapshot};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The states in JSON of a lost gateway: without an advert, and with one.
+const UNHEARD: &str = "unheard";
+const OUT_OF_REACH: &str = "out of reach";
+
 /// A fabric at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topology {
@@ -40,6 +44,10 @@ pub struct Gateway {
     /// The severity of the state.
     pub mark: Mark,
     /// The state, for people.
+    #[serde(rename = "state")]
+    pub label: &'static str,
+    /// The state in pictures and tables, which have one word for a gateway without a route.
+    #[serde(skip)]
     pub state: &'static str,
 }
 
@@ -169,20 +177,21 @@ impl Bundle {
 
 impl Topology {
     /// Merges the snapshots of several gateways. If they differ about a gateway, the first snapshot
-    /// counts.
+    /// counts. Sites that it reports as away are left out.
     #[must_use]
     pub fn new<'a>(snapshots: impl IntoIterator<Item = &'a Snapshot>) -> Self {
         let snapshots: Vec<&Snapshot> = snapshots.into_iter().collect();
         let mut members: BTreeMap<&GatewayId, &MemberView> = BTreeMap::new();
+        let first = snapshots.first();
+        let away = first.map(|snapshot| snapshot.away()).unwrap_or_default();
         for snapshot in &snapshots {
-            for member in &snapshot.gateways {
+            for member in snapshot.gateways.iter().filter(|it| !away.contains(&it.region)) {
                 members.entry(&member.gateway).or_insert(member);
             }
         }
-        let first = snapshots.first();
         Self {
             fabric: first.map(|snapshot| snapshot.fabric.to_string()).unwrap_or_default(),
-            regions: regions(&members, first.map(|snapshot| &snapshot.gateway)),
+            regions: regions(&members, first.copied()),
             links: links::links(&members, &snapshots),
         }
     }
@@ -220,11 +229,15 @@ impl Topology {
     }
 }
 
-fn regions(members: &BTreeMap<&GatewayId, &MemberView>, first: Option<&GatewayId>) -> Vec<Region> {
+fn regions(members: &BTreeMap<&GatewayId, &MemberView>, first: Option<&Snapshot>) -> Vec<Region> {
+    let views = first.into_iter().flat_map(|core| &core.regions);
+    let lost: Vec<&RegionId> = views.filter(|it| it.is_lost()).map(|it| &it.region).collect();
     let mut regions: BTreeMap<&RegionId, Vec<Gateway>> = BTreeMap::new();
     for (name, member) in members {
-        let (mark, state) = state(member, first == Some(*name));
-        let gateway = Gateway { name: (*name).clone(), mark, state };
+        let (mark, label) = state(member, first.is_some_and(|core| core.gateway == **name));
+        let state = if [UNHEARD, OUT_OF_REACH].contains(&label) { "lost" } else { label };
+        let mark = if lost.contains(&&member.region) { Mark::Problem } else { mark };
+        let gateway = Gateway { name: (*name).clone(), mark, label, state };
         regions.entry(&member.region).or_default().push(gateway);
     }
     let region = |(name, gateways): (&RegionId, Vec<Gateway>)| {
@@ -235,12 +248,12 @@ fn regions(members: &BTreeMap<&GatewayId, &MemberView>, first: Option<&GatewayId
 }
 
 fn state(member: &MemberView, is_first: bool) -> (Mark, &'static str) {
-    let Some(state) = member.state else { return (Mark::Warning, "unheard") };
+    let Some(state) = member.state else { return (Mark::Warning, UNHEARD) };
     if state == GatewayState::Active && member.observes {
         return (Mark::Good, "observing"); // It may hide its links.
     }
     if member.route.is_none() && !is_first {
-        return (Mark::Problem, "out of reach");
+        return (Mark::Problem, OUT_OF_REACH);
     }
     match (state, member.broker) {
         (GatewayState::Active, Some(false)) => (Mark::Problem, "no broker"),

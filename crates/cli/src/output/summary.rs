@@ -1,5 +1,7 @@
 //! Short forms for large fabrics: what is healthy is counted, and what is not is listed.
 
+use std::collections::BTreeMap;
+
 use crate::output::{
     human,
     table::{Cell, Table, Tone},
@@ -85,6 +87,24 @@ pub(crate) fn fold(mut table: Table, noun: &str, is_listed: impl Fn(&[Cell]) -> 
     let other = if table.rows.is_empty() { "" } else { "other " };
     table.rows.push(merge(format!("{} {other}{noun}s", rest.len()), &rest));
     table
+}
+
+/// Merges the rows without a fault that have the same state in a column, if there are more than a few.
+pub(crate) fn fold_alike(mut table: Table, noun: &str, column: usize) -> Table {
+    const LISTED_MAX: usize = 3;
+    let mut alike: BTreeMap<String, Vec<Vec<Cell>>> = BTreeMap::new();
+    for row in table.rows.extract_if(.., |row| !has_fault(row)) {
+        let state = row.get(column).map(|cell| cell.text.clone());
+        alike.entry(state.unwrap_or_default()).or_default().push(row);
+    }
+    for rows in alike.into_values() {
+        if rows.len() <= LISTED_MAX {
+            table.rows.extend(rows);
+        } else {
+            table.rows.push(merge(format!("{} {noun}s", rows.len()), &rows));
+        }
+    }
+    shorten_cells(table)
 }
 
 /// Returns one row that summarises several. Its first cell is `name`. Each other cell has the value

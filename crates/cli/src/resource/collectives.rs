@@ -27,6 +27,7 @@ struct Holding<'a> {
     offered: bool,
     ours: bool,
     reachable: bool,
+    is_away: bool,
     hints: Option<&'a HintView>,
     requests: Option<&'a TallyView>,
     replies: Option<&'a TallyView>,
@@ -92,6 +93,7 @@ fn holdings(snapshot: &Snapshot) -> Holdings<'_> {
             holding.offered = true;
             holding.ours = region.ours;
             holding.reachable = region.ours || region.route.is_some();
+            holding.is_away = region.is_away();
         }
     }
     for view in &snapshot.hints {
@@ -152,7 +154,8 @@ fn reach(name: &Name, holding: &Holding<'_>) -> Cell {
         (false, ..) => "not offered".into(),
         (true, true, _) => "here".into(),
         (true, false, true) => Cell::from("yes").tone(Tone::Good),
-        (true, false, false) => Cell::from("no route").tone(Tone::Problem),
+        (true, false, false) if holding.is_away => "away".into(),
+        (true, false, false) => Cell::from("lost").tone(Tone::Problem),
     }
 }
 

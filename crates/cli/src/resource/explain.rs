@@ -12,8 +12,12 @@ pub use self::document::{Document, document};
 use super::{Total, drops, some};
 use crate::output::{
     human,
+    summary::{self, Detail},
     table::{Cell, Column, Table, Tone},
 };
+
+/// The position of the column `ASKED`.
+const ASKED_COLUMN: usize = 1;
 
 /// Returns the verdict, the checks in their order, and all regions that were considered.
 #[must_use]
@@ -21,6 +25,12 @@ pub fn tables(explanation: &Explanation, supposed: &[String]) -> Vec<Table> {
     let mut tables = vec![head(explanation, supposed), checks(explanation)];
     if !explanation.candidates.is_empty() {
         tables.push(regions(explanation));
+    }
+    if let ([head, _, regions], Detail::Summary) =
+        (tables.as_mut_slice(), Detail::of(explanation.candidates.len()))
+    {
+        *head = summary::shorten_cells(head.clone());
+        *regions = summary::fold_alike(regions.clone(), "region", ASKED_COLUMN);
     }
     tables
 }
@@ -74,7 +84,8 @@ fn verdict(explanation: &Explanation) -> Cell {
         if explanation.is_open() { "goes back to the region that asked:" } else { "goes to" };
     let parts = [(goes, &reached), ("refused by", &refusing), ("no route to", &lost)];
     let parts = parts.into_iter().filter(|(_, list)| !list.is_empty());
-    let parts: Vec<String> = parts.map(|(what, list)| format!("{what} {}", names(list))).collect();
+    let parts = parts.map(|(what, list)| format!("{what} {}", names(list)));
+    let parts: Vec<String> = parts.chain(antiphon_client::away_line(&explanation.away)).collect();
     let is_good = !reached.is_empty() && refusing.is_empty() && lost.is_empty();
     let text = if parts.is_empty() { "goes nowhere".to_owned() } else { parts.join("; ") };
     Cell::from(text).tone(if is_good { Tone::Good } else { Tone::Problem })
@@ -87,7 +98,8 @@ fn failure(explanation: &Explanation) -> Option<&str> {
 }
 
 fn accepted(explanation: &Explanation) -> impl Iterator<Item = (&CandidateView, &PathToRegion)> {
-    explanation.candidates.iter().filter_map(|candidate| Some((candidate, candidate.way.as_ref()?)))
+    let present = explanation.candidates.iter().filter(|it| !explanation.away.contains(&it.region));
+    present.filter_map(|candidate| Some((candidate, candidate.way.as_ref()?)))
 }
 
 fn checks(explanation: &Explanation) -> Table {
@@ -124,10 +136,12 @@ fn regions(explanation: &Explanation) -> Table {
 
 fn row(candidate: &CandidateView, explanation: &Explanation) -> Vec<Cell> {
     let region = candidate.region.as_str().into();
-    let Some(way) = &candidate.way else {
+    let is_away = explanation.away.contains(&candidate.region);
+    let Some(way) = candidate.way.as_ref().filter(|_| !is_away) else {
         let none = || Cell::from("-");
         let why = candidate.detail.as_str().into();
-        return vec![region, "no".into(), none(), none(), none(), none(), none(), why];
+        let asked = if is_away { "away" } else { "no" };
+        return vec![region, asked.into(), none(), none(), none(), none(), none(), why];
     };
     let asked = match candidate.arrival_refusal() {
         None => Cell::from("yes").tone(Tone::Good),

@@ -190,8 +190,9 @@ fn describe(fault: &Fault<'_>) -> String {
             )
         }
         Fault::NoOtherRegion => "knows no other region".to_owned(),
-        Fault::NoRoute(view) if view.suspect => format!("region {} does not answer", view.region),
-        Fault::NoRoute(view) => format!("no route to region {}", view.region),
+        Fault::NoRoute(view) => {
+            format!("region {} is {}", view.region, crate::source::absence::describe(view))
+        }
         Fault::GatewaysMissing { region, usable, known } => {
             format!(
                 "only {usable} of the {} of region {region} can be used",
@@ -305,10 +306,15 @@ fn describe_alarm(alarm: &Alarm) -> String {
             "{gateway} of our region is linked, but our broker does not receive its beacons: the \
              region's brokers are not one cluster, and each request reaches only some of the nodes"
         ),
-        Alarm::DuplicateGateway { gateway, region: None } => {
-            format!("another process uses the gateway id {gateway}")
+        Alarm::DuplicateGateway { gateway, region: None, addresses } => {
+            match addresses.as_slice() {
+                [first, second] => {
+                    format!("two gateways have the same name {gateway}: at {first} and at {second}")
+                }
+                _ => format!("another process uses the gateway id {gateway}"),
+            }
         }
-        Alarm::DuplicateGateway { gateway, region: Some(region) } => {
+        Alarm::DuplicateGateway { gateway, region: Some(region), .. } => {
             format!("region {region} uses the gateway id {gateway} of another region")
         }
         Alarm::IdentityInTwoRegions { identity, region } => format!(

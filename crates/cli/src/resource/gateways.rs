@@ -37,16 +37,20 @@ pub fn rows(report: &Report, held: &Held) -> Table {
 }
 
 fn row(member: &MemberView, report: &Report, held: &Held) -> Vec<Cell> {
-    let [cost, next_hops] = match is_ours(member, report) {
-        true => ["-".into(), "here".into()],
-        false => route_cells(member.route.as_ref()),
+    let region = report.core.regions.iter().find(|view| view.region == member.region);
+    let absent = region.filter(|view| view.absence.is_some() && member.route.is_none());
+    let [cost, next_hops] = match absent {
+        _ if is_ours(member, report) => ["-".into(), "here".into()],
+        Some(region) => super::region_route_cells(region),
+        None => route_cells(member.route.as_ref()),
     };
+    let is_away = absent.is_some_and(|view| view.is_away());
     let Place { version, endpoint } = place(member, report);
     vec![
         member.gateway.as_str().into(),
         member.region.as_str().into(),
-        state(member),
-        broker(member.broker),
+        if is_away { "away".into() } else { state(member) },
+        broker(member.broker.filter(|_| !is_away)),
         cost,
         next_hops,
         (member.adjacencies.len() as u64).into(),
@@ -100,10 +104,10 @@ fn place<'a>(member: &'a MemberView, report: &'a Report) -> Place<'a> {
     }
 }
 
-/// Returns the state of a gateway, or `unheard` if no advert of it has arrived. An active gateway
+/// Returns the state of a gateway, or `lost` if it has no advert. An active gateway
 /// that forwards nothing is `observing`.
 pub(super) fn state(member: &MemberView) -> Cell {
-    let Some(state) = member.state else { return Cell::from("unheard").tone(Tone::Warning) };
+    let Some(state) = member.state else { return Cell::from("lost").tone(Tone::Problem) };
     if state == GatewayState::Active && member.observes {
         return Cell::from("observing").tone(Tone::Good);
     }

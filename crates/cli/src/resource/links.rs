@@ -3,7 +3,7 @@
 
 mod dials;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_admin::{Connection, DialFacts, LineFault, LinkTraffic, Report};
 use antiphon_core::{GatewayId, LinkStatus, LinkView, RegionId};
@@ -49,6 +49,14 @@ pub fn rows(report: &Report) -> Table {
     let links = report.core.links.iter().map(|link| row(link, report));
     let dials = dials::without_link(report).map(|dial| dial_row(dial, report));
     table.rows = links.chain(dials).collect();
+    let away: BTreeSet<&str> = report.core.away().into_iter().map(RegionId::as_str).collect();
+    for row in &mut table.rows {
+        if let [_, region, state, ..] = row.as_mut_slice()
+            && away.contains(region.text.as_str())
+        {
+            *state = "away".into();
+        }
+    }
     table
 }
 

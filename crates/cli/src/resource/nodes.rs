@@ -137,7 +137,8 @@ pub fn rows(found: &FabricNodes, shown: Shown, now: Duration) -> Table {
     let table = Table::new(columns);
     let mut table = match shown {
         Shown::All => table.or_say("no node is known"),
-        Shown::Missing => table.or_say("no node is missing"),
+        Shown::Missing if found.unknown.is_empty() => table.or_say("no node is missing"),
+        Shown::Missing => table.or_say("no node is missing in the regions that answered"),
     };
     let ago = |secs: u64| {
         let ago = now.saturating_sub(Duration::from_secs(secs));

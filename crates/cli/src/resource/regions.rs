@@ -10,6 +10,7 @@ use crate::output::{
     human, summary,
     table::{Cell, Column, Table, Tone},
 };
+use crate::source::absence::{self, AbsentRegion};
 
 /// Returns one row for each region.
 #[must_use]
@@ -25,13 +26,30 @@ pub fn rows(snapshot: &Snapshot) -> Table {
     let mut table = Table::new(columns).or_say("no regions are known");
     table.rows = snapshot.regions.iter().map(|region| row(region, snapshot)).collect();
     table
+        .rows
+        .extend(snapshot.never_joined.iter().map(|it| absent_row(it.as_str(), "never joined")));
+    table
 }
 
-/// Returns the rows of our region and of those with a fault, and one row for all others.
+/// Returns the rows of our region and of those with a fault, and one row for all others that are reached.
 pub(super) fn brief(snapshot: &Snapshot) -> Table {
     let is_ours = |cell: &Cell| cell.text == snapshot.region.as_str();
     let is_listed = |row: &[Cell]| summary::has_fault(row) || row.first().is_some_and(is_ours);
-    summary::shorten_cells(summary::fold(rows(snapshot), "region", is_listed))
+    let present = snapshot.regions.iter().filter(|region| !region.is_away());
+    let mut table = rows(snapshot);
+    table.rows = present.map(|region| row(region, snapshot)).collect();
+    table = summary::fold(table, "region", is_listed);
+    for (count, state) in
+        [(snapshot.away().len(), "away"), (snapshot.never_joined.len(), "never joined")]
+    {
+        let name = human::count(count as u64, "region");
+        table.rows.extend((count > 0).then(|| absent_row(&name, state)));
+    }
+    summary::shorten_cells(table)
+}
+
+fn absent_row(name: &str, state: &str) -> Vec<Cell> {
+    [name, "-", "-", state, "-", "-"].map(Cell::from).into()
 }
 
 fn row(region: &RegionView, snapshot: &Snapshot) -> Vec<Cell> {
@@ -53,6 +71,7 @@ fn reach(region: &RegionView) -> [Cell; 2] {
 fn gateways(region: &RegionView, snapshot: &Snapshot) -> Cell {
     let usable = usable(snapshot, &region.region);
     let tone = match usable {
+        _ if region.is_away() => Tone::Plain,
         0 => Tone::Problem,
         usable if usable < region.gateways => Tone::Warning,
         _ => Tone::Plain,
@@ -102,6 +121,10 @@ pub struct Document<'a> {
     header: Header<'a>,
     /// Ordered by name.
     regions: Vec<Region<'a>>,
+    /// The regions that are away, lost or have never joined. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    absent: Vec<AbsentRegion>,
 }
 
 /// One region.
@@ -151,5 +174,9 @@ pub fn document(report: &Report) -> Document<'_> {
             links_held_down,
         }
     });
-    Document { header: report.into(), regions: regions.collect() }
+    Document {
+        header: report.into(),
+        regions: regions.collect(),
+        absent: absence::absent(&report.core),
+    }
 }

@@ -57,7 +57,7 @@ fn row(merged: &Merged, now: Duration) -> Vec<Cell> {
         Cell::optional(nodes(request)),
         regions(&outcome).into(),
         answers(outcome.answers()),
-        problems(outcome.problems()),
+        problems(outcome.problems(), outcome.away()),
         human::list(from.map(|(region, count)| format!("{region} {count}"))).into(),
         Cell::optional(request.asked.as_ref().map(|asked| &asked.target)),
         seen_as(request),
@@ -78,10 +78,11 @@ fn answers(count: u64) -> Cell {
     if count > 0 { count.into() } else { "-".into() }
 }
 
-fn problems(texts: Vec<String>) -> Cell {
+fn problems(mut texts: Vec<String>, away: Option<String>) -> Cell {
     if texts.is_empty() {
-        return "-".into();
+        return Cell::optional(away);
     }
+    texts.extend(away);
     Cell::from(texts.join("; ")).tone(Tone::Problem)
 }
 
@@ -126,7 +127,7 @@ pub fn properties(merged: &Merged, outcome: &Outcome, now: Duration) -> Table {
     pairs.extend([
         ("first seen", ago(request.first).into()),
         ("last seen", ago(request.last).into()),
-        ("problems", problems(outcome.problems())),
+        ("problems", problems(outcome.problems(), outcome.away())),
     ]);
     Table::pairs(pairs)
 }
@@ -142,7 +143,8 @@ fn by_region(outcome: &Outcome) -> Table {
     let row = |(region, part): (&antiphon_core::RegionId, &RegionOutcome)| {
         let answers = part.answers.map_or_else(|| "-".into(), Cell::from);
         let texts = part.problems.iter().map(ToString::to_string).collect();
-        vec![region.as_str().into(), human::list(part.words()).into(), answers, problems(texts)]
+        let problems = if part.is_away() { "away".into() } else { problems(texts, None) };
+        vec![region.as_str().into(), human::list(part.words()).into(), answers, problems]
     };
     table.rows = outcome.regions.iter().map(row).collect();
     table

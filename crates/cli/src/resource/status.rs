@@ -22,7 +22,7 @@ use crate::{
         summary::{self, Detail},
         table::{Cell, Column, Table, Tone},
     },
-    source::view::View,
+    source::{absence, view::View},
 };
 
 /// The most gateways with the same fault that have a row each in a summary.
@@ -51,6 +51,7 @@ pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
         ("regions", regions_line(core)),
         ("waiting", waiting(core, detail).into()),
     ];
+    pairs.extend(absence::lines(core).into_iter().map(|line| ("absent", line.into())));
     pairs.extend(daemon.regions.as_ref().map(|list| ("list", list_line(list).into())));
     pairs.extend(observe::summary(report).map(|summary| ("observed", summary.into())));
     pairs.extend(buckets::of(report).map(|bucket| ("bucket", bucket.line().into())));
@@ -98,9 +99,12 @@ pub fn summary(view: &View) -> Table {
     ];
     let mut table = Table::new(columns);
     table.rows = view.reports().map(summary_row).collect();
-    table.rows.extend(view.silent.iter().map(|gateway| {
+    let regions = view.asked_first().take(1).flat_map(|report| &report.core.regions);
+    let lost: Vec<_> = regions.filter(|it| it.is_lost()).map(|it| it.region.clone()).collect();
+    table.rows.extend(view.silent.iter().filter(|gateway| !gateway.away).map(|gateway| {
         let mut row = vec![gateway.gateway.as_str().into(), gateway.region.as_str().into()];
-        row.push(Cell::from("silent").tone(Tone::Problem));
+        let state = if lost.contains(&gateway.region) { "lost" } else { "no answer" };
+        row.push(Cell::from(state).tone(Tone::Problem));
         row.extend(["-", "-", "-", "-"].map(Cell::from));
         row.push(Cell::from(gateway.reason.as_str()).tone(Tone::Problem));
         row.extend(["-", "-", "-"].map(Cell::from));
@@ -197,13 +201,16 @@ fn broker(broker: &BrokerView, daemon: &Daemon) -> Cell {
 
 fn links_line(core: &Snapshot) -> Cell {
     let up = core.links.iter().filter(|link| link.state.is_up()).count();
-    part_of(up, core.links.len(), "up")
+    let away = core.away();
+    let excused = core.links.iter().filter(|it| !it.state.is_up() && away.contains(&it.region));
+    part_of(up, core.links.len() - excused.count(), "up")
 }
 
 fn regions_line(core: &Snapshot) -> Cell {
     let others: Vec<_> = core.regions.iter().filter(|region| !region.ours).collect();
     let reached = others.iter().filter(|region| region.route.is_some()).count();
-    part_of(reached, others.len(), "others reachable")
+    let cell = part_of(reached, others.len(), "others reachable");
+    if others.iter().any(|region| region.is_lost()) { cell } else { cell.tone(Tone::Plain) }
 }
 
 fn part_of(part: usize, whole: usize, what: &str) -> Cell {

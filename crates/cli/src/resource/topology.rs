@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::document::Header;
 use crate::{
     drawing::{Link, Region, Topology},
-    source::archive::Silent,
+    source::{absence::AbsentRegion, archive::Silent},
 };
 
 /// The topology of the fabric, as known to the gateways that were asked.
@@ -15,7 +15,7 @@ use crate::{
 pub struct Document<'a> {
     #[serde(flatten)]
     header: Header<'a>,
-    /// Ordered by name.
+    /// Ordered by name. Sites that are away are only in `absent`.
     regions: &'a [Region],
     /// Ordered by the names of their gateways.
     links: &'a [Link],
@@ -23,10 +23,20 @@ pub struct Document<'a> {
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     #[schemars(extend("$comment" = "since 0.2.0"))]
     pub(crate) silent: &'a [Silent],
+    /// The regions that are away, lost or have never joined. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    pub(crate) absent: Vec<AbsentRegion>,
 }
 
 /// Returns the topology for programs.
 #[must_use]
 pub fn document<'a>(header: Header<'a>, topology: &'a Topology) -> Document<'a> {
-    Document { header, regions: &topology.regions, links: &topology.links, silent: &[] }
+    Document {
+        header,
+        regions: &topology.regions,
+        links: &topology.links,
+        silent: &[],
+        absent: Vec::new(),
+    }
 }

@@ -55,7 +55,7 @@ pub fn archive(
 fn absent(world: &World, slot: Slot) -> Silent {
     let config = world.config(slot);
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
-    Silent { gateway, region, reason: "not running".to_owned() }
+    Silent { gateway, region, reason: "not running".to_owned(), away: false }
 }
 
 fn report(world: &World, slot: Slot, subject: &Subject, running: (&Gateway, Now)) -> Report {

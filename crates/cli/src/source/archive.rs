@@ -70,13 +70,17 @@ pub struct Silent {
     pub region: RegionId,
     /// The reason, for people.
     pub reason: String,
+    /// True if its region is a site that is away, so that no answer is due. Left out if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    pub away: bool,
 }
 
 impl Silent {
     /// Creates the entry of a gateway that was asked.
     pub(crate) fn new(target: Target, reason: impl Into<String>) -> Self {
         let Target { gateway, region } = target;
-        Self { gateway, region, reason: reason.into() }
+        Self { gateway, region, reason: reason.into(), away: false }
     }
 }
 

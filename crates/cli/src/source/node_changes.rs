@@ -49,6 +49,7 @@ impl NodeChanges {
         for gateway in silent.iter_mut().filter(|gateway| gateway.reason == UNKNOWN_TOPIC) {
             gateway.reason = "its release does not remember events".to_owned();
         }
+        super::absence::excuse(&mut silent, &report.core);
         silent.extend(stopped(report, self.region.as_ref()));
         Ok((answers, silent))
     }

@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use super::{admin::AdminConnection, target::Target};
+use super::{absence, admin::AdminConnection, target::Target};
 use crate::{Failure, output::text::clean_line};
 
 /// The most pages of one list. A region has up to 250,000 nodes, and a page up to 10,000.
@@ -49,6 +49,10 @@ pub struct UnknownNodes {
     pub region: RegionId,
     /// The reason, for people.
     pub reason: String,
+    /// True if it is a site that is away, so that no list is due. Left out if false.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    pub away: bool,
 }
 
 /// The nodes of several regions.
@@ -174,13 +178,18 @@ async fn ask_regions(
     patience: Duration,
 ) -> Result<FabricNodes, Failure> {
     let mut asking = JoinSet::new();
+    let mut found = FabricNodes::default();
     let regions = core.regions.iter().filter(|region| has_nodes(region));
     for region in regions.filter(|view| only.is_none_or(|only| view.region.as_str() == only)) {
+        let (gateways, wanted) = (gateways(core, &region.region), wanted.clone());
+        if gateways.is_empty() {
+            let (reason, away) = (absence::describe(region), region.is_away());
+            found.unknown.push(UnknownNodes { region: region.region.clone(), reason, away });
+            continue;
+        }
         let (asked, region) = (asked.clone(), region.region.clone());
-        let (gateways, wanted) = (gateways(core, &region), wanted.clone());
         asking.spawn(async move { of_region(&asked, region, gateways, wanted, patience).await });
     }
-    let mut found = FabricNodes::default();
     while let Some(answered) = asking.join_next().await {
         match answered.map_err(Failure::problem)? {
             Ok(nodes) => found.regions.push(nodes),
@@ -226,8 +235,7 @@ async fn of_region(
         }
     }
     let reason = reason.or(unread).map(|(gateway, why)| format!("{gateway}: {why}"));
-    let reason = reason.unwrap_or_else(|| "none of its gateways can be reached".to_owned());
-    Err(UnknownNodes { region, reason })
+    Err(UnknownNodes { region, reason: reason.unwrap_or_default(), away: false })
 }
 
 async fn of_gateway(

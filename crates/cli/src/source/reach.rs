@@ -12,6 +12,7 @@ use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
 
 use super::{
+    absence,
     admin::{AdminConnection, QUESTIONS_MAX},
     target::Target,
 };
@@ -149,7 +150,7 @@ fn fate(core: &Snapshot, view: &RegionView, explanation: &Explanation) -> Fate {
             Some(DropReason::RateLimited) => {
                 Fate::InDoubt("the caller's rate is used up".to_owned())
             }
-            _ => unreachable(core, &view.region),
+            _ => unreachable(core, view),
         };
     };
     match rejection(candidate) {
@@ -163,9 +164,9 @@ fn fate(core: &Snapshot, view: &RegionView, explanation: &Explanation) -> Fate {
     }
     match candidate.way.as_ref().map(|way| &way.next) {
         Some(NextStep::Drop { reason }) => Fate::Lost(format!("requests are dropped ({reason})")),
-        Some(NextStep::Wait) | None => unreachable(core, &view.region),
+        Some(NextStep::Wait) | None => unreachable(core, view),
         Some(NextStep::Hop { .. } | NextStep::Publish) if view.suspect => {
-            Fate::InDoubt("the links to it do not answer".to_owned())
+            Fate::InDoubt(absence::describe(view))
         }
         Some(NextStep::Hop { .. } | NextStep::Publish) => Fate::Sent,
     }
@@ -179,8 +180,11 @@ fn halted() -> Fate {
     Fate::Lost("requests are halted: see antiphon halt list".to_owned())
 }
 
-fn unreachable(core: &Snapshot, region: &RegionId) -> Fate {
-    let mut members = core.gateways.iter().filter(|member| member.region == *region);
+fn unreachable(core: &Snapshot, view: &RegionView) -> Fate {
+    if view.absence.is_some() {
+        return Fate::Lost(absence::describe(view));
+    }
+    let mut members = core.gateways.iter().filter(|member| member.region == view.region);
     let reason = if members.any(|member| member.route.is_some()) {
         "none of its gateways can publish on its broker"
     } else {

@@ -1,4 +1,4 @@
-//! The reports of hubs as seen from a spoke.
+//! Reports without the regions that are of no concern.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,11 @@ pub fn hide_other_spokes(own: &Snapshot, report: &mut Report) {
     if !own.spokes.contains(&own.region) {
         return;
     }
-    let is_shown = |region: &RegionId| !own.spokes.separates(&own.region, region);
+    retain_regions(report, |region| !own.spokes.separates(&own.region, region));
+}
+
+/// Removes all about the other regions from a report.
+pub(crate) fn retain_regions(report: &mut Report, is_shown: impl Fn(&RegionId) -> bool + Copy) {
     let Report { core, daemon, ways, .. } = report;
     let hidden = core.gateways.extract_if(.., |member| !is_shown(&member.region));
     let hidden: BTreeSet<GatewayId> = hidden.map(|member| member.gateway).collect();
@@ -19,6 +23,7 @@ pub fn hide_other_spokes(own: &Snapshot, report: &mut Report) {
         member.adjacencies.retain(|gateway, _| !hidden.contains(gateway));
     }
     core.regions.retain(|view| is_shown(&view.region));
+    core.never_joined.retain(is_shown);
     core.links.retain(|link| is_shown(&link.region));
     core.queues.retain(|queue| is_shown(&queue.region));
     core.hints.retain(|hints| is_shown(&hints.region));

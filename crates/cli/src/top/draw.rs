@@ -85,8 +85,8 @@ fn headline(state: &State, paint: Paint) -> Line<'static> {
         spans.push(Span::styled("  paused", paint.tone(Tone::Warning)));
     }
     spans.extend(notices(view, paint));
-    if !view.silent.is_empty() {
-        let silent = view.silent.iter().map(|gateway| &gateway.gateway);
+    if view.silent.iter().any(|gateway| !gateway.away) {
+        let silent = view.silent.iter().filter(|it| !it.away).map(|gateway| &gateway.gateway);
         let silent = match view.detail() {
             Detail::Whole => human::list(silent),
             Detail::Summary => names(silent).unwrap_or_default(),

@@ -142,7 +142,7 @@ fn add(report: &Report, earlier: Option<&Report>, cells: &mut BTreeMap<Key, Cros
     let from = &report.core.region;
     for region in report.core.regions.iter().filter(|region| !region.ours) {
         let cell = cells.entry((from.clone(), region.region.clone())).or_default();
-        cell.cut |= region.route.is_none();
+        cell.cut |= region.route.is_none() && !region.is_away();
         let now = counts(report, &region.region);
         if let Some(earlier) = earlier {
             let before = counts(earlier, &region.region);

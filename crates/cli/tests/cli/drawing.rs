@@ -53,7 +53,12 @@ fn fabric(regions: usize) -> Topology {
             let broken = region == 1 && number == 2;
             let (mark, state) =
                 if broken { (Mark::Warning, "draining") } else { (Mark::Good, "active") };
-            Gateway { name: gateway(region, number).parse().expect("a name"), mark, state }
+            Gateway {
+                label: "",
+                name: gateway(region, number).parse().expect("a name"),
+                mark,
+                state,
+            }
         });
         let name = name(region).parse().expect("a name");
         Region { name, mark: Mark::Good, gateways: gateways.collect() }

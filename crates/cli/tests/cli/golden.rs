@@ -149,7 +149,7 @@ fn nodes() -> FabricNodes {
         silent: ["web2.eu.example.net".to_owned()].into(),
     };
     let reason = "us-1: no answer in time".to_owned();
-    let unknown = UnknownNodes { region: "us".parse().expect("a name"), reason };
+    let unknown = UnknownNodes { region: "us".parse().expect("a name"), reason, away: false };
     FabricNodes { regions: vec![region], unknown: vec![unknown] }
 }
 
@@ -179,6 +179,7 @@ fn everybody() -> View {
     other.core.region = "us".parse().expect("a name");
     other.core.alarms.clear();
     let silent = Silent {
+        away: false,
         gateway: "sa-1".parse().expect("a name"),
         region: "sa".parse().expect("a name"),
         reason: "no route to it".to_owned(),

@@ -50,6 +50,54 @@ fn check_finds_nothing_between_spokes() {
 }
 
 #[test]
+fn sites_that_are_away_change_no_result_of_a_check() {
+    let results = |star: Star| {
+        let mut evidence = star.evidence();
+        evidence.set_aside_absent();
+        evidence.expect_regions = Some(49);
+        evidence.expect_gateways = Some(98);
+        let unknown = check::run(&evidence).into_iter().filter(|it| it.outcome.unknown.is_some());
+        (findings(&evidence), unknown.map(|answer| answer.check.code).collect::<BTreeSet<_>>())
+    };
+    let (findings, unknown) = results(Star::new(48, 0));
+    for away in [5, 48] {
+        let at_night = results(Star::at_night(48, away));
+        assert_eq!(at_night.0, findings, "{away}");
+        assert!(at_night.1.is_subset(&unknown), "{away}: {:?}", &at_night.1 - &unknown);
+    }
+}
+
+#[test]
+fn sites_that_are_away_take_one_line_and_are_complete_in_json() {
+    let run = commands(&Star::at_night(48, 5));
+    let status = run("status");
+    assert!(status.contains("5 sites away: s0001, s0002, s0003, s0004, s0005"), "{status}");
+    assert!(status.contains("43 of 48") && status.trim_end().ends_with("good"), "{status}");
+    for command in ["links", "gateways", "regions"] {
+        let text = run(command);
+        assert!(text.lines().count() < 10 && text.matches("away").count() > 0, "{text}");
+    }
+    for command in ["status", "regions", "topology", "check"] {
+        let document: serde_json::Value =
+            serde_json::from_str(&run(&format!("{command} -o json"))).unwrap();
+        let absent = document["absent"].as_array().unwrap();
+        assert_eq!((absent.len(), &absent[4]["state"]), (5, &"away".into()), "{command}");
+    }
+    assert_eq!(run("links -o json").matches("\"suspect\"").count(), 97);
+}
+
+#[test]
+fn a_lost_region_stays_a_problem_in_the_picture_after_its_adverts_expire() {
+    let mut core = Star::new(3, 1).archive().reports.remove(0).core;
+    for state in [Some(antiphon_core::GatewayState::Active), None] {
+        let lost = core.gateways.iter_mut().filter(|member| member.region.as_str() == "s0001");
+        lost.for_each(|member| member.state = state);
+        let region = Topology::new([&core]).regions.remove(1);
+        assert_eq!((region.mark, region.gateways[0].state), (drawing::Mark::Problem, "lost"));
+    }
+}
+
+#[test]
 fn check_reports_the_same_sites_if_they_are_no_spokes() {
     let mut evidence = Star::new(2, 0).evidence();
     for asked in &mut evidence.asked {
@@ -102,7 +150,7 @@ fn tables_fit_a_screen_and_name_what_is_lost() {
 #[test]
 fn options_and_documents_list_every_region() {
     let run = commands(&Star::new(40, 38));
-    assert!(run("status").contains("38 regions cannot be reached"));
+    assert!(run("status").contains("38 regions are lost"));
     assert!(run("check").lines().count() < SCREEN);
     for line in ["status -o wide", "check -o wide", "check -o json"] {
         assert!(run(line).contains("region s0038"), "{line}");

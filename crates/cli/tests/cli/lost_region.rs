@@ -50,12 +50,12 @@ fn a_region_that_is_lost_for_ten_minutes_is_still_named() {
     let archive = Archive::read(&file).unwrap_or_else(|error| panic!("{error}: {said}"));
 
     for (command, marks, part) in [
-        ("regions", ["za", "no route"], json!({"region": "za", "usable": 0})),
-        ("routes", ["za", "no route"], json!({"region": "za", "route": null})),
+        ("regions", ["za", "lost since"], json!({"region": "za", "usable": 0})),
+        ("routes", ["za", "lost since"], json!({"region": "za", "route": null})),
         // Commands that ask all gateways take them from this list.
         ("gateways", ["za-1", "za"], json!({"gateway": "za-1"})),
         ("topology", ["za", "za"], json!({"region": "za"})),
-        ("status", ["za", "no route"], json!({"text": "no route to region za"})),
+        ("status", ["za", "lost since"], json!({"region": "za", "state": "lost"})),
         ("check", ["za", "problem"], json!({"verdict": "problem"})),
         ("requests", ["za", "lost"], json!({"region": "za", "dropped": {"no-route": 1}})),
         ("drops", ["za", "no-route"], json!({"to": "za", "reason": "no-route"})),
@@ -82,9 +82,8 @@ fn a_region_that_is_lost_for_ten_minutes_is_still_named() {
         let explained = fabric.explain(&archive.asked, &question(core, &query)).unwrap();
         json!(assess(core, collective, &explained.content).missing)
     };
-    assert_eq!(
-        missing("mcollective"),
-        json!([{"region": "za", "reason": "there is no route to it"}])
-    );
+    let since = antiphon_cli::output::human::moment(core.regions[2].absence.unwrap().since);
+    let reason = format!("lost since {}: there is no route to it", since.replace(".000", ""));
+    assert_eq!(missing("mcollective"), json!([{"region": "za", "reason": reason}]));
     assert_eq!(missing("unexported"), json!([]));
 }

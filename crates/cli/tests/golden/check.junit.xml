@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="143" failures="4" errors="0" skipped="114">
+<testsuites name="antiphon check" tests="144" failures="4" errors="0" skipped="115">
   <testsuite name="identity" tests="20" failures="0" errors="0" skipped="20">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
@@ -22,7 +22,7 @@
     <testcase classname="antiphon.check.identity" name="IDENT-021 All linked regions are listed"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-022 The list proves the callers of listed regions"><skipped message="not checked at us-2, which did not answer"/></testcase>
   </testsuite>
-  <testsuite name="membership" tests="16" failures="1" errors="0" skipped="10">
+  <testsuite name="membership" tests="17" failures="1" errors="0" skipped="11">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-002 Active gateways take messages from their broker"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-003 Every gateway in gossip has sent an advert"><skipped message="not checked at us-2, which did not answer (the rest: all have)"/></testcase>
@@ -39,6 +39,7 @@
     <testcase classname="antiphon.check.membership" name="MEMB-014 All gateways know the same gateways"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways agree)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-015 Adverts are current everywhere"><skipped message="not checked at us-2, which did not answer (the rest: at 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.membership" name="MEMB-016 Every gateway answers"><system-out>warning: us-2 did not answer this command: no answer within 5s&#10;  -&gt; run antiphon status on that gateway&#10;docs/checks.md#memb-016</system-out></testcase>
+    <testcase classname="antiphon.check.membership" name="MEMB-017 Every site acts as a spoke"><skipped message="no site has answered"/></testcase>
   </testsuite>
   <testsuite name="links" tests="15" failures="1" errors="0" skipped="14">
     <testcase classname="antiphon.check.links" name="LINK-001 Every link is up"><failure message="the link from eu-1 to us-2 has been down for 1d: data connection: TLS handshake: peer closed the connection without goodbye" type="problem">the link from eu-1 to us-2 has been down for 1d: data connection: TLS handshake: peer closed the connection without goodbye&#10;  -&gt; antiphon links shows the reason in NOTES&#10;docs/checks.md#link-001</failure></testcase>

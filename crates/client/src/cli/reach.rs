@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::{CommandError, Verdict};
 use crate::client::Client;
 use crate::console::Console;
-use crate::fabric::{Missing, MissingRegion, ReachQuery};
+use crate::fabric::{Missing, MissingRegion, ReachQuery, away_line};
 
 /// The name that accepts every missing region, and a gateway that does not answer.
 const ALL: &str = "all";
@@ -79,6 +79,20 @@ impl Inquiry {
             }
         }
         missing.regions.retain(|lost| !(lost.is_in_doubt && heard.contains(lost.region.as_str())));
+        if let Some(fabric) = &client.fabric {
+            missing.away =
+                missing.regions.extract_if(.., |it| fabric.is_away(&it.region)).collect();
+            let known = fabric.regions();
+            let is_unknown = |pattern: &&String| {
+                known.as_ref().is_some_and(|known| !known.iter().any(|it| matches(pattern, it)))
+            };
+            for pattern in self.allowed.iter().filter(is_unknown) {
+                console.warn(&format!("allow_missing_regions: {pattern:?} matches no region"));
+            }
+        }
+        if let Some(line) = away_line(missing.away.iter().map(|site| &site.region)) {
+            console.say(&line);
+        }
         for MissingRegion { region, reason, .. } in &missing.regions {
             console.warn(&format!("region {region} was not reached: {reason}"));
         }
@@ -90,13 +104,13 @@ impl Inquiry {
 impl Reach {
     /// Returns true if the user accepts that this region is missing.
     pub(super) fn allows(&self, region: &str) -> bool {
-        self.allowed.iter().any(|name| name == ALL || name.eq_ignore_ascii_case(region))
+        self.allowed.iter().any(|name| matches(name, region))
     }
 
     /// Returns true if something is missing that the user does not accept.
     pub(super) fn is_partial(&self) -> bool {
         self.missing.regions.iter().any(|missing| !self.allows(&missing.region))
-            || !(self.missing.sources.is_empty() || self.allows(ALL))
+            || !(self.missing.sources.is_empty() || self.allowed.iter().any(|name| name == ALL))
     }
 
     /// Returns the value of the option that accepts what is missing.
@@ -118,4 +132,14 @@ impl Reach {
     pub(super) fn nothing(&self, error: CommandError) -> CommandError {
         if self.is_partial() { CommandError::Incomplete(Box::new(error)) } else { error }
     }
+}
+
+/// Returns true if a name or a pattern accepts a region, in any case. `*` matches any characters.
+fn matches(pattern: &str, region: &str) -> bool {
+    let (pattern, region) = (pattern.to_ascii_lowercase(), region.to_ascii_lowercase());
+    let mut parts = pattern.split('*');
+    let rest = region.strip_prefix(parts.next().unwrap_or_default());
+    let Some(last) = parts.next_back() else { return pattern == ALL || rest == Some("") };
+    let rest = parts.fold(rest, |rest, part| Some(rest?.split_once(part)?.1));
+    rest.is_some_and(|rest| rest.ends_with(last))
 }

@@ -93,9 +93,9 @@ fn problems(report: &Report) -> Markup {
                 @for (node, steps) in &report.unknown { tr { td { (node) } td { (steps.join(", ")) } } }
             }
         }
-        @if !report.missing_regions.is_empty() {
+        @if !(report.missing_regions.is_empty() && report.away_regions.is_empty()) {
             h2 { "Regions not reached" }
-            table { @for lost in &report.missing_regions { tr { td { (lost.region) } td { (lost.reason) } } } }
+            table { @for lost in report.missing_regions.iter().chain(&report.away_regions) { tr { td { (lost.region) } td { (lost.reason) } } } }
         }
         @if !report.skipped.is_empty() {
             h2 { "Skipped" }

@@ -64,6 +64,10 @@ pub struct Report {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("$comment" = "since 0.2.0"))]
     pub missing_regions: Vec<crate::MissingRegion>,
+    /// The sites that were away at the start, which their hub allows. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    pub away_regions: Vec<crate::MissingRegion>,
 }
 
 /// The state of a run.
@@ -187,6 +191,7 @@ impl Report {
             left: outcome.left,
             skipped: Vec::new(),
             missing_regions: Vec::new(),
+            away_regions: Vec::new(),
         })
     }
 

@@ -57,6 +57,9 @@ pub(crate) struct Omitted {
     /// The regions that were not reached, which the user accepted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) missing_regions: Vec<MissingRegion>,
+    /// The sites that were away.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) away_regions: Vec<MissingRegion>,
 }
 
 /// The content of `run.json`.

@@ -25,6 +25,14 @@ impl Fabric for Gateway {
         self.asked.lock().unwrap().push(query);
         Box::pin(std::future::ready(self.answer.clone()))
     }
+
+    fn is_away(&self, region: &str) -> bool {
+        region.starts_with("shop-")
+    }
+
+    fn regions(&self) -> Option<Vec<String>> {
+        Some(["ap", "sa", "us"].map(str::to_owned).into())
+    }
 }
 
 fn lost(region: &str) -> MissingRegion {
@@ -112,12 +120,36 @@ async fn a_lost_region_is_named_if_no_node_has_a_service() {
 
 #[tokio::test(start_paused = true)]
 async fn an_option_accepts_the_regions_that_it_names() {
-    for (names, code) in [("ap", 2), ("ap,sa", 0), ("all", 0)] {
+    for (names, code) in
+        [("ap", 2), ("ap,sa", 0), ("all", 0), ("A*,*a", 0), ("a*", 2), ("s*a*a", 2)]
+    {
         let (mut client, _) = beside(Ok(vec![lost("ap"), lost("sa")])).await;
         client.allow_missing_regions(&names.split(',').map(str::to_owned).collect::<Vec<_>>());
         let ended = run(&mut client, "find").await;
         assert_eq!(ended.code(), code, "{names}");
         assert!(ended.err.contains(WARNING), "{}", ended.err);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_name_or_a_pattern_that_matches_no_region_is_reported() {
+    let (mut client, _) = beside(Ok(Vec::new())).await;
+    client.allow_missing_regions(&["all", "u*", "shpo-*"].map(str::to_owned));
+    let ended = run(&mut client, "find").await;
+    let warning = "warning: allow_missing_regions: \"shpo-*\" matches no region\n";
+    assert_eq!((ended.code(), &*ended.err), (0, warning));
+}
+
+#[tokio::test(start_paused = true)]
+async fn sites_that_are_away_are_named_and_fail_only_a_request_by_name() {
+    let (mut client, _) = beside(Ok(vec![lost("shop-1"), lost("shop-2")])).await;
+    for (line, is_good) in
+        [("ping", true), ("req rpcutil ping", true), ("req rpcutil ping -I n1 -I n3", false)]
+    {
+        let ended = run(&mut client, &format!("{line} -j")).await;
+        assert_eq!(ended.code() == 0, is_good, "{line}: {ended:?}");
+        assert!(ended.err.contains("2 sites away: shop-1, shop-2\n"), "{line}: {ended:?}");
+        assert_eq!(ended.json()["away_regions"][1]["region"], "shop-2", "{line}");
     }
 }
 

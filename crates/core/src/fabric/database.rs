@@ -6,10 +6,7 @@ use std::{
     time::Duration,
 };
 
-use super::{
-    lost::{LostRegion, LostRegions},
-    origin_keys::OriginKeys,
-};
+use super::{origin_keys::OriginKeys, roster::Roster};
 use crate::model::{
     advert::{
         Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Stamp,
@@ -46,8 +43,8 @@ pub(crate) struct Database {
     held: BTreeMap<GatewayId, Incarnation>,
     /// A number that grows when an advert is added, changed or removed.
     changes: u64,
-    /// Other regions whose adverts have expired, and that are expected back.
-    lost: LostRegions,
+    /// The other regions that are expected, even without adverts.
+    pub(crate) roster: Roster,
     /// The space that each region uses.
     regions: BTreeMap<RegionId, Share>,
     bytes: usize,
@@ -116,7 +113,7 @@ impl Database {
             deadlines: BTreeSet::new(),
             held: BTreeMap::new(),
             changes: 0,
-            lost: LostRegions::new(gateways_max),
+            roster: Roster { regions_max: gateways_max, ..Roster::default() },
             regions: BTreeMap::new(),
             bytes: 0,
             keys: OriginKeys::new(gateways_max, periods.lifetime_max),
@@ -130,7 +127,7 @@ impl Database {
     /// Changes the limit on gateways. Adverts beyond a lower limit stay until room is needed.
     pub(crate) fn set_limit(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
-        self.lost.set_limit(gateways_max);
+        self.roster.regions_max = gateways_max;
         self.keys.set_limit(gateways_max);
     }
 
@@ -142,19 +139,6 @@ impl Database {
 
     /// Takes an advert if it is newer than the known one, and from the same region.
     pub(crate) fn take(&mut self, advert: &Advert, now: Duration) -> Taken {
-        let taken = self.store(advert, now);
-        let (gateway, region) = (&advert.draft.gateway, &advert.draft.region);
-        if matches!(taken, Taken::Changed | Taken::Refreshed)
-            && self.lost.contains(region)
-            && self.topology(gateway).is_some()
-            && self.offer(gateway).is_some()
-        {
-            self.lost.remove(region);
-        }
-        taken
-    }
-
-    fn store(&mut self, advert: &Advert, now: Duration) -> Taken {
         let key = advert.draft.key();
         let Some(entry) = self.entries.get(&key) else { return self.enter(key, advert, now) };
         let taken = Taken::compare(&advert.draft, &entry.advert.draft);
@@ -263,6 +247,10 @@ impl Database {
 
     /// Removes all adverts of a gateway.
     pub(crate) fn forget(&mut self, gateway: &GatewayId) {
+        let region = self.region_of(gateway).cloned();
+        if let Some(expected) = region.and_then(|region| self.roster.regions.get_mut(&region)) {
+            expected.gateways.remove(gateway);
+        }
         let keys: Vec<AdvertKey> = self.of_gateway(gateway).map(|(key, _)| key.clone()).collect();
         keys.iter().for_each(|key| drop(self.remove(key)));
     }
@@ -270,13 +258,6 @@ impl Database {
     /// Returns the gateway and the region of each advert.
     pub(crate) fn gateways(&self) -> impl Iterator<Item = (&GatewayId, &RegionId)> {
         self.entries.iter().map(|(key, entry)| (&key.gateway, &entry.advert.draft.region))
-    }
-
-    /// Stops expecting a lost region back. Returns true if it was lost.
-    pub(crate) fn give_up(&mut self, region: &RegionId) -> bool {
-        let was_lost = self.lost.contains(region);
-        self.lost.remove(region);
-        was_lost
     }
 
     /// Forgets the keys that the gateways of a region have replaced.
@@ -322,7 +303,7 @@ impl Database {
     /// Removes adverts that are neither held nor refreshed. Returns true if any advert was removed,
     /// now or earlier to make room.
     pub(crate) fn expire(&mut self, now: Duration) -> bool {
-        let mut any = std::mem::take(&mut self.displaced) | self.lost.expire(now);
+        let mut any = std::mem::take(&mut self.displaced);
         while self.deadlines.first().is_some_and(|(due, _)| *due <= now) {
             let Some((_, key)) = self.deadlines.pop_first() else { break };
             if !self.advert(&key).is_some_and(|advert| self.is_held(&advert.draft)) {
@@ -358,9 +339,6 @@ impl Database {
     }
 
     fn bury(&mut self, key: AdvertKey, now: Duration) {
-        if matches!(key.kind, AdvertKind::Topology | AdvertKind::Offer) {
-            self.expect_back(&key.gateway);
-        }
         let Some(entry) = self.remove(&key) else { return };
         let mut stamp = entry.advert.draft.stamp;
         // After a partition, the gateway returns with the very same advert.
@@ -372,32 +350,8 @@ impl Database {
         }
     }
 
-    /// Keeps the last adverts of a gateway of another region, unless it has announced that it leaves.
-    fn expect_back(&mut self, gateway: &GatewayId) {
-        let Some(((region, topology), offer)) = self.topology(gateway).zip(self.offer(gateway))
-        else {
-            return;
-        };
-        if *region != self.ours && topology.state.takes_frames() {
-            let last = LostRegion::of(gateway, topology, offer);
-            let heard = self.refreshed(gateway, AdvertKind::Topology).unwrap_or_default();
-            self.lost.add(region.clone(), last, heard);
-        }
-    }
-
-    /// Returns the regions that are expected back. A region with several gateways may be among them
-    /// until the next advert of one that still works.
-    pub(crate) fn lost(&self) -> &LostRegions {
-        &self.lost
-    }
-
-    pub(crate) fn lost_mut(&mut self) -> &mut LostRegions {
-        &mut self.lost
-    }
-
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let due = self.deadlines.first().map(|(due, _)| *due);
-        let due = due.into_iter().chain(self.lost.next_deadline()).min();
         if self.displaced { Some(Duration::ZERO) } else { due }
     }
 
@@ -453,10 +407,10 @@ impl Database {
         })
     }
 
-    /// Returns the offers of all gateways that have not left and of all lost regions, with their
+    /// Returns the offers of all gateways that have not left and of all absent regions, with their
     /// regions.
     pub(crate) fn offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
-        let lost = self.lost.iter().map(|(region, lost)| (region, &lost.offer));
+        let absent = self.roster.absent().map(|(region, expected)| (region, &expected.offer));
         let current =
             self.entries.iter().filter_map(|(key, entry)| match &entry.advert.draft.content {
                 AdvertContent::Offer(offer) if self.stays(&key.gateway) => {
@@ -469,18 +423,23 @@ impl Database {
                 | AdvertContent::Orders(_)
                 | AdvertContent::SpokeLinks(_) => None,
             });
-        current.chain(lost)
+        current.chain(absent)
     }
 
     /// Returns a hub's links with spokes, if they are from the same incarnation as its topology.
     pub(crate) fn spoke_links(&self, hub: &GatewayId) -> Option<&crate::SpokeLinks> {
+        self.spoke_report(hub).map(|report| &report.links)
+    }
+
+    /// Returns the whole advert that has these links.
+    pub(crate) fn spoke_report(&self, hub: &GatewayId) -> Option<&crate::SpokeReport> {
         let draft = &self.get(hub, AdvertKind::SpokeLinks)?.advert.draft;
         let AdvertContent::SpokeLinks(links) = &draft.content else { return None };
         let topology = self.stamp(hub, AdvertKind::Topology)?;
         (topology.incarnation == draft.stamp.incarnation).then_some(links)
     }
 
-    /// Removes the chosen adverts. Their regions are not expected back. Returns true if there were
+    /// Removes the chosen adverts. Returns true if there were
     /// any.
     pub(crate) fn forget_adverts(&mut self, chosen: impl Fn(&AdvertDraft) -> bool) -> bool {
         let drafts = self.adverts().map(|advert| &advert.draft).filter(|draft| chosen(draft));
@@ -504,7 +463,7 @@ impl Database {
     /// Returns true if any gateway of this region has sent an advert, or the region is expected
     /// back.
     pub(crate) fn knows(&self, region: &RegionId) -> bool {
-        self.regions.contains_key(region) || self.lost.contains(region)
+        self.regions.contains_key(region) || self.roster.regions.contains_key(region)
     }
 
     /// Returns the region that advertises a gateway of this name.

@@ -58,6 +58,7 @@ mod request_batches;
 mod services;
 mod settling;
 mod siblings;
+mod sites;
 mod spokes;
 mod teams;
 mod undrain;

@@ -287,6 +287,9 @@ pub enum Alarm {
         /// the same region.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         region: Option<RegionId>,
+        /// The addresses from which both have opened links, if the driver knows them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        addresses: Vec<String>,
     },
     /// A node of our region has the same identity as a node of another region. Both nodes act on
     /// requests for that identity.
@@ -341,6 +344,12 @@ pub enum Alarm {
 }
 
 impl Alarm {
+    /// Returns the alarm for an id that two gateways use, without their addresses.
+    #[must_use]
+    pub const fn duplicate_gateway(gateway: GatewayId, region: Option<RegionId>) -> Self {
+        Self::DuplicateGateway { gateway, region, addresses: Vec::new() }
+    }
+
     /// Returns the stable name of this kind of alarm, used in documentation and as a metric label.
     #[must_use]
     pub const fn kind(&self) -> &'static str {

@@ -22,7 +22,7 @@ use crate::model::{
     policy::Carriers,
     release::Release,
     route::SUSPECT_COST,
-    spokes::SpokeLinks,
+    spokes::SpokeReport,
 };
 
 /// One advert: its decoded content, and the signed bytes, which are relayed verbatim.
@@ -77,8 +77,8 @@ pub enum AdvertContent {
     HintsPart(Arc<HintsPart>),
     /// The orders given by operators of its region.
     Orders(Orders),
-    /// Its links with spokes. Spokes do not get this advert.
-    SpokeLinks(Arc<SpokeLinks>),
+    /// Its links with spokes, and the absent ones. Spokes do not get this advert.
+    SpokeLinks(Arc<SpokeReport>),
 }
 
 /// The kind of an advert.

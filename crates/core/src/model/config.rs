@@ -72,6 +72,9 @@ pub struct Config {
     /// [`Spokes::around`].
     #[serde(default, skip_serializing_if = "Spokes::is_empty")]
     pub spokes: Spokes,
+    /// The time for which a spoke may be off without being lost; `None`: no spoke may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub away: Option<Duration>,
     /// The configured costs of links, by the region of the peer. Other costs are measured.
     pub costs: BTreeMap<RegionId, u32>,
     /// Settings for hints and for requests to service agents.
@@ -152,6 +155,7 @@ impl Config {
             peers: None,
             reach: Reach::All,
             spokes: Spokes::default(),
+            away: None,
             costs: BTreeMap::new(),
             hints: HintsConfig::default(),
             origin_key: OriginKey::default(),

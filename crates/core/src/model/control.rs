@@ -98,6 +98,9 @@ pub enum Control {
     /// True while a hub hears nothing on this link with a spoke. It replaces
     /// [`Topology::silent`](crate::Topology::silent), which all spokes would get.
     Unheard(bool),
+    /// Members that are away or lost, at most [`crate::EXPECTED_MAX`]. The gateways of a region send
+    /// them to each other when their link comes up.
+    Expected(Vec<crate::ExpectedRegion>),
 }
 
 /// The pace at which the two ends of a link check each other.

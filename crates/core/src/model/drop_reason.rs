@@ -123,6 +123,8 @@ drop_reasons! {
     ReplySubjectRefused = "reply-subject-refused",
     /// There is no route to the destination region.
     NoRoute = "no-route",
+    /// The destination is a site that is off, and its hub allows that.
+    Away = "away",
     /// The queue for the destination was full.
     QueueFull = "queue-full",
     /// The lifetime of the message ended inside the fabric. Or the date of a gateway's advert is too

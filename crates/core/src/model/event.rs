@@ -157,6 +157,16 @@ pub enum Event {
         /// The regions.
         regions: Vec<crate::ExpectedRegion>,
     },
+    /// The driver has refused a link with a peer that claims to be in this region.
+    RegionRefused {
+        /// The region.
+        region: RegionId,
+    },
+    /// An operator no longer expects a region; see [`crate::Gateway::may_forget`].
+    Forget {
+        /// The region.
+        region: RegionId,
+    },
     /// A new policy is in force from now on.
     PolicyApplied {
         /// The policy.

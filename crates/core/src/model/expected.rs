@@ -1,6 +1,6 @@
-//! The regions that a gateway expects, in the form that survives its restart.
+//! The regions that a gateway expects, and the state of those that it does not reach.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,10 @@ use crate::model::{
     id::{GatewayId, RegionId},
 };
 
-/// Another region that has not left in order.
+/// Limit on the regions in one [`Control::Expected`](crate::Control::Expected).
+pub const EXPECTED_MAX: usize = 64;
+
+/// Another region that has joined, in the form that survives a restart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedRegion {
     /// The region.
@@ -20,7 +23,43 @@ pub struct ExpectedRegion {
     pub offer: Offer,
     /// The regions whose brokers were joined with its own.
     pub native: BTreeSet<RegionId>,
-    /// The hours for which it is expected without a new advert. This is not a date, because the
+    /// The hours for which it is expected unless it is a member. This is not a date, because the
     /// clock may be wrong at the next start.
     pub hours: u64,
+    /// The other regions that have it as a spoke.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub hubs: BTreeSet<RegionId>,
+    /// Its absence; `None` while it is reached, and in files of 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub absence: Option<Absence>,
+}
+
+/// The state of an expected region that takes no messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Absence {
+    /// The time when it was last reached, in whole seconds since 1970-01-01 UTC.
+    pub since: Duration,
+    /// The cause.
+    pub cause: AbsenceCause,
+    /// True if its hub allows it to be off. Otherwise it is lost.
+    pub is_away: bool,
+}
+
+/// The reason why a region takes no messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AbsenceCause {
+    /// Its gateways have stopped in order.
+    Stopped,
+    /// It was reached when this gateway last ran, and not since its start.
+    Unseen,
+    /// One of its gateways runs, but has no broker, or its links are out of use.
+    Running,
+    /// One of its gateways runs, but its links are refused.
+    Refused,
+    /// The hub has lost all its sites at once, so the hub's own line may have failed.
+    Together,
+    /// No working route leads there.
+    #[serde(other)]
+    Unreachable,
 }

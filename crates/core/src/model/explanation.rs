@@ -101,6 +101,9 @@ pub struct Explanation {
     /// The time for which a message waits for an accepted region without a route, before it is
     /// dropped. If there are several such regions, it is the longest of their times.
     pub hold: Duration,
+    /// The regions that should get the message, but are away.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub away: Vec<RegionId>,
 }
 
 impl Explanation {
@@ -108,8 +111,8 @@ impl Explanation {
     /// reached. False if a region's own rules refuse it, as far as they were asked.
     #[must_use]
     pub fn is_deliverable(&self) -> bool {
-        let mut accepted =
-            self.candidates.iter().filter(|candidate| candidate.rejection.is_none()).peekable();
+        let present = self.candidates.iter().filter(|it| !self.away.contains(&it.region));
+        let mut accepted = present.filter(|candidate| candidate.rejection.is_none()).peekable();
         let arrives = |candidate: &CandidateView| {
             candidate.way.as_ref().is_some_and(|way| way.next.moves())
                 && candidate.arrival_refusal().is_none()

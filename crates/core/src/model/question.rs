@@ -82,6 +82,9 @@ pub enum AskFailure {
     /// There is no route to the gateway.
     #[error("no route to it")]
     NoRoute,
+    /// Every route to the gateway leads over a suspect link.
+    #[error("not asked, because the links to it do not answer")]
+    Suspect,
     /// The gateway did not answer in time.
     #[error("no answer in time")]
     Late,

@@ -1,6 +1,9 @@
 //! The snapshot of a gateway: plain values for operators and metrics.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_wire::Collective;
 use serde::{Deserialize, Serialize};
@@ -37,6 +40,9 @@ pub struct Snapshot {
     /// The patterns for spokes: those of the configuration at a hub, those of its hubs at a spoke.
     #[serde(default, skip_serializing_if = "crate::Spokes::is_empty")]
     pub spokes: crate::Spokes,
+    /// The listed regions that have never joined. They and their gateways are in no other field.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub never_joined: BTreeSet<RegionId>,
     /// The queues by destination region.
     pub queues: Vec<QueueView>,
     /// The hints by region and collective.
@@ -354,6 +360,31 @@ pub struct RegionView {
     /// True if it is a spoke: it is not meant to reach other spokes, and does not know them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spoke: bool,
+    /// Its absence; `None` if it is reached, if it is no longer expected, and in reports of 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub absence: Option<crate::Absence>,
+}
+
+impl RegionView {
+    /// Returns true if it is a site that is off, and its hub allows that.
+    #[must_use]
+    pub fn is_away(&self) -> bool {
+        self.absence.is_some_and(|absence| absence.is_away)
+    }
+
+    /// Returns true if it is another region that is neither reached nor away.
+    #[must_use]
+    pub fn is_lost(&self) -> bool {
+        !self.ours && self.route.is_none() && !self.is_away()
+    }
+}
+
+impl Snapshot {
+    /// Returns the sites that are away.
+    #[must_use]
+    pub fn away(&self) -> BTreeSet<&RegionId> {
+        self.regions.iter().filter(|view| view.is_away()).map(|view| &view.region).collect()
+    }
 }
 
 /// The hints about one collective of one region.

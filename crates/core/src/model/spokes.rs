@@ -8,6 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
+    expected::Absence,
     id::{GatewayId, RegionId},
     policy::Pattern,
 };
@@ -37,6 +38,17 @@ pub struct SpokeNotice {
 
 /// The open links of a hub with the gateways of its spokes, and their costs.
 pub type SpokeLinks = BTreeMap<GatewayId, u32>;
+
+/// What a hub advertises about its spokes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SpokeReport {
+    /// Its links with them. Recordings of 0.2.0 have only these.
+    #[serde(flatten)]
+    pub links: SpokeLinks,
+    /// The spokes that are away or lost. No gateway can have the name of this field.
+    #[serde(rename = "/absent", default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub absent: BTreeMap<RegionId, Absence>,
+}
 
 impl Spokes {
     /// Returns true if there are no patterns for spokes.

@@ -62,6 +62,10 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     root.section("services").each("remote").assign(&mut core.hints.remote_services);
     link(&root.section("link"), core);
     core.spokes = spokes(&root.section("spokes")).around(&core.region);
+    core.away = root.section("spokes").duration("away").optional();
+    if core.away.is_some() && core.spokes.is_empty() {
+        root.section("spokes").warn("away", "has no effect without spokes.regions");
+    }
     if core.seeds.is_empty() && !core.reach.is_all() && !root.has("regions") {
         let reason =
             "is missing, but gateways of other regions cannot dial this one: name one of them";

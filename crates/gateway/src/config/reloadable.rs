@@ -49,6 +49,7 @@ const RELOADABLE: &[&str] = &[
     "log.filter",
     "policy",
     "services.remote",
+    "spokes.away",
     "spokes.except",
     "spokes.regions",
     "regions",

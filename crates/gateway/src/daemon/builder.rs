@@ -32,7 +32,7 @@ use crate::{
     },
     record::{Begin, Recorder},
     shell::{
-        BrokerOut, Buckets, ExpectedFile, Inputs, OrderStorage, Regions, Reloadable, Reloads,
+        BrokerOut, Buckets, ExpectedStorage, Inputs, OrderStorage, Regions, Reloadable, Reloads,
         Shell, ShellError, ShellHandle, State, TaskSlot, TrustUsers, answers, copy_nodes, interest,
         verifier_pool,
     },
@@ -168,7 +168,8 @@ impl Builder {
         let (gossip, gossip_events) = self.gossip(links.clone());
         let (verifiers, verifier, verdicts) = verifier_pool(self.audit.clone());
         self.spawn_for_shell("verifier", verifier.run());
-        let regions = state.as_deref().map(|folder| ExpectedFile::open(folder, &self.config));
+        let (expected, storing) = ExpectedStorage::open(state.as_deref(), &self.config);
+        self.spawn_for_shell("expected", storing);
         let state = state.filter(|_| monitors.is_some());
         let (gateway, region) = (self.member.gateway.as_str(), &self.member.region);
         let nodes = Arc::new(Nodes::open(self.clock, state.as_deref(), gateway, region));
@@ -224,7 +225,7 @@ impl Builder {
             audit: self.audit.clone(),
             orders: restored.orders,
             list: restored.regions,
-            regions,
+            expected,
             trust_users,
             reloadable,
             state: State::default(),

@@ -73,7 +73,7 @@ impl Link for Acceptor {
         match self.begin(hello, inbound) {
             Ok(outbox) => Ok(Response::new(Box::pin(outbox.map(Ok)))),
             Err(error) => {
-                self.context.report(&error, &self.address).await;
+                self.context.report(&error, &self.address, Some(&self.peer)).await;
                 let body = Some(control_message::Body::Refusal(error.to_peer()));
                 Ok(Response::new(only(ControlMessage { body })))
             }
@@ -94,7 +94,7 @@ impl Link for Acceptor {
         match self.join(&hello, inbound) {
             Ok(outbox) => Ok(Response::new(Box::pin(outbox.map(Ok)))),
             Err(error) => {
-                self.context.report(&error, &self.address).await;
+                self.context.report(&error, &self.address, Some(&self.peer)).await;
                 let body = Some(data_message::Body::Refusal(error.to_peer()));
                 Ok(Response::new(only(DataMessage { body })))
             }
@@ -140,6 +140,7 @@ impl Acceptor {
         let control = ControlSide { inbound, queue, stop_on_drop };
         let waiting = Waiting {
             peer,
+            address: self.address.clone(),
             token,
             control,
             data,
@@ -190,6 +191,7 @@ impl Acceptor {
 /// A control connection that waits for its data connection.
 struct Waiting {
     peer: Greeting,
+    address: String,
     token: Token,
     control: ControlSide,
     data: mpsc::Sender<DataItem>,
@@ -215,6 +217,7 @@ impl Waiting {
         let link = EstablishedLink {
             peer: self.peer.hello,
             dialed: None,
+            address: self.address,
             control: self.control,
             data,
             data_queue: self.data,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use antiphon_identity::PeerIdentity;
 use antiphon_proto::Greeting;
 use tokio::sync::Semaphore;
 
@@ -28,9 +29,16 @@ pub(crate) struct LinkContext {
 impl LinkContext {
     /// Logs why a connection did not become part of a link. Also reports it to the shell if this
     /// gateway rejected the peer.
-    pub(crate) async fn report(&self, error: &SetupError, address: &str) {
+    pub(crate) async fn report(
+        &self,
+        error: &SetupError,
+        address: &str,
+        peer: Option<&PeerIdentity>,
+    ) {
         tracing::debug!(%error, address, "link setup failed");
-        if let Some(event) = error.refusal_event(address) {
+        if let Some(event) =
+            error.refusal_event(address, peer.and_then(|it| it.region.parse().ok()))
+        {
             self.events.control(event).await;
         }
     }

@@ -111,7 +111,7 @@ impl Dial {
                 if matches!(error, SetupError::Hung { .. }) {
                     context.packet_sizes.on_hung(&self.endpoint);
                 }
-                context.report(&error, &self.endpoint.to_string()).await;
+                context.report(&error, &self.endpoint.to_string(), None).await;
                 let failure = error.dial_failure();
                 let event = LinkEvent::DialFailed { target: self.target.clone(), failure };
                 context.events.control(event).await;
@@ -179,7 +179,8 @@ impl Dial {
             let data = data(context, connection, &greeted, queue).await?;
             let GreetedConnection { peer, control, .. } = greeted;
             let dialed = Some(self.target.clone());
-            Ok(EstablishedLink { peer: peer.hello, dialed, control, data, data_queue })
+            let address = self.endpoint.to_string();
+            Ok(EstablishedLink { peer: peer.hello, dialed, address, control, data, data_queue })
         };
         let outcome = timeout(context.config.setup_timeout, setup).await;
         outcome.unwrap_or_else(|_| Err(SetupError::unreachable("link setup timed out")))

@@ -27,6 +27,7 @@ use super::{
 pub(crate) struct EstablishedLink {
     pub(crate) peer: Hello,
     pub(crate) dialed: Option<DialTarget>,
+    pub(crate) address: String,
     pub(crate) control: ControlSide,
     pub(crate) data: DataSide,
     pub(crate) data_queue: mpsc::Sender<DataItem>,
@@ -54,7 +55,7 @@ pub(crate) struct DataSide {
 impl EstablishedLink {
     /// Runs the link until a connection ends or this gateway closes the link.
     pub(crate) async fn run(self, context: Arc<LinkContext>) {
-        let Self { peer, dialed, control, data, data_queue } = self;
+        let Self { peer, dialed, address, control, data, data_queue } = self;
         let (close, request) = oneshot::channel();
         let registered = context.registry.register(Entry {
             gateway: peer.gateway.clone(),
@@ -65,9 +66,9 @@ impl EstablishedLink {
             meter: Arc::clone(&data.meter),
         });
         let link = registered.link;
-        tracing::info!(%link, gateway = %peer.gateway, region = %peer.region, "link up");
+        tracing::info!(%link, gateway = %peer.gateway, region = %peer.region, address, "link up");
         let certificates = data.certificates;
-        context.events.control(LinkEvent::Up { link, peer, dialed, certificates }).await;
+        context.events.control(LinkEvent::Up { link, peer, dialed, certificates, address }).await;
 
         let reader = Reader { link, context: &context, meter: &data.meter };
         let expander = Expander::new(data.compression, context.config.message_bytes_max);

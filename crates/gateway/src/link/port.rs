@@ -73,6 +73,8 @@ pub enum LinkEvent {
         dialed: Option<DialTarget>,
         /// The peer's certificates, and when the first certificate of either side expires.
         certificates: PeerCertificates,
+        /// The address of the other end, for people.
+        address: String,
     },
     /// A link is down. It reports no further events.
     Down {
@@ -102,6 +104,8 @@ pub enum LinkEvent {
         kind: String,
         /// Details, for people: address and certificate names.
         detail: String,
+        /// The region that a peer which dialled claims to be in. It is not proved.
+        region: Option<antiphon_core::RegionId>,
     },
     /// This gateway rejected an authenticated peer, because it runs 0.1.0.
     Outdated {

@@ -47,7 +47,7 @@ pub(crate) async fn accept(context: Arc<LinkContext>, mut listener: Listener) {
 /// Handles one connection until it ends.
 async fn answer(context: Arc<LinkContext>, incoming: Incoming, slot: Slot) {
     let address = incoming.address();
-    let setup_timeout = context.config.setup_timeout;
+    let (setup_timeout, rejected) = (context.config.setup_timeout, incoming.rejected());
     // Boxed, so that the memory of the handshake is freed before the connection runs in this
     // future.
     let handshake = Box::pin(timeout(setup_timeout, incoming.authenticate()));
@@ -57,7 +57,9 @@ async fn answer(context: Arc<LinkContext>, incoming: Incoming, slot: Slot) {
     };
     match outcome {
         Some(Ok(authenticated)) => serve(&context, authenticated, slot).await,
-        Some(Err(error)) if !error.is_anonymous() => context.report(&error, &address).await,
+        Some(Err(error)) if !error.is_anonymous() => {
+            context.report(&error, &address, rejected.take().as_ref()).await
+        }
         // Load balancers and monitoring systems connect all the time. They claim no identity, so
         // none is refused.
         Some(Err(_)) | None => {
@@ -103,7 +105,7 @@ async fn serve(context: &Arc<LinkContext>, authenticated: Authenticated, slot: S
         () = stop.cancelled() => {}
         () = too_late(admission, context.config.setup_timeout) => {
             let error = SetupError::refused("setup-timeout", "link setup took too long");
-            context.report(&error, &address).await;
+            context.report(&error, &address, None).await;
         }
     }
     drop(ended);

@@ -155,11 +155,16 @@ impl SetupError {
     }
 
     /// Returns an event if this gateway rejected the peer; `address` is the peer's.
-    pub(crate) fn refusal_event(&self, address: &str) -> Option<LinkEvent> {
+    pub(crate) fn refusal_event(
+        &self,
+        address: &str,
+        region: Option<antiphon_core::RegionId>,
+    ) -> Option<LinkEvent> {
         match self {
             Self::Refused { kind, detail } => Some(LinkEvent::Refused {
                 kind: (*kind).to_owned(),
                 detail: format!("{address}: {detail}"),
+                region,
             }),
             Self::Outdated { gateway } => Some(LinkEvent::Outdated { gateway: gateway.clone() }),
             Self::Ourselves

@@ -6,7 +6,7 @@ use antiphon_core::Endpoint;
 use antiphon_https::tcp;
 use antiphon_identity::{
     CertificateDer, Credentials, IdentityError, Lifetime, Names, PeerIdentity, earliest_expiry,
-    tls::{link_client_config, link_server_config},
+    tls::{RejectedPeer, link_client_config, link_server_config_noting},
 };
 use futures_util::TryFutureExt as _;
 use rustls::{ClientConfig, ServerConfig, pki_types::ServerName};
@@ -49,6 +49,7 @@ pub struct LinkTls {
     client: Arc<ClientConfig>,
     names: Arc<Names>,
     own: Credentials,
+    rejected: RejectedPeer,
 }
 
 impl LinkTls {
@@ -56,8 +57,10 @@ impl LinkTls {
     /// `names`.
     #[must_use]
     pub fn new(credentials: &Credentials, names: &Arc<Names>) -> Self {
+        let rejected = RejectedPeer::default();
         Self {
-            server: link_server_config(credentials, names),
+            server: link_server_config_noting(credentials, names, rejected.clone()),
+            rejected,
             client: link_client_config(credentials, names),
             names: Arc::clone(names),
             own: credentials.clone(),
@@ -109,6 +112,10 @@ impl Listener {
 }
 
 impl Incoming {
+    pub(super) fn rejected(&self) -> RejectedPeer {
+        self.tls.rejected.clone()
+    }
+
     pub(super) fn address(&self) -> String {
         self.address.to_string()
     }

@@ -93,6 +93,14 @@ impl Listener {
 }
 
 impl Incoming {
+    /// Returns the place that names the peer if its certificate is rejected.
+    pub(crate) fn rejected(&self) -> antiphon_identity::tls::RejectedPeer {
+        match self {
+            Self::Tls(incoming) => incoming.rejected(),
+            Self::Memory(_) => antiphon_identity::tls::RejectedPeer::default(),
+        }
+    }
+
     /// Returns the peer's address, for people.
     pub(crate) fn address(&self) -> String {
         match self {

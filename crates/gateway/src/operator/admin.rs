@@ -9,7 +9,7 @@ mod socket;
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use antiphon_admin::{
-    Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier, regions::ListFile,
+    Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier, regions::ListFile,
 };
 use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, RequestsQuery, Stop};
 use antiphon_proto::admin_v1::{
@@ -183,7 +183,7 @@ impl Service {
         let query = read(body)?;
         let reply = self.shell.call(move |shell| answer(shell, &query)).await.map_err(gone)?;
         let reply = reply.map_err(Status::invalid_argument)?;
-        if earlier::is_earlier(body) { to_earlier_json(&reply) } else { to_json(&reply) }
+        to_json_for(Earlier::of_query(body), &reply)
     }
 }
 
@@ -195,8 +195,7 @@ impl Admin for Service {
     ) -> Result<Response<SnapshotReply>, Status> {
         authorize(&request, Topic::Report.right())?;
         let report = self.shell.report().await.map_err(gone)?;
-        let is_earlier = request.get_ref().release.is_empty();
-        let json = if is_earlier { to_earlier_json(&*report)? } else { to_json(&*report)? };
+        let json = to_json_for(Earlier::of(&request.get_ref().release), &*report)?;
         Ok(Response::new(SnapshotReply { json }))
     }
 
@@ -293,6 +292,9 @@ impl Admin for Service {
             // Only this gateway knows who the operator is.
             let query: ReloadQuery = read(&body)?;
             body = to_json(&ReloadQuery { by: operator.claiming(&query.by), ..query })?;
+        } else if topic == Some(Topic::Forget) {
+            let antiphon_admin::ForgetQuery { region, by } = read(&body)?;
+            self.audit.note(&operator.claiming(&by), "forget", &format!("{region} at {gateway}"));
         }
         let to = gateway.parse().map_err(|error| Status::invalid_argument(format!("{error}")))?;
         let timeout = Duration::from_millis(timeout_ms);
@@ -352,7 +354,7 @@ fn not_taken(error: OrderError) -> Status {
 
 fn unanswered(failure: AskFailure) -> Status {
     match failure {
-        AskFailure::NoRoute | AskFailure::Late | AskFailure::Busy => {
+        AskFailure::NoRoute | AskFailure::Suspect | AskFailure::Late | AskFailure::Busy => {
             Status::unavailable(failure.to_string())
         }
         AskFailure::Refused(reason) => Status::failed_precondition(reason),
@@ -371,10 +373,11 @@ fn to_json(answer: &impl Serialize) -> Result<Bytes, Status> {
     Ok(json.into())
 }
 
-/// Returns an answer in the form that a command of 0.1.0 can read.
-fn to_earlier_json(answer: &impl Serialize) -> Result<Bytes, Status> {
+/// Returns an answer in the form that the command can read, even one of an earlier release.
+fn to_json_for(earlier: Option<Earlier>, answer: &impl Serialize) -> Result<Bytes, Status> {
+    let Some(earlier) = earlier else { return to_json(answer) };
     let mut answer = read(&to_json(answer)?)?;
-    earlier::translate(&mut answer);
+    earlier.translate(&mut answer);
     to_json(&answer)
 }
 

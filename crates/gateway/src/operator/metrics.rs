@@ -17,7 +17,7 @@ use std::{
 };
 
 use antiphon_admin::{Connection, Report};
-use antiphon_core::{DropReason, GatewayState, LinkView, Priority, RegionId, UnitKind};
+use antiphon_core::{DropReason, GatewayState, LinkView, Priority, RegionId, TallyKey, UnitKind};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 
 use self::{
@@ -35,6 +35,15 @@ pub(crate) struct Metrics {
     pub(crate) barrier: Histogram,
     /// The counters that the regions of a large fabric share.
     shared: Mutex<Counters>,
+    /// The units in doubt of each account at the last scrape. Limit: the accounts.
+    doubts: Mutex<BTreeMap<TallyKey, Doubt>>,
+}
+
+#[derive(Debug, Default)]
+struct Doubt {
+    all: u64,
+    /// Those that were added while their destination was away.
+    away: u64,
 }
 
 impl Metrics {
@@ -42,6 +51,7 @@ impl Metrics {
     pub(crate) fn new() -> Self {
         Self {
             barrier: Histogram::new(exponential_buckets(0.0005, 2.0, 16)),
+            doubts: Mutex::default(),
             shared: Mutex::default(),
         }
     }
@@ -61,7 +71,7 @@ impl Metrics {
         traffic(&mut page, report);
         fabric(&mut page, report);
         nodes(&mut page, report);
-        units(&mut page, report);
+        units(&mut page, report, &mut self.doubts.lock().unwrap_or_else(PoisonError::into_inner));
         drops(&mut page, report);
         gossip(&mut page, report);
         buckets::show(&mut page, report);
@@ -139,8 +149,10 @@ fn broker(page: &mut Page, report: &Report) {
 }
 
 fn links(page: &mut Page, report: &Report) {
+    let away = report.core.away();
     let links = || {
-        report.core.links.iter().map(|link| {
+        // A site that is away has no series for its links, so that no alert fires for them.
+        report.core.links.iter().filter(|link| !away.contains(&link.region)).map(|link| {
             (link, [("gateway", link.gateway.to_string()), ("region", link.region.to_string())])
         })
     };
@@ -232,7 +244,11 @@ fn fabric(page: &mut Page, report: &Report) {
     let core = &report.core;
     let known = core.gateways.len() as f64;
     page.single("gateways_known", "Known gateways, including this one", known);
-    let regions = core.regions.iter().filter(|region| !region.ours);
+    // Each site keeps its own series, because alerts about its own metrics look for it.
+    let away = core.away();
+    let sites = away.iter().map(|region| Row::new([("region", region.to_string())], 1.0));
+    page.gauge("region_away", "1 for a site that is off, while its hub allows that", sites);
+    let regions = core.regions.iter().filter(|region| !region.ours && !region.is_away());
     let reach = regions.map(|region| {
         Row::new([("region", region.region.to_string())], flag(region.route.is_some()))
     });
@@ -240,10 +256,12 @@ fn fabric(page: &mut Page, report: &Report) {
     // Regions without waiting data are included, because a row that comes and goes is hard to
     // monitor.
     let waiting = |is_counted: fn(Priority) -> bool| {
-        let others = core.regions.iter().filter(|region| !region.ours);
+        let others = core.regions.iter().filter(|region| !region.ours && !region.is_away());
         let mut queues: BTreeMap<_, u64> = others.map(|region| (&region.region, 0)).collect();
         for queue in core.queues.iter().filter(|queue| is_counted(queue.priority)) {
-            *queues.entry(&queue.region).or_default() += queue.bytes;
+            if !away.contains(&queue.region) {
+                *queues.entry(&queue.region).or_default() += queue.bytes;
+            }
         }
         let row = |(region, bytes): (&RegionId, u64)| {
             Row::new([("region", region.to_string())], bytes as f64)
@@ -276,7 +294,7 @@ fn nodes(page: &mut Page, report: &Report) {
     );
 }
 
-fn units(page: &mut Page, report: &Report) {
+fn units(page: &mut Page, report: &Report, doubts: &mut BTreeMap<TallyKey, Doubt>) {
     let from = report.core.region.to_string();
     let tallies = || {
         report.core.tallies.iter().chain(&report.core.events).map(|view| {
@@ -314,6 +332,17 @@ fn units(page: &mut Page, report: &Report) {
         "Messages that were dropped on the way to the region",
         dropped,
     );
+    let has_sites = report.core.regions.iter().any(|view| view.spoke);
+    let excused = tallies().filter(|_| has_sites);
+    let away = report.core.away();
+    let excused = excused.map(|(view, labels)| {
+        let (doubt, all) = (doubts.entry(view.key.clone()).or_default(), view.tally.in_doubt);
+        let added = if away.contains(&view.key.to) { all.saturating_sub(doubt.all) } else { 0 };
+        *doubt = Doubt { all, away: all.min(doubt.away + added) };
+        Row::new(labels, doubt.away as f64)
+    });
+    let help = "The messages in doubt that were sent to a site as it went away";
+    page.gauge_by_region("units_in_doubt_away", help, Sum, excused);
     // A late receipt reduces the number of units in doubt, so this is not a counter.
     let doubt = tallies().map(|(view, labels)| Row::new(labels, view.tally.in_doubt as f64));
     page.gauge_by_region(

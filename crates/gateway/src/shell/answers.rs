@@ -15,7 +15,7 @@ use antiphon_admin::{
     Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
     ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC,
     audit::AuditQuery,
-    earlier,
+    earlier::Earlier,
     nodes::NodesQuery,
     orders::EFFECTS_SCHEMA,
     regions::REGIONS_SCHEMA,
@@ -119,7 +119,7 @@ impl Answers {
     pub(super) fn traced(&self, asked: QuestionKey, trace: &Trace) -> Event {
         let mut answer = pack(trace);
         if self.earlier_traces.contains(&asked) {
-            answer = answer.and_then(|packed| translate(&packed));
+            answer = answer.and_then(|packed| translate(Earlier::V0_1, &packed));
         }
         Event::Answer { asked, answer }
     }
@@ -155,8 +155,8 @@ impl Shell {
         }
     }
 
-    /// Copies the data for an answer, and has it packed by a task. For a trace, returns the event that
-    /// begins it.
+    /// Copies the data for an answer, and has it packed by a task. Returns the event that the question
+    /// causes, if any.
     fn prepare(
         &mut self,
         asked: &QuestionKey,
@@ -166,7 +166,8 @@ impl Shell {
         let topic = Topic::named(topic).ok_or(UNKNOWN_TOPIC)?;
         let (asker, now) = (self.asker(&asked.from), self.clock.now());
         let slot = self.answers.shares.admit(&asker, topic, now.mono)?;
-        let is_earlier = topic.has_reasons() && earlier::is_earlier(body);
+        let earlier = topic.has_reasons().then(|| Earlier::of_query(body)).flatten();
+        let mut event = None;
         let work = match topic.read(body).map_err(|error| error.to_string())? {
             AnyQuestion::Report(query) if asker == Asker::OwnRegion => {
                 ready(&query, *self.report())
@@ -180,7 +181,7 @@ impl Shell {
                 ready(&query, self.core.advert_stamp(&key))
             }
             AnyQuestion::Trace(TraceQuery { to, timeout }) => {
-                if is_earlier {
+                if earlier == Some(Earlier::V0_1) {
                     self.answers.note_earlier_trace(asked.clone());
                 }
                 let timeout = timeout.min(TRACE_TIMEOUT_MAX);
@@ -214,11 +215,21 @@ impl Shell {
             AnyQuestion::Effects(query) => {
                 ready(&query, self.answer_with(EFFECTS_SCHEMA, self.order_effects(&query)))
             }
+            AnyQuestion::Forget(_) if asker != Asker::OwnRegion => {
+                return Err("only a gateway of its region may request this".to_owned());
+            }
+            AnyQuestion::Forget(query) => {
+                self.core.may_forget(&query.region)?;
+                tracing::info!(region = %query.region, "region forgotten");
+                event = Some(Event::Forget { region: query.region.clone() });
+                self.expected.due = Duration::ZERO;
+                ready(&query, ())
+            }
             AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };
-        let work = if is_earlier { for_earlier(work) } else { work };
+        let work = if let Some(earlier) = earlier { for_earlier(earlier, work) } else { work };
         self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
-        Ok(None)
+        Ok(event)
     }
 
     /// Returns the work for the facts about our broker's servers.

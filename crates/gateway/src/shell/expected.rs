@@ -1,97 +1,60 @@
-//! The file that keeps the regions which the gateway expects while it restarts.
+//! Keeps the regions that the gateway expects while it restarts.
 
-use std::{
-    fs::{self, File},
-    io::{self, Write as _},
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{fs, path::Path, time::Duration};
 
 use antiphon_core::{Config, Event, ExpectedRegion, RegionId};
-use serde::{Deserialize, Serialize};
-use tokio::{
-    task::{JoinHandle, spawn_blocking},
-    time::timeout,
+use serde::Deserialize;
+
+use super::{
+    Shell,
+    stored::{StateFile, Stored},
 };
 
-use super::{CLOSE_TIMEOUT, Shell};
-
-/// The version of the format. Fields may be added to it; a gateway ignores those that it does not
-/// know.
-const FORMAT: &str = "antiphon.expected-file.v1";
+const FORMAT: &str = "antiphon.expected-file.v2";
+/// The format of 0.2.0: one line, without a checksum.
+const FORMAT_V1: &str = "antiphon.expected-file.v1";
 /// Interval at which the regions are compared with those in the file.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The file of one gateway.
+/// The shell's handle for the stored regions.
 #[derive(Debug)]
-pub(crate) struct ExpectedFile {
-    path: PathBuf,
-    fabric: RegionId,
-    /// The regions in the file.
-    stored: Vec<ExpectedRegion>,
-    /// The thread that writes the file. It returns the regions that it has written.
-    writing: Option<JoinHandle<io::Result<Vec<ExpectedRegion>>>>,
-    /// True if the last attempt to write has failed.
-    has_failed: bool,
+pub(crate) struct ExpectedStorage {
+    /// The regions that were read at the start, until the core has them.
+    restored: Vec<ExpectedRegion>,
+    stored: Stored<Vec<ExpectedRegion>>,
     /// The time of the next comparison, on the monotonic clock.
-    due: Duration,
+    pub(super) due: Duration,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-struct Content {
+#[derive(Debug, Deserialize)]
+struct FileV1 {
     format: String,
     fabric: RegionId,
     regions: Vec<ExpectedRegion>,
 }
 
-impl ExpectedFile {
-    /// Reads the file in this folder. A missing file has no regions, and neither has a damaged one.
-    pub(crate) fn open(folder: &Path, config: &Config) -> Self {
-        let path = folder.join(format!("{}.expected", config.gateway));
-        let stored = read(&path, &config.fabric).unwrap_or_else(|error| {
-            tracing::warn!(
-                file = %path.display(),
-                %error,
-                "cannot read the stored regions: one that is lost now will not be reported"
-            );
-            Vec::new()
+impl ExpectedStorage {
+    /// Reads the file in this folder, and returns the handle and the task that writes. A damaged file
+    /// has no regions, because siblings and adverts supply them again.
+    pub(crate) fn open(
+        folder: Option<&Path>,
+        config: &Config,
+    ) -> (Self, impl Future<Output = ()> + Send + use<>) {
+        let file = folder.map(|folder| StateFile {
+            path: folder.join(format!("{}.expected", config.gateway)),
+            fabric: config.fabric.clone(),
+            format: FORMAT,
+            what: "expected regions",
         });
-        let fabric = config.fabric.clone();
-        Self { path, fabric, stored, writing: None, has_failed: false, due: Duration::ZERO }
-    }
-
-    /// Waits until the file is written, and logs the first of a series of failures.
-    async fn finish(&mut self) {
-        let Some(writing) = &mut self.writing else { return };
-        let written = writing.await.unwrap_or_else(|panic| Err(panic.into()));
-        self.writing = None;
-        let had_failed = std::mem::replace(&mut self.has_failed, written.is_err());
-        match written {
-            Ok(regions) => self.stored = regions,
-            Err(_) if had_failed => {}
-            Err(error) => tracing::warn!(
-                file = %self.path.display(),
-                %error,
-                "cannot store the regions: one that is lost at the next start will not be reported"
-            ),
-        }
-    }
-
-    /// Begins to write the regions, unless the file has them or is still being written.
-    fn store(&mut self, regions: Vec<ExpectedRegion>) {
-        if self.writing.is_some() || regions == self.stored {
-            return;
-        }
-        let content = Content { format: FORMAT.to_owned(), fabric: self.fabric.clone(), regions };
-        let path = self.path.clone();
-        self.writing =
-            Some(spawn_blocking(move || write(&path, &content).map(|()| content.regions)));
+        let restored = file.as_ref().map(read).unwrap_or_default();
+        let (stored, writing) = Stored::new(file, restored.clone());
+        (Self { restored, stored, due: Duration::ZERO }, writing)
     }
 }
 
 impl Shell {
     pub(super) fn restore_regions(&mut self) {
-        let regions = self.regions.as_ref().map(|file| file.stored.clone()).unwrap_or_default();
+        let regions = std::mem::take(&mut self.expected.restored);
         if !regions.is_empty() {
             self.drive(Event::RegionsRestored { regions });
         }
@@ -100,48 +63,30 @@ impl Shell {
     /// Has the regions written if they have changed. Never waits for the disk.
     pub(super) fn store_regions(&mut self) {
         let now = self.clock.now().mono;
-        let Some(file) = self.regions.as_mut().filter(|file| file.due <= now) else { return };
-        file.due = now + INTERVAL;
-        futures_util::FutureExt::now_or_never(file.finish());
-        file.store(self.core.expected_regions());
+        if self.expected.due <= now {
+            self.expected.due = now + INTERVAL;
+            self.expected.stored.set(self.core.expected_regions());
+        }
     }
 
     /// Writes the regions before the gateway ends, because one of them may just have left.
     pub(super) async fn store_last_regions(&mut self) {
-        let regions = self.core.expected_regions();
-        let Some(file) = &mut self.regions else { return };
-        let storing = async {
-            file.finish().await;
-            file.store(regions);
-            file.finish().await;
-        };
-        if timeout(CLOSE_TIMEOUT, storing).await.is_err() {
-            tracing::warn!(timeout = ?CLOSE_TIMEOUT, "the regions were not stored in time");
-        }
+        self.expected.stored.set(self.core.expected_regions());
+        self.expected.stored.written().await;
     }
 }
 
-/// Returns the regions in the file. That of another fabric has none.
-fn read(path: &Path, fabric: &RegionId) -> io::Result<Vec<ExpectedRegion>> {
-    let text = match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        text => text?,
-    };
-    let content: Content = serde_json::from_slice(&text)?;
-    if content.format != FORMAT {
-        let found = content.format;
-        return Err(io::Error::other(format!("expected the format {FORMAT}, found {found:?}")));
+fn read(file: &StateFile) -> Vec<ExpectedRegion> {
+    let v1 =
+        fs::read(&file.path).ok().and_then(|text| serde_json::from_slice::<FileV1>(&text).ok());
+    if let Some(v1) = v1.filter(|v1| v1.format == FORMAT_V1) {
+        return if v1.fabric == file.fabric { v1.regions } else { Vec::new() };
     }
-    Ok(if content.fabric == *fabric { content.regions } else { Vec::new() })
-}
-
-/// Replaces the file in one step, so that a crash leaves the old one or the new one.
-fn write(path: &Path, content: &Content) -> io::Result<()> {
-    let beside = path.with_extension("expected.new");
-    let mut file = File::create(&beside)?;
-    file.write_all(&serde_json::to_vec(content)?)?;
-    file.sync_all()?;
-    fs::rename(&beside, path)
+    let read = file.read().inspect_err(|reason| {
+        let file = file.path.display();
+        tracing::warn!(%file, reason, "cannot read the stored regions: a lost one may not be reported");
+    });
+    read.ok().flatten().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -159,16 +104,20 @@ mod tests {
         let config = Config { fabric: "acme".parse().unwrap(), ..core_config() };
         let open = |text: &str| {
             fs::write(folder.path().join("eu-1.expected"), text).unwrap();
-            ExpectedFile::open(folder.path(), &config)
+            ExpectedStorage::open(Some(folder.path()), &config)
         };
-        let regions = open(V1).stored;
-        assert_eq!(regions[0].region.as_str(), "us");
+        let regions = open(V1).0.restored;
+        assert_eq!((regions[0].region.as_str(), regions[0].hours), ("us", 72));
+        assert_eq!((regions[0].gateways.len(), regions[0].offer.collectives.len()), (1, 1));
         for text in [&V1.replace("acme", "other"), &V1.replace(".v1", ".v2"), &V1[..80]] {
-            assert_eq!(open(text).stored, [], "{text}");
+            assert_eq!(open(text).0.restored, [], "{text}");
         }
-        let mut file = open("");
-        file.store(regions.clone());
-        file.finish().await;
-        assert_eq!(ExpectedFile::open(folder.path(), &config).stored, regions);
+        let (storage, writing) = open("");
+        tokio::spawn(writing);
+        storage.stored.set(regions.clone());
+        while !storage.stored.is_written() {
+            storage.stored.written().await;
+        }
+        assert_eq!(ExpectedStorage::open(Some(folder.path()), &config).0.restored, regions);
     }
 }

@@ -11,7 +11,8 @@ use crate::link::{LinkCommand, LinkEvent};
 impl Shell {
     pub(super) fn on_link(&mut self, event: LinkEvent) {
         match event {
-            LinkEvent::Up { link, peer, dialed, certificates } => {
+            LinkEvent::Up { link, peer, dialed, certificates, address } => {
+                self.state.troubles.note_address(&peer, address);
                 let gateway = peer.gateway.clone();
                 let now = self.clock.now().unix;
                 let is_outdated = self.is_outdated(&peer, &certificates.chains);
@@ -53,7 +54,12 @@ impl Shell {
             LinkEvent::Tried { gateway, failure } => {
                 self.state.one_way.tried(&gateway, failure, self.clock.now().unix);
             }
-            LinkEvent::Refused { kind, detail } => self.refused("link", &kind, &detail),
+            LinkEvent::Refused { kind, detail, region } => {
+                self.refused("link", &kind, &detail);
+                if let Some(region) = region {
+                    self.drive(Event::RegionRefused { region });
+                }
+            }
             LinkEvent::Anonymous => self.state.counters.anonymous_connections += 1,
             LinkEvent::Outdated { gateway } => self.refuse_outdated("link", &gateway),
             LinkEvent::Fact(mut fact) => {

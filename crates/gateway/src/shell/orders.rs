@@ -58,12 +58,14 @@ impl Shell {
     /// Returns the gateways and the regions that should confirm an order.
     pub(super) fn gateways_to_ask(&self) -> EffectsView {
         let Snapshot { mut gateways, regions, .. } = self.core.snapshot(self.clock.now());
-        gateways.retain(|member| member.state != Some(GatewayState::Left));
+        let (away, regions): (Vec<_>, Vec<_>) = regions.into_iter().partition(|it| it.is_away());
+        let away: Vec<_> = away.into_iter().map(|view| view.region).collect();
+        gateways.retain(|it| it.state != Some(GatewayState::Left) && !away.contains(&it.region));
         let known: BTreeSet<_> = gateways.iter().map(|member| &member.region).collect();
         let lost = regions.into_iter().map(|view| view.region).filter(|it| !known.contains(it));
         let lost = lost.collect();
         let gateways = gateways.into_iter().map(|member| (member.gateway, member.region)).collect();
-        EffectsView { gateways, lost, ..EffectsView::default() }
+        EffectsView { gateways, lost, away, ..EffectsView::default() }
     }
 
     pub(super) fn restore_orders(&mut self) {

@@ -21,7 +21,11 @@ impl Reach {
         }
         let Some(regions) = core.reachable() else { return };
         for region in self.regions.difference(&regions).filter(|region| !core.is_apart(region)) {
-            tracing::warn!(%region, "region lost: there is no working route to it");
+            if core.is_away(region) {
+                tracing::info!(%region, "site away");
+            } else {
+                tracing::warn!(%region, "region lost: there is no working route to it");
+            }
         }
         for region in regions.difference(&self.regions) {
             tracing::info!(%region, "region reachable");

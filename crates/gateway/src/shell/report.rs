@@ -107,11 +107,17 @@ impl Shell {
     pub(super) fn report(&mut self) -> Box<Report> {
         self.refresh_trust();
         let now = self.clock.now();
+        let mut core = self.core.snapshot(now);
+        for view in &mut core.alarms {
+            if let Alarm::DuplicateGateway { gateway, region: None, addresses } = &mut view.alarm {
+                *addresses = self.state.troubles.addresses(gateway);
+            }
+        }
         Box::new(Report {
             schema: REPORT_SCHEMA.to_owned(),
             at: now.unix,
             daemon: self.daemon_facts(now.mono),
-            core: self.core.snapshot(now),
+            core,
             ways: self.state.route_cache.get(&self.core),
         })
     }

@@ -1,6 +1,6 @@
 //! Verification of a link's peer by its region instead of its host name.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
@@ -9,7 +9,21 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use crate::names::Names;
+use crate::peer::PeerIdentity;
 use crate::trust::{Purpose, TrustBundle};
+
+/// The identity in the last certificate that was rejected, because the error of a handshake has no
+/// room for it. It is only a claim. Clones share the value.
+#[derive(Clone, Debug, Default)]
+pub struct RejectedPeer(Arc<Mutex<Option<PeerIdentity>>>);
+
+impl RejectedPeer {
+    /// Returns the identity once.
+    #[must_use]
+    pub fn take(&self) -> Option<PeerIdentity> {
+        self.0.lock().ok()?.take()
+    }
+}
 
 /// A verifier that accepts certificates that chain to the bundle and identify a region.
 #[derive(Debug)]
@@ -18,6 +32,7 @@ pub(super) struct LinkVerifier {
     names: Arc<Names>,
     subjects: Vec<DistinguishedName>,
     algorithms: WebPkiSupportedAlgorithms,
+    pub(super) rejected: RejectedPeer,
 }
 
 impl LinkVerifier {
@@ -26,6 +41,7 @@ impl LinkVerifier {
             trust: Arc::clone(trust),
             names: Arc::clone(names),
             subjects: trust.subjects(),
+            rejected: RejectedPeer::default(),
             algorithms: rustls::crypto::ring::default_provider().signature_verification_algorithms,
         }
     }
@@ -39,6 +55,9 @@ impl LinkVerifier {
     ) -> Result<(), Error> {
         let chain = (leaf, intermediates);
         let identified = self.trust.verify_member(&self.names, chain, now, purpose);
+        if let (Err(_), Ok(mut rejected)) = (&identified, self.rejected.0.lock()) {
+            *rejected = self.trust.identify(&self.names, leaf).ok();
+        }
         identified.map(|_| ()).map_err(|refusal| refusal.into_rustls(now))
     }
 }

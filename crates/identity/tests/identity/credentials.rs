@@ -97,7 +97,7 @@ fn a_certificate_out_of_its_dates_is_refused_with_the_date() {
     assert!(error.ends_with("certificate.pem: expired at 2001-01-01T00:00:00Z"), "{error}");
     let early = load(&ca.issue(&Subject::uri("antiphon://acme/eu").far_future()));
     let error = early.unwrap_err().to_string();
-    assert!(error.ends_with("certificate.pem: not valid before 4000-01-01T00:00:00Z"), "{error}");
+    assert!(error.ends_with("certificate.pem: not valid before 4000-01-01T00:00:00Z: this machine's clock may be behind"), "{error}");
 }
 
 #[test]

@@ -16,8 +16,8 @@ use antiphon_core::{
     ArrivedRequest, Beacon, Body, Contact, Control, Creator, DropReason, EndToEnd, Epoch, Frame,
     GatewayState, Hello, Hop, IdentityHash, Incarnation, Member, NodeEvent, Offer, Order,
     OrderEntry, Orders, OrdersMessage, Outcome, Pace, Presence, Question, QuestionKey, Reach,
-    Receipt, Receipts, Registered, ReplyBody, RequestBody, Sequenced, Stamp, Stop, Target,
-    Topology, UnitId, WantedEvents,
+    Receipt, Receipts, Registered, ReplyBody, RequestBody, Sequenced, SpokeReport, Stamp, Stop,
+    Target, Topology, UnitId, WantedEvents,
 };
 use antiphon_proto::{
     ControlIn, Greeting, Statement, StatementBody, decode_sequenced, encode_control,
@@ -212,6 +212,24 @@ fn end(body: Body) -> EndToEnd {
     }
 }
 
+const AWAY: antiphon_core::Absence = antiphon_core::Absence {
+    since: Duration::from_secs(1_790_000_000),
+    cause: antiphon_core::AbsenceCause::Stopped,
+    is_away: true,
+};
+
+fn expected_region() -> antiphon_core::ExpectedRegion {
+    antiphon_core::ExpectedRegion {
+        region: "shop-1".parse().unwrap(),
+        gateways: ["shop-1-1".parse().unwrap()].into(),
+        offer: Offer { collectives: ["mcollective".parse().unwrap()].into(), ..Offer::default() },
+        native: [].into(),
+        hours: 0,
+        hubs: ["dc".parse().unwrap()].into(),
+        absence: Some(AWAY),
+    }
+}
+
 fn spoke_notice() -> antiphon_core::SpokeNotice {
     let [regions, except] = ["shop-*", "shop-lab"].map(|text| [text.parse().unwrap()].into());
     let spokes = antiphon_core::Spokes { regions, except };
@@ -270,6 +288,7 @@ fn controls() -> Vec<(&'static str, Control)> {
         ("control-pace", Control::Pace(pace)),
         ("control-spokes", Control::Spokes(spoke_notice())),
         ("control-unheard", Control::Unheard(true)),
+        ("control-expected", Control::Expected(vec![expected_region()])),
         ("control-question", Control::Question(question())),
         ("control-answer", Control::Answer(answer())),
     ]
@@ -363,7 +382,10 @@ fn statements() -> Vec<(&'static str, Statement)> {
     let unrouted = ["ap-1".parse().unwrap()].into();
     let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted, gossips: false });
     let hub = Topology { hub: true, ..topology.clone() };
-    let spoke_links = AdvertContent::SpokeLinks(topology.adjacencies.clone().into());
+    let report = SpokeReport { links: topology.adjacencies.clone(), absent: [].into() };
+    let absent =
+        SpokeReport { absent: [("shop-1".parse().unwrap(), AWAY)].into(), ..report.clone() };
+    let [spoke_links, absent] = [report, absent].map(|it| AdvertContent::SpokeLinks(it.into()));
     let present = Topology { presence, ..topology.clone() };
     let collectives = BTreeSet::from(["mcollective".parse().unwrap()]);
     let offer = Offer { collectives: collectives.clone(), ..Offer::default() };
@@ -405,6 +427,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
         ("statement-presence", statement(advert(AdvertContent::Topology(present.into())))),
         ("statement-hub", statement(advert(AdvertContent::Topology(hub.into())))),
         ("statement-spoke-links", statement(advert(spoke_links))),
+        ("statement-absent-spokes", statement(advert(absent))),
         ("statement-offer", statement(advert(AdvertContent::Offer(offer)))),
         ("statement-offer-events", statement(advert(AdvertContent::Offer(wanting)))),
         ("statement-offer-buckets", statement(advert(AdvertContent::Offer(copying)))),

@@ -96,6 +96,16 @@ impl World {
         }
     }
 
+    /// Reloads the gateways of a hub with a time for which its spokes may be off.
+    pub fn set_away(&mut self, hub: &RegionId, away: Duration) {
+        for slot in self.slots() {
+            if self.config(slot).region == *hub {
+                self.process_mut(slot).config.away = Some(away);
+            }
+        }
+        self.set_spokes(hub, self.watch.spokes.clone());
+    }
+
     /// Ends a process without notifying its machine.
     pub fn kill(&mut self, slot: Slot, ending: Ending) {
         let Some(last) = self.snapshot(slot) else { return };

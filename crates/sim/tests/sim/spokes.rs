@@ -2,9 +2,9 @@
 
 #![allow(clippy::print_stdout, reason = "make sim-spokes shows the figures")]
 
-use std::{fmt::Write as _, time::Duration};
+use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
-use antiphon_core::{RegionId, Spokes};
+use antiphon_core::{DropReason, RegionId, RequestsQuery, Spokes};
 use antiphon_sim::{Ending, Question, Recipients, Scenario, Settled, Slot, World, build, gateway};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -140,7 +140,95 @@ fn spokes_work_with_five_sites() {
 #[test]
 #[ignore = "takes minutes without optimisation: make sim-spokes"]
 fn spokes_work_with_a_thousand_sites() {
-    assert_layout_works(1000);
+    assert_layout_works(many());
+}
+
+/// Returns the number of sites in the large runs: `$SITES`, or 1,000.
+fn many() -> usize {
+    std::env::var("SITES").map_or(1000, |sites| sites.parse().expect("SITES is a number"))
+}
+
+/// Pings from a region. Checks that its record names each site that did not answer, and returns the
+/// numbers of those that are away and lost.
+fn missed(world: &mut World, from: &str, sites: usize) -> [usize; 2] {
+    let number = ping(world, from);
+    wait(world, SECOND * 20);
+    let query = RequestsQuery { request: Some(format!("{number:032x}")), after: 0, limit: 1 };
+    let hosts = world.slots().filter(|slot| world.config(*slot).region == region(from));
+    let records = hosts.filter_map(|slot| world.gateway(slot));
+    let records = records.flat_map(|(gateway, now)| gateway.requests(&query, now).requests);
+    let sent: BTreeMap<_, _> =
+        records.flat_map(|record| record.sent).map(|units| (units.region, units.tally)).collect();
+    let asked = world.watch().request(number).unwrap();
+    let mut counts = [0, 0];
+    for site in (1..=sites).map(|number| region(&format!("site-{number}"))) {
+        if !world.watch().missing_of(asked, &site).is_empty() {
+            let reasons: Vec<_> = sent.get(&site).iter().flat_map(|it| it.dropped.keys()).collect();
+            match reasons[..] {
+                [DropReason::Away] => counts[0] += 1,
+                [DropReason::NoRoute] => counts[1] += 1,
+                _ => panic!("the record at {from} has {:?} for {site}", sent.get(&site)),
+            }
+        }
+    }
+    counts
+}
+
+/// Runs three days. Each night, four of five sites are off: most stop in order, and some lose their
+/// power. `site-4` stays off after the first evening.
+fn assert_nights_are_recorded(sites: usize, hour: Duration) {
+    let mut world = hub_and_spokes(sites);
+    world.fold_pings();
+    world.set_away(&region("hub"), hour * 30);
+    let closing = (3..=sites).filter(|number| number % 5 != 0);
+    let closing: Vec<_> = closing.map(|number| host(&world, &format!("site-{number}-1"))).collect();
+    let (gone, began) = (host(&world, "site-4-1"), world.now().mono);
+    for day in 0..3 {
+        let evening = began + hour * 24 * day;
+        for (index, slot) in (0..).zip(&closing) {
+            world.run_until(evening + hour * index / u32::try_from(closing.len()).unwrap());
+            if index % 4 == 2 {
+                world.kill(*slot, Ending::Silent);
+            } else if world.is_alive(*slot) {
+                world.drain(*slot, SECOND * 5);
+            }
+        }
+        let lost = usize::from(day > 0);
+        world.run_until(evening + hour * 8);
+        for from in ["hub", "dc"] {
+            let missed = missed(&mut world, from, sites);
+            assert_eq!(missed, [closing.len() - lost, lost], "night {day} at {from}");
+        }
+        for (index, slot) in (0..).zip(&closing).filter(|(_, slot)| **slot != gone) {
+            world.run_until(
+                evening + hour * 12 + hour * index / u32::try_from(closing.len()).unwrap(),
+            );
+            world.start(*slot);
+        }
+        world.run_until(evening + hour * 20);
+        for from in ["hub", "dc"] {
+            assert_eq!(missed(&mut world, from, sites), [1 - lost, lost], "day {day} at {from}");
+        }
+        println!(
+            "day {day}: {} of {sites} sites were off, {} events so far",
+            closing.len(),
+            world.handled()
+        );
+    }
+    world.inspect_settled(Settled::Accounts);
+    assert_eq!(world.watch().violations(), []);
+    assert_eq!(world.watch().alarms(), []);
+}
+
+#[test]
+fn records_name_the_sites_that_are_off_in_three_short_nights() {
+    assert_nights_are_recorded(8, SECOND * 20);
+}
+
+#[test]
+#[ignore = "takes very long without optimisation: make sim-spokes"]
+fn records_name_the_sites_that_are_off_among_a_thousand_in_three_nights() {
+    assert_nights_are_recorded(many(), SECOND * 3600);
 }
 
 #[test]

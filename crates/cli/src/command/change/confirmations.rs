@@ -60,7 +60,11 @@ pub(super) async fn wait(
     let lost = (!fabric.lost.is_empty()).then(|| {
         format!("not confirmed in {}: no gateway can be reached there", human::list(&fabric.lost))
     });
-    missing.chain(lost).chain([format!("confirmed by {} of {all}", confirmed.len())]).collect()
+    missing
+        .chain(lost)
+        .chain(antiphon_client::away_line(&fabric.away))
+        .chain([format!("confirmed by {} of {all}", confirmed.len())])
+        .collect()
 }
 
 fn unasked(giver: &Target, reason: &str) -> String {

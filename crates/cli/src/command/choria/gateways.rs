@@ -24,8 +24,19 @@ const PATIENCE: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug)]
 pub(super) struct Gateways {
     admin: AdminArgs,
-    /// The regions from which our rules keep the latest request.
-    excluded: watch::Sender<Vec<RegionId>>,
+    latest: watch::Sender<Latest>,
+}
+
+/// What a gateway knew about the latest request.
+#[derive(Debug, Default)]
+struct Latest {
+    /// The regions from which our rules keep the request.
+    excluded: Vec<RegionId>,
+    /// The regions whose gateways did not answer, although there is a route.
+    unanswering: Vec<String>,
+    away: Vec<String>,
+    /// All regions; `None` without an answer.
+    known: Option<Vec<String>>,
 }
 
 impl Fabric for Gateways {
@@ -33,16 +44,29 @@ impl Fabric for Gateways {
         let gateways = self.clone();
         Box::pin(async move { gateways.ask(&query).await })
     }
+
+    fn is_away(&self, region: &str) -> bool {
+        self.latest.borrow().away.iter().any(|site| site == region)
+    }
+
+    fn regions(&self) -> Option<Vec<String>> {
+        self.latest.borrow().known.clone()
+    }
 }
 
 impl Gateways {
     pub(super) fn new(admin: AdminArgs) -> Self {
-        Self { admin, excluded: watch::Sender::default() }
+        Self { admin, latest: watch::Sender::default() }
     }
 
     /// Returns true if our rules keep the latest request from this region.
     pub(super) fn excludes(&self, region: &RegionId) -> bool {
-        self.excluded.borrow().contains(region)
+        self.latest.borrow().excluded.contains(region)
+    }
+
+    /// Returns true if a gateway of this region has just failed to answer.
+    pub(super) fn is_unanswering(&self, region: &RegionId) -> bool {
+        self.latest.borrow().unanswering.iter().any(|other| other == region.as_str())
     }
 
     async fn ask(&self, query: &ReachQuery) -> Result<Vec<MissingRegion>, String> {
@@ -65,8 +89,20 @@ impl Gateways {
                 Ok((asked, core, explanation)) => {
                     let Assessment { mut missing, routed, excluded } =
                         assess(&core, query.collective.as_str(), &explanation);
-                    self.excluded.send_replace(excluded);
-                    missing.extend(unanswering(&asked, &core, &routed, query.timeout).await);
+                    let known =
+                        core.regions.iter().map(|view| &view.region).chain(&core.never_joined);
+                    let known = Some(known.map(ToString::to_string).collect());
+                    let away = core.away().into_iter().map(ToString::to_string).collect();
+                    self.latest.send_replace(Latest {
+                        excluded,
+                        unanswering: Vec::new(),
+                        away,
+                        known,
+                    });
+                    let late = unanswering(&asked, &core, &routed, query.timeout).await;
+                    let names = late.iter().map(|late| late.region.clone()).collect();
+                    self.latest.send_modify(|latest| latest.unanswering = names);
+                    missing.extend(late);
                     missing.sort_by(|region, other| region.region.cmp(&other.region));
                     return Ok(missing);
                 }

@@ -83,6 +83,10 @@ pub struct Args {
     /// A gateway of another region; may be repeated
     #[arg(long, value_name = "HOST:PORT")]
     seed: Vec<Endpoint>,
+    /// Make the gateway a spoke of this region: it dials only the hub, and needs no open port. Its
+    /// seeds are the hub's gateways in the list, or those of --seed; may be repeated
+    #[arg(long, value_name = "REGION")]
+    hub: Vec<RegionId>,
     /// The region and host name of another gateway whose certificate contains no antiphon:// URI;
     /// may be repeated
     #[arg(long = "name", value_name = "REGION=DNS", value_parser = name)]

@@ -38,10 +38,11 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     let requests: usize = archive.requests.iter().map(|answer| answer.content.requests.len()).sum();
     let requests = human::count(requests as u64, "record");
     message(format_args!("{file}: {gateways}, {requests} of requests, {}", human::bytes(size)));
-    for silent in &archive.silent {
+    let missing = crate::source::absence::print_away(&archive.silent);
+    for silent in &missing {
         message(format_args!("{} of {}: {}", silent.gateway, silent.region, silent.reason));
     }
-    let is_complete = archive.silent.is_empty() && archive.requests.len() >= archive.reports.len();
+    let is_complete = missing.is_empty() && archive.requests.len() >= archive.reports.len();
     Ok(if is_complete { Exit::Good } else { Exit::Problem })
 }
 

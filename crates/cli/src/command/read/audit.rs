@@ -30,7 +30,7 @@ use crate::{
     command::runtime,
     output::{CommandLine, human, screen::message, text::clean_line},
     resource::audit::{self, Entry, Unread},
-    source::{admin::AdminArgs, archive::Silent},
+    source::{absence, admin::AdminArgs, archive::Silent},
 };
 
 /// The arguments of `antiphon audit`.
@@ -88,6 +88,7 @@ impl Args {
         };
         let (mut silent, unread) = (search.silent, coverage::unread(&logs, &period));
         silent.extend(coverage::stopped(&report, self.region.as_ref(), (&logs, &silent), &period));
+        absence::excuse(&mut silent, &report.core);
         print_silent(&silent);
         if logs.is_empty() {
             return Err(Failure::problem(anyhow!("no gateway gave access to its audit log")));
@@ -112,7 +113,7 @@ impl Args {
             }
         }
         self.print_notes(&entries, &logs, &unread);
-        let is_missing = |one: &Silent| self.is_needed(one, &report, &logs, &silent);
+        let is_missing = |one: &Silent| !one.away && self.is_needed(one, &report, &logs, &silent);
         let is_partial = !unread.is_empty() || silent.iter().any(is_missing);
         Ok(if is_partial { Exit::Problem } else { Exit::Good })
     }
@@ -177,7 +178,7 @@ fn older(cut: &str) -> CommandLine {
 /// Prints which gateways did not answer. Most have the same reason: their region gives no access.
 fn print_silent(silent: &[Silent]) {
     let mut reasons: BTreeMap<&str, BTreeSet<&GatewayId>> = BTreeMap::new();
-    for Silent { gateway, reason, .. } in silent {
+    for Silent { gateway, reason, .. } in absence::print_away(silent) {
         reasons.entry(reason).or_default().insert(gateway);
     }
     for (reason, gateways) in reasons {

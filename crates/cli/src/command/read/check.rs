@@ -30,7 +30,7 @@ use crate::{
         summary::Detail,
         table::Table,
     },
-    source::{admin::AdminArgs, archive::Archive},
+    source::{absence, admin::AdminArgs, archive::Archive},
     suggest::did_you_mean,
 };
 
@@ -105,6 +105,9 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     }
     let checked = runtime()?.block_on(check_until_good(args))?;
     let exit = check::exit(&checked.answers, args.strict);
+    if !matches!(args.output, Output::Json | Output::Yaml) {
+        checked.notes.iter().for_each(crate::output::screen::message);
+    }
     match args.output {
         Output::Table if io::stdout().is_terminal() => {
             print(&checked.table_of_faults(Screen::detect()))?;
@@ -228,7 +231,10 @@ fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
     asked.extend(evidence.silent.iter().map(|(name, why)| (name.clone(), Some(why.clone()))));
     let first = evidence.asked.first().map(|asked| &asked.report);
     let text = |of: fn(&antiphon_admin::Report) -> String| first.map(of);
+    let core = evidence.with_absent.as_ref().or(first.map(|report| &report.core));
     Checked {
+        absent: core.map(absence::absent).unwrap_or_default(),
+        notes: core.map(absence::lines).unwrap_or_default(),
         at: first.map_or_else(unix, |report| report.at),
         fabric: text(|report| report.core.fabric.to_string()).unwrap_or_default(),
         region: text(|report| report.core.region.to_string()).unwrap_or_default(),

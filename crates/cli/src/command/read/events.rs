@@ -70,7 +70,11 @@ impl Args {
             has_header |= self.show(&answers, has_header)?;
             is_first = false;
             if self.no_follow {
-                return Ok(if silent.is_empty() { Exit::Good } else { Exit::Problem });
+                return Ok(if silent.iter().all(|it| it.away) {
+                    Exit::Good
+                } else {
+                    Exit::Problem
+                });
             }
             tokio::select! {
                 () = sleep(POLL) => {}
@@ -129,10 +133,9 @@ impl Args {
 fn report_silent(silent: &[Silent], reported: &mut BTreeSet<GatewayId>) -> bool {
     reported.retain(|gateway| silent.iter().any(|other| other.gateway == *gateway));
     let before = reported.len();
-    for Silent { gateway, region, reason } in silent {
-        if reported.insert(gateway.clone()) {
-            message(format_args!("{gateway} of {region}: {reason}"));
-        }
+    let new = silent.iter().filter(|it| reported.insert(it.gateway.clone()));
+    for Silent { gateway, region, reason, .. } in crate::source::absence::print_away(new) {
+        message(format_args!("{gateway} of {region}: {reason}"));
     }
     reported.len() > before
 }

@@ -125,7 +125,9 @@ impl Args {
 
 /// Prints which regions are unknown or incomplete.
 fn explain_gaps(found: &FabricNodes) -> Exit {
-    for unknown in &found.unknown {
+    let (away, unknown): (Vec<_>, Vec<_>) = found.unknown.iter().partition(|region| region.away);
+    antiphon_client::away_line(away.iter().map(|site| &site.region)).into_iter().for_each(message);
+    for unknown in &unknown {
         message(format_args!("region {}: {}", unknown.region, unknown.reason));
     }
     for region in found.regions.iter().filter(|region| !region.problem.is_empty()) {
@@ -135,7 +137,7 @@ fn explain_gaps(found: &FabricNodes) -> Exit {
         ));
     }
     let is_whole = found.regions.iter().all(|region| region.problem.is_empty());
-    if found.unknown.is_empty() && is_whole { Exit::Good } else { Exit::Problem }
+    if unknown.is_empty() && is_whole { Exit::Good } else { Exit::Problem }
 }
 
 /// Prints which regions had no nodes when their brokers were last read.

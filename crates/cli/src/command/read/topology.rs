@@ -50,6 +50,12 @@ pub enum Output {
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let view = runtime()?.block_on(args.source.view(Extra::None))?;
     show(&view, args.output)?;
+    // With all gateways, those of these sites are among the unanswered ones.
+    if let (Some(report), true) = (view.asked_first().next(), view.silent.is_empty()) {
+        antiphon_client::away_line(report.core.away())
+            .into_iter()
+            .for_each(crate::output::screen::message);
+    }
     Ok(if crate::command::read::print_unanswered(&view) { Exit::Problem } else { Exit::Good })
 }
 
@@ -74,6 +80,7 @@ fn show_document(topology: &Topology, view: &View, format: Format) -> Result<(),
     if let Some(report) = view.asked_first().next() {
         let mut document = document(report.into(), topology);
         document.silent = &view.silent;
+        document.absent = crate::source::absence::absent(&report.core);
         format.show(&document)?;
     }
     Ok(())

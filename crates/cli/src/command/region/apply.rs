@@ -8,8 +8,9 @@ use std::{
 
 use antiphon_admin::{
     Purpose, Report,
-    regions::{ListFile, RegionList, RegionState, SignedEntry, Source},
+    regions::{Description, ListFile, ListedGateway, RegionList, RegionState, SignedEntry, Source},
 };
+use antiphon_client::away_line;
 use antiphon_core::{GatewayId, OrderView, RegionId, Snapshot};
 use anyhow::anyhow;
 
@@ -38,7 +39,7 @@ pub(super) struct SubmitArgs {
     /// The longest time to wait for other gateways
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     wait: Duration,
-    /// Apply an admission even if a running gateway is no longer trusted with it
+    /// Apply an admission even if it locks out a running gateway, or a site that is away
     #[arg(long)]
     force: bool,
 }
@@ -62,7 +63,11 @@ impl SubmitArgs {
         runtime()?.block_on(async {
             let mut asked = admin.connect().await?;
             // Read first: the gateway forgets others when it stops trusting them.
-            let report = asked.report().await?;
+            let mut report = asked.report().await?;
+            if report.daemon.regions.as_ref().is_some_and(|list| list.lapsed) {
+                // A gateway whose list does not count has not heard of the others, although they run.
+                report.core.never_joined.clear();
+            }
             let gateway = &report.core.gateway;
             let before = source::of_gateway(&asked, &report.core).await?.file.list();
             require_bystander(&report.core, &before, change)?;
@@ -72,6 +77,7 @@ impl SubmitArgs {
                     Some(distrusted) => require_trusted(&report.core, distrusted)?,
                     None => require_no_less_trust(gateway, &before, change)?,
                 }
+                require_way_back(&report.core, &before, change)?;
             }
             let submitted = asked.submit_regions(change, Purpose::Apply).await?;
             if !submitted.refused.is_empty() {
@@ -143,6 +149,40 @@ fn require_no_less_trust(
     Err(Failure::usage(anyhow!(
         "nothing has changed, because {gateway} runs 0.2.0, and cannot test whether this would cut off \
          gateways of {region}: give it to a newer gateway, or add --force"
+    )))
+}
+
+/// Fails if a change may lock out a site that is away. Its certificate cannot be tried, so all that
+/// its entry accepts has to stay. Its hub has to keep its CAs if the site may lack the newest one.
+fn require_way_back(
+    core: &Snapshot,
+    before: &RegionList,
+    change: &ListFile,
+) -> Result<(), Failure> {
+    let mut after = before.clone();
+    after.merge(change.entries.clone(), Source::Untrusted);
+    let both = |region: &RegionId| before.member(region).zip(after.member(region));
+    let drops_ca = |(old, new): (&Description, &Description)| {
+        let kept: BTreeSet<&str> = new.ca.split_whitespace().collect();
+        !old.ca.split_whitespace().all(|line| kept.contains(line))
+    };
+    let drops_name = |(old, new): (&Description, &Description)| {
+        let is_renamed = |(name, it): (&GatewayId, &ListedGateway)| {
+            new.gateways.get(name).is_some_and(|new| new.host != it.host)
+        };
+        !old.names.is_subset(&new.names) || old.gateways.iter().any(is_renamed)
+    };
+    let hubs = core.regions.iter().filter(|it| it.ours || (core.spokes.is_empty() && !it.spoke));
+    let hubs = hubs.filter(|hub| both(&hub.region).is_some_and(drops_ca));
+    let changed = hubs.filter_map(|hub| Some(before.decider(&hub.region)?.entry.made)).max();
+    let sites = core.regions.iter().filter(|view| view.is_away()).filter(|view| {
+        both(&view.region).is_some_and(|both| drops_ca(both) || drops_name(both))
+            || view.absence.map(|absence| absence.since.as_secs()) <= changed
+    });
+    let Some(sites) = away_line(sites.map(|view| &view.region)) else { return Ok(()) };
+    Err(Failure::usage(anyhow!(
+        "nothing has changed, because this drops a CA or a name that may still be needed by {sites}; \
+         wait for their return, or add --force"
     )))
 }
 

@@ -17,7 +17,7 @@ use super::keys;
 use crate::{
     Exit, Failure,
     output::{human, screen::message},
-    source::{admin::AdminConnection, ask_all, patience, target::Target},
+    source::{absence, admin::AdminConnection, ask_all, patience, target::Target},
 };
 
 /// The time for one answer, before the round trips of a slow line are added.
@@ -71,8 +71,8 @@ fn listed(list: &RegionList) -> BTreeMap<&GatewayId, &RegionId> {
     members.flat_map(|(region, it)| it.gateways.keys().map(move |id| (id, region))).collect()
 }
 
-/// Asks gateways until all have confirmed the entries, or until `limit` has passed. Shows the
-/// result, and returns its exit code.
+/// Asks gateways until all have confirmed the entries, or until `limit` has passed. Those of regions
+/// that are away or have never joined are only named. Shows the result, and returns its exit code.
 pub(super) async fn wait(
     asked: &AdminConnection,
     core: &Snapshot,
@@ -83,6 +83,10 @@ pub(super) async fn wait(
     let (begun, entries) = (Instant::now(), Arc::new(entries));
     let regions: BTreeSet<_> = entries.iter().map(|signed| &signed.entry.region).collect();
     let region = regions.first().filter(|_| regions.len() == 1).map(|region| (*region).clone());
+    let away = core.away();
+    let is_off =
+        |it: &mut Target| away.contains(&it.region) || core.never_joined.contains(&it.region);
+    let off: Vec<Target> = waiting.extract_if(.., is_off).collect();
     let mut results = BTreeMap::new();
     let mut pause = PAUSE_MIN;
     loop {
@@ -101,7 +105,10 @@ pub(super) async fn wait(
         results.extend(silent.into_iter().map(|it| (it.gateway, of_silence(it.reason))));
         waiting.retain(|target| matches!(results.get(&target.gateway), Some(Progress::Pending(_))));
         if waiting.is_empty() || begun.elapsed() >= limit {
-            return Ok(conclude(&results));
+            if !off.is_empty() {
+                absence::lines(core).iter().for_each(message);
+            }
+            return Ok(conclude(&results, off.len()));
         }
         sleep(pause).await;
         pause = PAUSE_MAX.min(pause * 2);
@@ -142,8 +149,9 @@ fn of_silence(reason: String) -> Progress {
     Progress::Pending(reason)
 }
 
-fn conclude(results: &BTreeMap<GatewayId, Progress>) -> Exit {
-    let (mut exit, mut confirmed) = (Exit::Good, 0);
+fn conclude(results: &BTreeMap<GatewayId, Progress>, unasked: usize) -> Exit {
+    let mut exit = if unasked == 0 { Exit::Good } else { Exit::Unanswered };
+    let mut confirmed = 0;
     for (gateway, progress) in results {
         match progress {
             Progress::Confirmed => confirmed += 1,
@@ -157,7 +165,7 @@ fn conclude(results: &BTreeMap<GatewayId, Progress>) -> Exit {
             }
         }
     }
-    let all = human::count(results.len() as u64, "gateway");
+    let all = human::count((results.len() + unasked) as u64, "gateway");
     let later = "; one that is cut off or down applies it when it has a link again. If it cannot \
                  link with its own list, run antiphon region apply there";
     let later = if exit == Exit::Unanswered { later } else { "" };

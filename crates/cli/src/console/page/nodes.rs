@@ -92,15 +92,17 @@ fn gone(found: &FabricNodes, fabric: &Fabric) -> Markup {
     let mut shown = nodes::rows(found, Shown::Missing, fabric.at);
     let more = shown.rows.len().saturating_sub(SHOWN_MAX);
     shown.rows.truncate(SHOWN_MAX);
+    let (away, unknown): (Vec<_>, Vec<_>) = found.unknown.iter().cloned().partition(|it| it.away);
     html! {
         (table(&shown))
         @if more > 0 { p class="hint" { "and " (human::count(more as u64, "more node")) } }
+        @if let Some(line) = antiphon_client::away_line(away.iter().map(|site| &site.region)) { p class="hint" { (line) } }
         @if fabric.is_large() {
-            @for (reason, regions) in by_reason(&found.unknown) {
+            @for (reason, regions) in by_reason(&unknown) {
                 p class="hint" { (summary::names(regions).unwrap_or_default()) ": " (reason) }
             }
         } @else {
-            @for unknown in &found.unknown {
+            @for unknown in &unknown {
                 p class="hint" { "Region " (unknown.region) ": " (unknown.reason) }
             }
         }
@@ -110,7 +112,7 @@ fn gone(found: &FabricNodes, fabric: &Fabric) -> Markup {
 /// Returns the regions whose nodes are unknown, by the reason without the gateway's name before it.
 fn by_reason(unknown: &[UnknownNodes]) -> BTreeMap<&str, Vec<&RegionId>> {
     let mut regions: BTreeMap<&str, Vec<&RegionId>> = BTreeMap::new();
-    for UnknownNodes { region, reason } in unknown {
+    for UnknownNodes { region, reason, .. } in unknown {
         let reason = reason.split_once(": ").map_or(reason.as_str(), |(_, reason)| reason);
         regions.entry(reason).or_default().push(region);
     }

@@ -72,6 +72,7 @@ fn whole(fabric: &Fabric, url: &PageUrl) -> Markup {
                 div { dt { "gateways" } dd { (good) small { " of " (gateways) } } }
                 div { dt { "links up" } dd { (up) small { " of " (fabric.links.len()) } } }
             }
+            @for line in &fabric.absent { p class="none" { (line) } }
             @if wrong.is_empty() {
                 p class="fine" { (mark(Mark::Good)) "No gateway reports a problem." a href="/health" { "All checks" } }
             } @else {
@@ -273,7 +274,7 @@ mod tests {
         let mut gateway = Gateway {
             name: "us-1".parse().unwrap(),
             mark: Mark::Problem,
-            state: "out of reach".to_owned(),
+            state: "lost".to_owned(),
             version: String::new(),
             incarnation: 1,
             certificate: None,
@@ -292,6 +293,6 @@ mod tests {
         };
         assert_eq!(listed(&gateway), ["halted"]);
         gateway.silent = Some("no route to it".to_owned());
-        assert_eq!(listed(&gateway), ["out of reach"]);
+        assert_eq!(listed(&gateway), ["lost"]);
     }
 }

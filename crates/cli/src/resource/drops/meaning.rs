@@ -57,6 +57,7 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::NativelyJoined => "the brokers are joined: it arrived there already",
         DropReason::ReplySubjectRefused => "its reply subject is not allowed",
         DropReason::NoRoute => "no route to the region",
+        DropReason::Away => "the site is away, which its hub allows",
         DropReason::QueueFull => "the region's queue was full",
         DropReason::Expired => "its time to live expired on the way, or an advert has a wrong date",
         DropReason::OriginUnproved => "not signed by the region that it claims to come from",

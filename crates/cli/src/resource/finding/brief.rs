@@ -5,7 +5,10 @@ use std::{cmp::Reverse, mem::discriminant};
 use antiphon_admin::{Fault, Report};
 
 use super::Finding;
-use crate::output::summary::{names, shorten_lists};
+use crate::{
+    output::summary::{names, shorten_lists},
+    source::absence::state,
+};
 
 /// The most findings of one kind that are listed.
 const LISTED_MAX: usize = 3;
@@ -37,10 +40,11 @@ fn of_kind(faults: &[Fault<'_>]) -> Vec<Finding> {
     let Some(next) = faults.get(LISTED_MAX) else { return listed.collect() };
     let lost = faults.iter().filter_map(|fault| {
         let Fault::NoRoute(view) = fault else { return None };
-        Some(&view.region)
+        Some(*view)
     });
-    if let Some(regions) = names(lost) {
-        let text = format!("{} regions cannot be reached: {regions}", faults.len());
+    if let Some(first) = lost.clone().min_by_key(|view| view.absence.map(|it| it.since)) {
+        let regions = names(lost.map(|view| &view.region)).unwrap_or_default();
+        let text = format!("{} regions are {}: {regions}", faults.len(), state(first));
         return vec![Finding::new(next.severity(), text)];
     }
     let more = format!("{} more of this kind", faults.len() - LISTED_MAX);

@@ -73,6 +73,15 @@ pub enum ProblemKind {
     Answer,
 }
 
+impl RegionOutcome {
+    /// Returns true if all that the region missed was dropped because it was away.
+    #[must_use]
+    pub fn is_away(&self) -> bool {
+        let is_away = |problem: &Problem| problem.reason == Some(DropReason::Away);
+        !self.problems.is_empty() && self.problems.iter().all(is_away)
+    }
+}
+
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.kind, self.count) {
@@ -82,6 +91,7 @@ impl fmt::Display for Problem {
         }
         match self.reason {
             None => f.write_str("in doubt"),
+            Some(DropReason::Away) => f.write_str("away"),
             Some(reason) if is_loss(reason) => write!(f, "lost ({reason})"),
             Some(reason) => write!(f, "refused ({reason})"),
         }
@@ -134,10 +144,19 @@ impl Outcome {
         let refused = self.refused.iter().map(ToString::to_string);
         let would = self.refused_if_forwarded.keys();
         let refused = refused.chain(would.map(|reason| format!("would be refused ({reason})")));
-        let regions = self.regions.iter().filter(|(_, outcome)| !outcome.problems.is_empty());
+        let regions =
+            self.regions.iter().filter(|(_, it)| !it.problems.is_empty() && !it.is_away());
         let regions =
             regions.map(|(name, outcome)| format!("{name}: {}", human::list(&outcome.problems)));
         refused.chain(regions).collect()
+    }
+
+    /// Returns the line about the sites that did not get the request because they were away.
+    #[must_use]
+    pub fn away(&self) -> Option<String> {
+        antiphon_client::away_line(
+            self.regions.iter().filter(|(_, it)| it.is_away()).map(|it| it.0),
+        )
     }
 
     fn add_requests(&mut self, merged: &Merged) {

@@ -15,6 +15,7 @@ use crate::resource::{
     finding::{Finding, findings},
     millis,
 };
+use crate::source::absence::{self, AbsentRegion};
 
 /// The state of one gateway, and a verdict.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -44,6 +45,10 @@ pub struct Document<'a> {
     broker: Broker<'a>,
     /// The links.
     links: Links,
+    /// The regions that are away, lost or have never joined. Left out if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("$comment" = "since 0.3.0"))]
+    absent: Vec<AbsentRegion>,
     /// The messages that wait, by destination and priority.
     queues: Vec<Queue<'a>>,
     /// The certificate for links.
@@ -274,6 +279,7 @@ pub fn document<'a>(report: &'a Report) -> Document<'a> {
             total: core.drops.iter().map(|view| view.count).total(),
         },
         refusals: &daemon.refusals,
+        absent: absence::absent(&report.core),
         findings: findings(report),
     }
 }

@@ -213,7 +213,7 @@ fn identity() -> Vec<(&'static str, Break)> {
         }),
         ("IDENT-008", |evidence| {
             let gateway = "eu-1".parse().unwrap();
-            raise(first(evidence), Alarm::DuplicateGateway { gateway, region: None });
+            raise(first(evidence), Alarm::duplicate_gateway(gateway, None));
         }),
         ("IDENT-008", |evidence| {
             let mut twin = evidence.asked[0].clone();
@@ -379,6 +379,9 @@ fn membership() -> Vec<(&'static str, Break)> {
         }),
         ("MEMB-016", |evidence| {
             evidence.silent.insert("us-2".to_owned(), "no answer within 5s".to_owned());
+        }),
+        ("MEMB-017", |evidence| {
+            first(evidence).core.spokes.regions.insert("us".parse().unwrap());
         }),
     ]
 }

@@ -41,6 +41,8 @@ fn checked() -> Checked {
 
 pub(super) fn checked_without_answers() -> Checked {
     Checked {
+        absent: Vec::new(),
+        notes: Vec::new(),
         at: Duration::from_secs(good::AT),
         fabric: "acme".to_owned(),
         region: "eu".to_owned(),

@@ -10,8 +10,9 @@ use antiphon_cli::{
         view::View,
     },
 };
-use antiphon_core::LinkStatus;
-use antiphon_core::{GatewayId, LinkView, MemberView, RegionId, RegionView, Route};
+use antiphon_core::{
+    Absence, AbsenceCause, GatewayId, LinkStatus, LinkView, MemberView, RegionId, RegionView, Route,
+};
 
 use crate::check::good;
 
@@ -23,6 +24,8 @@ pub(crate) struct Star {
     /// The spokes whose line is cut.
     lost: BTreeSet<RegionId>,
     template: Report,
+    /// True if the hub allows that.
+    is_away: bool,
 }
 
 fn gateways(region: &RegionId) -> [GatewayId; 2] {
@@ -47,7 +50,17 @@ impl Star {
         settings.federation.clear();
         settings.named_regions.clear();
         settings.events.as_mut().unwrap().receive.from.clear();
-        Self { lost: regions[1..=lost].iter().cloned().collect(), regions, template }
+        Self {
+            lost: regions[1..=lost].iter().cloned().collect(),
+            regions,
+            template,
+            is_away: false,
+        }
+    }
+
+    /// Creates a fabric in which the first `away` spokes are away.
+    pub(crate) fn at_night(spokes: usize, away: usize) -> Self {
+        Self { is_away: true, ..Self::new(spokes, away) }
     }
 
     /// Returns the regions that a region knows, which are also those with which it has links.
@@ -98,6 +111,11 @@ impl Star {
             route: self.route(of, gateways(of).into()),
             transit: false,
             spoke: !is_hub(of),
+            absence: (self.is_away && self.lost.contains(*of)).then_some(Absence {
+                since: Duration::from_secs(good::AT - 3600),
+                cause: AbsenceCause::Stopped,
+                is_away: true,
+            }),
             ..self.template.core.regions[0].clone()
         });
         core.regions = regions.collect();
@@ -119,7 +137,12 @@ impl Star {
             for gateway in gateways(region) {
                 if self.lost.contains(region) {
                     let reason = "no route to it".to_owned();
-                    silent.push(Silent { gateway, region: region.clone(), reason });
+                    silent.push(Silent {
+                        gateway,
+                        region: region.clone(),
+                        reason,
+                        away: self.is_away,
+                    });
                 } else {
                     reports.push(self.report(region, &gateway));
                 }

@@ -141,11 +141,14 @@ impl RunPlaybookArgs {
             region_fact: self.region_fact.as_deref(),
         };
         let found = find(&prepared, &context, &mut client, console).await?;
-        let (skipped, missing_regions) = (found.skipped.clone(), found.missing.regions.clone());
+        let omitted = Omitted {
+            skipped: found.skipped.clone(),
+            missing_regions: found.missing.regions.clone(),
+            away_regions: found.missing.away.clone(),
+        };
         let begun = prepared.begun(found, (&self.connect, &self.tasks), &client, environment)?;
         warn_of_missing_facts(&outline(&prepared.playbook, &begun.setup)?, console);
-        let folder =
-            store.create_with(&begun, &Omitted { skipped, missing_regions }, &prepared.text)?;
+        let folder = store.create_with(&begun, &omitted, &prepared.text)?;
         screen.begin(&begun);
         let inputs = prepared.inputs;
         let tasks = prepared.tasks;

@@ -190,8 +190,8 @@ pub(super) fn report(
     let records = folder.records()?;
     let report = Report::new(playbook.clone(), begun, &records, is_running)
         .map_err(|source| StoreError::Journal { run: folder.id.clone(), source })?;
-    let Omitted { skipped, missing_regions } = folder.omitted()?;
-    Ok(Report { skipped: skipped.into_iter().collect(), missing_regions, ..report })
+    let Omitted { skipped, missing_regions, away_regions } = folder.omitted()?;
+    Ok(Report { skipped: skipped.into_iter().collect(), missing_regions, away_regions, ..report })
 }
 
 /// Returns all inputs: the stored ones, and the secret ones, which must be supplied again.

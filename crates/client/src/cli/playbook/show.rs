@@ -179,6 +179,9 @@ fn summary(text: &mut String, report: &Report) {
         let nodes = some_nodes(report.skipped.iter().map(|node| &**node), NAMED);
         writeln!(text, "  skipped, no answer at the start: {nodes}").ok();
     }
+    if let Some(line) = crate::away_line(report.away_regions.iter().map(|site| &site.region)) {
+        writeln!(text, "  {line}").ok();
+    }
     for missing in &report.missing_regions {
         writeln!(text, "  region {} was not reached: {}", missing.region, missing.reason).ok();
     }

@@ -4,15 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_wire::Collective;
 
-use crate::model::hints::{CollectiveHints, Filter, Hints, HintsPart, IdentityHash, NameList};
+use crate::model::hints::{CollectiveHints, Filter, Hints, HintsPart, IdentityHash};
 use crate::{
     HINT_PARTS_MAX,
-    fabric::{
-        database::Taken,
-        lost::{FormerServices, LOST_FOR},
-    },
+    fabric::{database::Taken, roster::LOST_FOR},
     model::{
         advert::{Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind},
+        expiring_map::ExpiringMap,
         id::{GatewayId, RegionId},
     },
 };
@@ -29,8 +27,9 @@ const COLLECTIVE_BYTES: usize = 256;
 pub(crate) struct HintStore {
     entries: BTreeMap<AdvertKey, Entry>,
     by_region: BTreeMap<RegionId, BTreeMap<GatewayId, GatewayHints>>,
-    /// Limit: `gateways_max` regions.
-    former_services: FormerServices,
+    /// The hints of each region that expired last, with their weight. Limits: `gateways_max` regions,
+    /// and `bytes_max` once more.
+    former: ExpiringMap<RegionId, (GatewayHints, u64)>,
     /// The total weight of all summaries and filters, in bytes.
     bytes: u64,
     bytes_max: u64,
@@ -68,7 +67,7 @@ impl HintStore {
         Self {
             entries: BTreeMap::new(),
             by_region: BTreeMap::new(),
-            former_services: FormerServices::default(),
+            former: ExpiringMap::default(),
             bytes: 0,
             bytes_max,
             gateways_max,
@@ -202,9 +201,9 @@ impl HintStore {
         let gone: Vec<GatewayId> =
             gone.map(|(key, _)| key).filter(summaries).map(|key| key.gateway.clone()).collect();
         for gateway in gone {
+            self.keep_former(&gateway, now);
             if let Some(old) = self.entries.remove(&summary_of(&gateway)) {
                 self.bytes = self.bytes.saturating_sub(weight(&old.advert));
-                self.remember_services(&old.advert, now);
             }
         }
         let is_over = |entry: &Entry| old(entry) && self.is_orphan(&entry.advert.draft);
@@ -228,29 +227,30 @@ impl HintStore {
             .min();
     }
 
-    /// Keeps the services of an expired summary, if its gateway has read the brokers.
-    fn remember_services(&mut self, summary: &Advert, now: Duration) {
-        let AdvertContent::Hints(hints) = &summary.draft.content else { return };
-        let read = hints.collectives.iter().filter(|(_, hints)| !hints.read.is_zero());
-        let services: BTreeMap<_, _> =
-            read.map(|(collective, hints)| (collective.clone(), hints.services.clone())).collect();
-        if services.is_empty() {
+    /// Keeps the hints of a gateway that expire, if it has read the brokers or its region has no others.
+    fn keep_former(&mut self, gateway: &GatewayId, now: Duration) {
+        let bytes = self.adverts_by(gateway).map(weight).sum();
+        let Some(region) = self.region_of(gateway).cloned() else { return };
+        let Some(hints) = self.by_region.get_mut(&region).and_then(|all| all.remove(gateway))
+        else {
             return;
+        };
+        self.former.expire(now);
+        let has_read = hints.collectives.values().any(|index| !index.hints.read.is_zero());
+        if has_read || self.former.get(&region, now).is_none() {
+            self.former.insert(region, (hints, bytes), now + LOST_FOR);
         }
-        self.former_services.expire(now);
-        self.former_services.insert(summary.draft.region.clone(), services, now + LOST_FOR);
-        if self.former_services.len() > self.gateways_max {
-            self.former_services.pop_first();
+        while self.former.len() > self.gateways_max
+            || self.former.iter().map(|(_, (_, bytes))| bytes).sum::<u64>() > self.bytes_max
+        {
+            self.former.pop_first();
         }
     }
 
-    /// Returns the services that a region had when its hints last expired.
-    pub(crate) fn former_services(
-        &self,
-        region: &RegionId,
-        collective: &Collective,
-    ) -> Option<&NameList> {
-        self.former_services.get(region, Duration::ZERO)?.get(collective)
+    /// Returns the last hints of a region, if all its hints have expired.
+    pub(crate) fn former(&self, region: &RegionId) -> Option<&GatewayHints> {
+        let former = self.former.get(region, Duration::ZERO).map(|(hints, _)| hints);
+        former.filter(|_| !self.by_region.contains_key(region))
     }
 
     /// Returns the time when a summary may expire.

@@ -1,42 +1,366 @@
-//! The regions that this gateway expects after a restart. Without them, a request would look
-//! complete while a region is lost.
+//! The state of each expected region: reached, away, lost, or never joined. All views, checks, metrics
+//! and records take it from here.
+//!
+//! A *member* is expected until an operator removes it: a listed region, or a spoke of this hub. Any
+//! other region is expected until it stops in order, or has been lost for [`LOST_FOR`].
 
-use crate::{
-    ExpectedRegion, Gateway,
-    fabric::lost::{LostRegion, LostRegions},
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
 };
 
+use crate::{
+    Absence, AbsenceCause, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId,
+    Offer, RegionId,
+    fabric::roster::{Expected, LOST_FOR},
+    gateway::fabric::links::send,
+};
+
+/// Time for which a refused link shows that a site runs. It spans several dials.
+const REFUSED_FOR: Duration = Duration::from_secs(300);
+/// Time within which the loss of all sites counts as one outage.
+const OUTAGE_SPAN: Duration = Duration::from_secs(60);
+/// Limit on the entries of each list that is kept for a region.
+const ENTRIES_MAX: usize = 4096;
+
 impl Gateway {
-    /// Returns the other regions that have not left in order, which the driver has to keep for the
-    /// next start. Those that can be reached are among them, because they may be lost by then.
+    /// Returns the regions that the driver has to keep for the next start. Those that are reached are
+    /// among them, because they may be lost by then.
     #[must_use]
     pub fn expected_regions(&self) -> Vec<ExpectedRegion> {
-        let (database, now) = (&self.fabric.database, self.now.mono);
-        let mut all = LostRegions::new(usize::MAX);
-        for expected in database.lost().expected(now) {
-            all.restore(expected, now);
-        }
-        for (gateway, region, topology) in database.topologies() {
-            if let Some(offer) = database.offer(gateway)
-                && region != self.region()
-                && topology.state.takes_frames()
-            {
-                all.add(region.clone(), LostRegion::of(gateway, topology, offer), now);
-            }
-        }
-        all.expected(now).collect()
+        self.fabric.database.roster.stored(self.now.mono).collect()
     }
 
-    /// Counts the stored regions as lost, until their adverts arrive.
+    /// Returns the absence of an expected region; `None` if it is reached, or not expected.
+    #[must_use]
+    pub fn absence(&self, region: &RegionId) -> Option<Absence> {
+        let roster = &self.fabric.database.roster;
+        let absence = roster.regions.get(region)?.absence?;
+        let is_together = roster.is_in_outage(absence) && self.config.spokes.contains(region);
+        Some(if is_together {
+            Absence { cause: AbsenceCause::Together, ..absence }
+        } else {
+            absence
+        })
+    }
+
+    /// Returns true if a region is a site that is off, and its hub allows that.
+    #[must_use]
+    pub fn is_away(&self, region: &RegionId) -> bool {
+        self.absence(region).is_some_and(|absence| absence.is_away)
+    }
+
+    /// Returns the listed regions of which this gateway has never seen a sign.
+    pub(crate) fn never_joined(&self) -> BTreeSet<RegionId> {
+        let listed = self.region_list().regions().filter(|region| self.is_listed(region));
+        let mut unknown: BTreeSet<_> =
+            listed.filter(|it| !self.fabric.database.knows(it)).collect();
+        let seen = self.members.iter().filter(|(_, known)| known.is_seen());
+        let seen = seen.map(|(_, known)| &known.member.region);
+        for region in seen.chain(self.peers.values().map(|peer| &peer.hello.region)) {
+            unknown.remove(region);
+        }
+        unknown.into_iter().cloned().collect()
+    }
+
+    /// Returns true if the list admits another region, and this gateway is meant to reach it.
+    fn is_listed(&self, region: &RegionId) -> bool {
+        self.region_list().member(region).is_some() && self.is_wanted(region)
+    }
+
+    fn is_wanted(&self, region: &RegionId) -> bool {
+        // A gateway that waits for its list shuts out all regions, but only for the moment.
+        let is_shut_out = self.exclusion().is_none() && self.rules.shuts_out(region);
+        region != self.region() && !is_shut_out && !self.is_apart(region)
+    }
+
+    fn is_member(&self, region: &RegionId) -> bool {
+        self.is_listed(region) || (self.config.spokes.contains(region) && self.is_wanted(region))
+    }
+
+    /// Checks that an operator may forget a region.
+    pub fn may_forget(&self, region: &RegionId) -> Result<(), &'static str> {
+        let is_linked =
+            self.peers.values().any(|it| it.hello.region == *region && it.link.is_some());
+        let is_known = self.fabric.database.roster.regions.contains_key(region);
+        if self.region_list().member(region).is_some() {
+            Err("the list has this region: use antiphon region remove")
+        } else if region == self.region() || is_linked || is_known && self.absence(region).is_none()
+        {
+            Err("the region still has a link: stop its gateways first")
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(crate) fn on_forget(&mut self, region: RegionId) {
+        if self.may_forget(&region).is_err() {
+            return;
+        }
+        let members = self.members.iter().map(|(gateway, known)| (gateway, &known.member.region));
+        let peers = self.peers.iter().map(|(gateway, peer)| (gateway, &peer.hello.region));
+        let all = members.chain(peers).chain(self.fabric.database.gateways());
+        let gateways: Vec<_> =
+            all.filter(|(_, of)| **of == region).map(|(gateway, _)| gateway.clone()).collect();
+        for gateway in &gateways {
+            self.forget_peer(gateway);
+            self.members.forget_of_region(gateway, &region);
+        }
+        self.on_distrusted(&gateways);
+        let roster = &mut self.fabric.database.roster;
+        roster.forgotten.expire(self.now.mono);
+        if roster.regions.remove(&region).is_some() {
+            let until = self.now.mono + self.config.periods.advert_expiry * 2;
+            roster.forgotten.insert(region, (), until);
+        }
+        self.fabric.stale.ours = true;
+    }
+
+    /// Counts regions from the stored file or from a sibling as absent, until routes lead there.
     pub(crate) fn on_regions_restored(&mut self, regions: Vec<ExpectedRegion>) {
+        let unseen = self.new_absence(AbsenceCause::Unseen);
         for expected in regions {
-            if self.removed_regions().contains(&expected.region) {
-                continue;
-            }
             // Our region may have taken the name of another one.
-            if expected.region != self.me.region && !self.fabric.database.knows(&expected.region) {
-                self.fabric.database.lost_mut().restore(expected, self.now.mono);
+            if expected.region != self.me.region {
+                self.fabric.database.roster.merge(expected, unseen, self.now.mono);
             }
         }
     }
+
+    /// Sends the absent members over a new link with a sibling, which may have no state, or an old one.
+    pub(crate) fn send_expected(&mut self, link: LinkId) {
+        if !self.peers.is_from_sibling(link, self.region()) {
+            return;
+        }
+        let mut absent = self.expected_regions();
+        absent.retain(|it| it.absence.is_some() && self.is_member(&it.region));
+        let parts = absent.chunks(EXPECTED_MAX).map(|part| Control::Expected(part.to_vec()));
+        self.actions.extend(parts.map(|message| send(link, message)));
+    }
+
+    pub(crate) fn on_expected(&mut self, link: LinkId, mut regions: Vec<ExpectedRegion>) {
+        if self.peers.is_from_sibling(link, self.region()) {
+            // The list that makes them members here may arrive later.
+            regions.iter_mut().for_each(|expected| expected.hours = u64::MAX);
+            self.on_regions_restored(regions);
+        }
+    }
+
+    /// Notes that a link with a gateway of a region was refused. The region then runs, and is not away.
+    pub(crate) fn on_region_refused(&mut self, region: &RegionId) {
+        let is_known = self.fabric.database.roster.regions.contains_key(region);
+        if (is_known || self.is_listed(region))
+            && let Some(expected) = self.fabric.database.roster.enter(region)
+        {
+            let before =
+                std::mem::replace(&mut expected.refused_until, self.now.mono + REFUSED_FOR);
+            if before <= self.now.mono {
+                self.fabric.database.roster.due = Some(self.now.mono);
+            }
+        }
+    }
+
+    /// Keeps what the gateways of a region advertise, unless all of them leave.
+    pub(crate) fn note_adverts_of(&mut self, gateway: &GatewayId, region: &RegionId) {
+        let (database, mut new) = (&self.fabric.database, Expected::default());
+        for gateway in database.gateways_of(region) {
+            if let Some(((_, topology), offer)) =
+                database.topology(gateway).zip(database.offer(gateway))
+                && topology.state.takes_frames()
+            {
+                extend(&mut new.gateways, [gateway]);
+                extend(&mut new.native, &topology.native);
+                extend(&mut new.offer.collectives, &offer.collectives);
+                extend(&mut new.offer.observed, &offer.observed);
+                new.offer.events = new.offer.events.take().or_else(|| offer.events.clone());
+            }
+        }
+        if new.gateways.is_empty() || *region == self.me.region {
+            return;
+        }
+        let Some(known) = self.fabric.database.roster.enter(region) else { return };
+        if known.gateways.is_empty() {
+            self.fabric.stale.mark(gateway);
+        }
+        (known.gateways, known.offer, known.native) = (new.gateways, new.offer, new.native);
+    }
+
+    /// Returns the absent spokes of this hub, for its advert.
+    pub(crate) fn absent_spokes(&self) -> BTreeMap<RegionId, Absence> {
+        let absent = self.fabric.database.roster.absent().map(|(region, _)| region);
+        let spokes = absent.filter(|region| self.config.spokes.contains(region));
+        spokes.filter_map(|region| Some((region.clone(), self.absence(region)?))).collect()
+    }
+
+    pub(crate) fn review_due_roster(&mut self) {
+        if self.fabric.database.roster.due.is_some_and(|due| due <= self.now.mono) {
+            self.review_roster();
+        }
+    }
+
+    /// Decides about the state of each region.
+    pub(crate) fn review_roster(&mut self) {
+        let before = self.absent_spokes();
+        self.fabric.routes.table(&self.me.gateway, &self.me.region);
+        let claims = self.follow_hubs();
+        let mut regions = std::mem::take(&mut self.fabric.database.roster.regions);
+        regions.retain(|region, expected| self.review_region(region, expected, claims.get(region)));
+        self.fabric.database.roster.outage = self.find_outage(&regions);
+        let mut due = None;
+        for (region, expected) in &mut regions {
+            let Some(absence) = &mut expected.absence else { continue };
+            let left = self.time_away(region, *absence);
+            absence.is_away |= !left.is_zero();
+            let ends = [self.now.mono.saturating_add(left), expected.until, expected.refused_until];
+            due = ends.into_iter().filter(|end| *end > self.now.mono).chain(due).min();
+        }
+        self.fabric.database.roster.regions = regions;
+        self.fabric.database.roster.due = due;
+        if self.absent_spokes() != before {
+            self.fabric.adverts.task.wake();
+        }
+    }
+
+    /// Updates the absence of a region, as the routes and its hubs show it. Returns false if the region
+    /// is no longer expected.
+    fn review_region(&self, region: &RegionId, it: &mut Expected, claim: Option<&Absence>) -> bool {
+        let route = self.fabric.routes.peek(self.region()).and_then(|table| table.region(region));
+        if route.is_some_and(|route| !route.is_suspect()) {
+            (it.absence, it.refused_until) = (None, Duration::ZERO);
+            return true;
+        }
+        let (before, cause) = (it.absence, self.cause_of_absence(region, it));
+        if before.is_none() {
+            it.until = self.now.mono + LOST_FOR;
+        }
+        let new = self.new_absence(cause);
+        let own = Absence { since: before.unwrap_or(new).since, ..new };
+        it.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
+        let is_spoke = !it.hubs.is_empty();
+        let has_just_stopped =
+            cause == AbsenceCause::Stopped && before.is_none_or(|before| before.cause != cause);
+        let has_left = !is_spoke && (has_just_stopped || it.gateways.is_empty());
+        let has_adverts = self.fabric.database.gateways_of(region).next().is_some();
+        let is_awaited = !has_left && (has_adverts || self.now.mono < it.until);
+        let is_gone = self.removed_regions().contains(region) || self.is_apart(region);
+        !is_gone && (is_awaited || claim.is_some() || self.is_member(region))
+    }
+
+    fn cause_of_absence(&self, region: &RegionId, expected: &Expected) -> AbsenceCause {
+        let (database, table) = (&self.fabric.database, self.fabric.routes.peek(self.region()));
+        let leaves = |gateway: &GatewayId| {
+            database.topology(gateway).is_some_and(|(_, it)| !it.state.takes_frames())
+                || self.members.get(gateway).is_some_and(|known| known.leaves())
+        };
+        let answers = |gateway: &GatewayId| {
+            self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && !peer.is_suspect())
+                || table.and_then(|table| table.gateway(gateway)).is_some_and(|it| !it.is_suspect())
+        };
+        let before = expected.absence.map(|absence| absence.cause);
+        if database.gateways_of(region).any(|gateway| answers(gateway) && !leaves(gateway)) {
+            AbsenceCause::Running
+        } else if self.now.mono < expected.refused_until {
+            AbsenceCause::Refused
+        } else if !expected.gateways.is_empty() && expected.gateways.iter().all(leaves) {
+            AbsenceCause::Stopped
+        } else {
+            // The adverts that showed an orderly stop expire.
+            let lasts = |it: &_| matches!(it, AbsenceCause::Stopped | AbsenceCause::Unseen);
+            before.filter(lasts).unwrap_or(AbsenceCause::Unreachable)
+        }
+    }
+
+    /// Returns the beginning of the last minute in which this hub had a site, if it has lost several
+    /// then, has none left, and the last one did not stop in order.
+    fn find_outage(&self, regions: &BTreeMap<RegionId, Expected>) -> Option<Duration> {
+        let spokes = regions.iter().filter(|(region, _)| self.config.spokes.contains(region));
+        let absences =
+            spokes.map(|(_, it)| it.absence.filter(|it| it.cause != AbsenceCause::Running));
+        let absences: Vec<Absence> = absences.collect::<Option<_>>()?;
+        let has_vanished = |it: &Absence| it.cause != AbsenceCause::Stopped;
+        let last = absences.iter().max_by_key(|it| (it.since, has_vanished(it)))?;
+        let from = last.since.saturating_sub(OUTAGE_SPAN);
+        let lost = absences.iter().filter(|it| has_vanished(it) && it.since >= from);
+        (has_vanished(last) && lost.count() > 1).then_some(from)
+    }
+
+    /// Returns the time for which this hub still allows a region to be off.
+    fn time_away(&self, region: &RegionId, absence: Absence) -> Duration {
+        let is_allowed = self.config.spokes.contains(region)
+            && !runs(absence.cause)
+            && !self.fabric.database.roster.is_in_outage(absence);
+        let allowed = self.config.away.filter(|_| is_allowed).unwrap_or_default();
+        allowed.saturating_sub(self.now.unix.saturating_sub(absence.since))
+    }
+
+    /// Notes which regions are spokes of other hubs. Returns the absences that these hubs advertise.
+    fn follow_hubs(&mut self) -> BTreeMap<RegionId, Absence> {
+        let (database, table) = (&self.fabric.database, self.fabric.routes.peek(self.region()));
+        let (mut linked, mut absent) = (Vec::new(), Vec::new());
+        for (hub, of, _) in database.topologies().filter(|(.., topology)| topology.hub) {
+            let is_reached =
+                table.and_then(|it| it.gateway(hub)).is_some_and(|it| !it.is_suspect());
+            let is_trusted = is_reached && self.is_wanted(of) && !self.config.spokes.contains(of);
+            let Some(report) = database.spoke_report(hub).filter(|_| is_trusted) else { continue };
+            let spokes = report.links.keys().filter_map(|spoke| {
+                let (region, topology) = database.topology(spoke)?;
+                // A region with a link to this gateway has to report itself that it is a spoke.
+                let is_spoke = self.peers.get(spoke).is_none_or(|peer| self.is_our_spoke(peer));
+                topology
+                    .adjacencies
+                    .contains_key(hub)
+                    .then(|| (of.clone(), region.clone(), is_spoke))
+            });
+            linked.extend(spokes);
+            let others = report.absent.iter().filter(|(region, _)| {
+                !self.config.spokes.contains(region) && self.is_wanted(region)
+            });
+            absent.extend(others.map(|(region, absence)| (of.clone(), region.clone(), *absence)));
+        }
+        let roster = &mut self.fabric.database.roster;
+        for (hub, region, is_spoke) in linked {
+            match roster.regions.get_mut(&region) {
+                Some(expected) if is_spoke => drop(expected.hubs.insert(hub)),
+                Some(expected) => expected.hubs.clear(),
+                None => {}
+            }
+        }
+        let mut claims = BTreeMap::new();
+        for (hub, region, absence) in absent {
+            let has_room = roster.regions.len() < roster.regions_max;
+            if has_room && !roster.regions.contains_key(&region) {
+                // The site has been off since before this gateway knew it. It most likely has the
+                // collectives of its hub.
+                let collectives = roster.regions.get(&hub).map(|hub| hub.offer.collectives.clone());
+                let offer =
+                    Offer { collectives: collectives.unwrap_or_default(), ..Offer::default() };
+                let (hubs, absence) = ([hub.clone()].into(), Some(absence));
+                roster.regions.insert(
+                    region.clone(),
+                    Expected { offer, hubs, absence, ..Expected::default() },
+                );
+            }
+            // One gateway that finds a site lost is enough: only that one may have refused it.
+            if roster.regions.get(&region).is_some_and(|expected| expected.hubs.contains(&hub))
+                && claims.get(&region).is_none_or(|other: &Absence| other.is_away)
+            {
+                claims.insert(region, absence);
+            }
+        }
+        claims
+    }
+
+    fn new_absence(&self, cause: AbsenceCause) -> Absence {
+        Absence { since: Duration::from_secs(self.now.unix.as_secs()), cause, is_away: false }
+    }
+}
+
+/// Returns true if a region that is absent for this cause is not switched off.
+fn runs(cause: AbsenceCause) -> bool {
+    matches!(cause, AbsenceCause::Running | AbsenceCause::Refused)
+}
+
+fn extend<'a, T: Ord + Clone + 'a>(all: &mut BTreeSet<T>, more: impl IntoIterator<Item = &'a T>) {
+    let room = ENTRIES_MAX.saturating_sub(all.len());
+    all.extend(more.into_iter().take(room).cloned());
 }

@@ -15,12 +15,14 @@ use crate::{
         line::Segments,
         names::{NAME_TAKEN, NameUse},
         peer::{Link, Peer, Phase},
-        spokes::SpokeLink,
+        spokes::{BOTH_SPOKES, SpokeLink},
     },
 };
 
 /// The reason for closing a link that another one replaces.
 const REPLACED: &str = "replaced by another link";
+/// The time for which data of a process may still arrive after its successor has dialled.
+const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 impl Gateway {
     /// Handles an event from an established link.
@@ -51,6 +53,7 @@ impl Gateway {
             self.members.dialer.on_linked(target, &hello.gateway);
         }
         if !self.peers.prefers(&self.me.gateway, &hello, dialed.is_some()) {
+            self.note_rival(&hello);
             return self.actions.push(close(link, "another link to this gateway is kept"));
         }
         if self.is_suspect(&hello.gateway) {
@@ -60,8 +63,23 @@ impl Gateway {
         self.open_session(link, hello, dialed, phase);
     }
 
+    /// Raises an alarm if two processes with one name run. A gateway that has restarted with an earlier
+    /// clock looks the same at first, but its old link is never heard again.
+    fn note_rival(&mut self, hello: &Hello) {
+        let peer = self.peers.get_mut(&hello.gateway);
+        let peer = peer.filter(|peer| peer.hello.incarnation != hello.incarnation);
+        let Some(link) = peer.and_then(|peer| peer.link.as_mut()) else { return };
+        link.rival.take_if(|(rival, _)| *rival != hello.incarnation);
+        let (_, first) = *link.rival.get_or_insert((hello.incarnation, self.now.mono));
+        if link.health.last_heard() > first + IN_FLIGHT {
+            let alarm = Alarm::duplicate_gateway(hello.gateway.clone(), None);
+            self.actions.extend(self.alarms.raise_transient(alarm, self.now.mono));
+        }
+    }
+
     /// Reports that a link with this gateway is rejected.
     fn on_rejected(&mut self, hello: &Hello, dialed: Option<&DialTarget>, rejection: &str) {
+        self.on_region_refused(&hello.region);
         if rejection == NAME_TAKEN {
             self.raise_name_alarm(&hello.gateway, &hello.region);
         }
@@ -136,6 +154,7 @@ impl Gateway {
             since: self.now.mono,
             health: Health::new(self.now.mono),
             spokes: SpokeLink::default(),
+            rival: None,
             exchange: Exchange::new(self.now.mono + self.config.periods.advert_refresh),
         });
         let open = peer.outbox.open();
@@ -153,6 +172,7 @@ impl Gateway {
             self.actions.push(self.traffic.replays.begin_reports(link, self.now));
         }
         self.compare_lists(link);
+        self.send_expected(link);
     }
 
     /// Returns the reason if a link with this peer has to be rejected.
@@ -162,6 +182,8 @@ impl Gateway {
             Some("the peer has the same name as this gateway")
         } else if self.name_conflict(&hello.gateway, &hello.region, NameUse::Link).is_some() {
             Some(NAME_TAKEN)
+        } else if self.is_apart(&hello.region) {
+            Some(BOTH_SPOKES)
         } else if !known && self.peers.len() >= self.config.limits.gateways_max {
             Some("too many peers")
         } else {
@@ -215,6 +237,7 @@ impl Gateway {
             }
             Control::Spokes(notice) => self.on_spoke_notice(link, notice),
             Control::Unheard(unheard) => self.on_unheard(link, unheard),
+            Control::Expected(regions) => self.on_expected(link, regions),
             Control::Adverts { adverts, answered } => {
                 self.on_adverts(link, adverts, answered);
             }

@@ -8,7 +8,7 @@ use std::{
 use crate::{
     Action, Config, Endpoint, Gateway, GatewayId, GatewayState, Incarnation, Member, Reach,
     RegionId,
-    fabric::{dialer::Dialer, lost::LOST_FOR},
+    fabric::{dialer::Dialer, roster::LOST_FOR},
     gateway::{fabric::names::NameUse, task::Task},
 };
 

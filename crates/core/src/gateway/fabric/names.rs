@@ -166,7 +166,7 @@ impl Gateway {
             let (gateway, region) = (gateway.clone(), Some(region.clone()));
             self.actions.extend(
                 self.alarms
-                    .raise_transient(Alarm::DuplicateGateway { gateway, region }, self.now.mono),
+                    .raise_transient(Alarm::duplicate_gateway(gateway, region), self.now.mono),
             );
         }
     }

@@ -88,6 +88,9 @@ pub(crate) struct Link {
     pub(crate) health: Health,
     pub(crate) spokes: super::spokes::SpokeLink,
     pub(crate) exchange: Exchange,
+    /// Another process under the peer's name whose link was closed for this one, and when that first
+    /// happened.
+    pub(crate) rival: Option<(crate::Incarnation, Duration)>,
 }
 
 impl Peer {

@@ -192,6 +192,7 @@ impl Gateway {
             | Control::Orders(_)
             | Control::Spokes(_)
             | Control::Unheard(_)
+            | Control::Expected(_)
             | Control::Relayed(_) => {}
         }
     }
@@ -262,6 +263,7 @@ impl Control {
             | Self::Orders(_)
             | Self::Spokes(_)
             | Self::Unheard(_)
+            | Self::Expected(_)
             | Self::Relayed(_) => return None,
         };
         Some(Addressing { to, maker: Some(maker), said_by: None })

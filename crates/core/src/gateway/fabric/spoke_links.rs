@@ -12,7 +12,7 @@ use std::{
 
 use crate::{
     AdvertContent, Control, Gateway, GatewayId, LinkId, RegionId, SUSPECT_COST, SpokeLinks,
-    Topology, gateway::fabric::links::send,
+    SpokeReport, Topology, gateway::fabric::links::send,
 };
 
 impl Gateway {
@@ -31,7 +31,8 @@ impl Gateway {
             |gateway: &GatewayId| !self.peers.get(gateway).is_some_and(|it| self.is_our_spoke(it));
         topology.adjacencies.retain(|gateway, _| stays(gateway));
         topology.silent.retain(stays);
-        vec![AdvertContent::SpokeLinks(Arc::new(links)), AdvertContent::Topology(topology.into())]
+        let report = SpokeReport { links, absent: self.absent_spokes() };
+        vec![AdvertContent::SpokeLinks(Arc::new(report)), AdvertContent::Topology(topology.into())]
     }
 
     /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.

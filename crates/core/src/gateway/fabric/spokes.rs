@@ -3,8 +3,7 @@
 //! A hub's configuration names the spokes, and the hub passes on nothing of one spoke to another.
 //! It also sends them a notice. A spoke accepts that only from its seeds, and only if all of them
 //! agree, because otherwise any region could separate two others. It then neither dials other spokes
-//! nor expects them back. A link that another spoke opens is still accepted, since that spoke may
-//! not have got the notice yet.
+//! nor expects them back, and refuses their links.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,8 +11,8 @@ use std::{
 };
 
 use crate::{
-    Advert, AdvertDraft, AdvertKind, Control, DialTarget, Gateway, GatewayId, LinkId, RegionId,
-    SpokeNotice, Spokes,
+    Advert, AdvertDraft, AdvertKind, Control, Gateway, GatewayId, LinkId, RegionId, SpokeNotice,
+    Spokes,
     gateway::{
         fabric::{
             links::{close, send},
@@ -30,7 +29,7 @@ const SPREAD_PER_SPOKE: Duration = Duration::from_millis(5);
 const SPREAD_MAX: Duration = Duration::from_secs(5);
 
 /// The reason for closing a link with another spoke.
-const BOTH_SPOKES: &str = "both regions are spokes";
+pub(super) const BOTH_SPOKES: &str = "both regions are spokes";
 
 /// This gateway's role among hubs and spokes.
 #[derive(Debug)]
@@ -74,8 +73,8 @@ impl Gateway {
     /// Returns true if this is another spoke, which this gateway is not meant to know.
     #[must_use]
     pub fn is_apart(&self, region: &RegionId) -> bool {
-        let is_linked = |peer: &Peer| peer.hello.region == *region && peer.link.is_some();
-        self.is_other_spoke(region) && !self.peers.values().any(is_linked)
+        let mut accepted = self.fabric.role.accepted.iter();
+        self.is_spoke() && accepted.all(|spokes| spokes.separates(self.region(), region))
     }
 
     /// Returns true if this gateway has a link with one of its spokes under this name.
@@ -110,11 +109,6 @@ impl Gateway {
     /// Returns the patterns for spokes that apply here.
     pub(crate) fn spokes(&self) -> &Spokes {
         self.fabric.role.accepted.first().unwrap_or(&self.config.spokes)
-    }
-
-    fn is_other_spoke(&self, region: &RegionId) -> bool {
-        let mut accepted = self.fabric.role.accepted.iter();
-        self.is_spoke() && accepted.all(|spokes| spokes.separates(self.region(), region))
     }
 
     /// Returns true if this gateway is a hub for a peer: our configuration names the peer, or the
@@ -167,10 +161,12 @@ impl Gateway {
         })
     }
 
-    /// Returns true if this spoke does not keep an advert.
+    /// Returns true if an advert is not for a spoke, or is left over from a forgotten region.
     pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
-        self.is_spoke()
-            && (draft.content.kind() == AdvertKind::SpokeLinks || self.is_apart(&draft.region))
+        let forgotten = self.fabric.database.roster.forgotten.get(&draft.region, self.now.mono);
+        (self.is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
+            || self.is_apart(&draft.region)
+            || (forgotten.is_some() && !self.peers.contains(&draft.gateway))
     }
 
     /// Returns how long a hub leaves dialling to a spoke, so that it does not dial all of them at
@@ -247,7 +243,7 @@ impl Gateway {
         if self.config.spokes.is_empty() {
             return;
         }
-        let count = spokes + self.fabric.database.lost().iter().count();
+        let count = spokes.max(self.fabric.database.roster.regions.len());
         let count = u32::try_from(count.next_power_of_two()).unwrap_or(u32::MAX);
         let spread = SPREAD_PER_SPOKE.saturating_mul(count).min(SPREAD_MAX);
         if spread > self.fabric.role.spread {
@@ -324,14 +320,11 @@ impl Gateway {
         }
     }
 
-    /// Closes the links that this gateway has dialled to other spokes, and awaits none of them back.
+    /// Closes the links with other spokes, and awaits none of them back.
     fn end_sessions_with_other_spokes(&mut self) {
-        let others = self.peers.iter().filter(|(_, peer)| self.is_other_spoke(&peer.hello.region));
-        let ended = others.filter_map(|(gateway, peer)| match &peer.link {
-            None => Some((gateway.clone(), None)),
-            Some(link) => matches!(link.dialed, Some(DialTarget::Member { .. }))
-                .then(|| (gateway.clone(), Some(link.id))),
-        });
+        let others = self.peers.iter().filter(|(_, peer)| self.is_apart(&peer.hello.region));
+        let ended =
+            others.map(|(gateway, peer)| (gateway.clone(), peer.link.as_ref().map(|it| it.id)));
         for (gateway, link) in ended.collect::<Vec<_>>() {
             if let Some(link) = link {
                 self.actions.push(close(link, BOTH_SPOKES));
@@ -355,11 +348,7 @@ impl Gateway {
                 self.hints.store.forget(gateway);
             }
         }
-        let lost = self.fabric.database.lost().iter().map(|(region, _)| region);
-        let known = lost.filter(|region| self.is_apart(region));
-        let regions: BTreeSet<RegionId> =
-            known.cloned().chain(gateways.into_iter().map(|(_, region)| region)).collect();
-        regions.iter().for_each(|region| self.fabric.database.lost_mut().remove(region));
+        let regions: BTreeSet<RegionId> = gateways.into_iter().map(|(_, region)| region).collect();
         self.fabric.stale.all |= self.fabric.database.forget_adverts(|draft| {
             regions.contains(&draft.region) || draft.content.kind() == AdvertKind::SpokeLinks
         });

@@ -69,6 +69,7 @@ impl Gateway {
         }
         self.fabric.stamps.follow_clock(self.now.unix);
         self.hints.follow_clock(self.now);
+        self.fabric.database.roster.due = Some(self.now.mono);
         // With the wrong time, others may have refused our adverts, and this gateway theirs.
         self.review_refusals();
         self.advertise_again();
@@ -112,10 +113,7 @@ impl Gateway {
         {
             let gateway = self.me.gateway.clone();
             self.actions.extend(
-                self.alarms.raise_transient(
-                    Alarm::DuplicateGateway { gateway, region: None },
-                    self.now.mono,
-                ),
+                self.alarms.raise_transient(Alarm::duplicate_gateway(gateway, None), self.now.mono),
             );
         }
         self.advertise_again();

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::{Gateway, GatewayId, RegionId, gateway::fabric::peer::Peer};
+use crate::{Absence, AbsenceCause, Gateway, GatewayId, RegionId, gateway::fabric::peer::Peer};
 
 /// The longest wait, because each region has to work alone. Requests of peers are held for at least
 /// as long.
@@ -95,7 +95,8 @@ impl Gateway {
             topology.state.takes_frames() && self.members.get(gateway).is_none()
         });
         let is_only_hub = || self.advisers().all(|peer| peer.hello.region != self.me.region);
-        let lacks_spoke = || database.lost().iter().any(|(region, _)| spokes.contains(region));
+        let may_dial = |absence: &Absence| absence.cause != AbsenceCause::Stopped;
+        let lacks_spoke = || self.absent_spokes().values().any(may_dial);
         let waits = self.rules.orders.is_stale()
             || self.advisers().any(|peer| !self.has_compared(peer))
             || self.members.dialer.has_untried_seed()

@@ -42,6 +42,11 @@ impl StaleTopology {
         Self { ours: true, ..Self::default() }
     }
 
+    /// Notes that the place of another gateway has changed.
+    pub(crate) fn mark(&mut self, gateway: &GatewayId) {
+        self.others.insert(gateway.clone());
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         !self.ours && self.others.is_empty() && !self.all
     }
@@ -81,6 +86,9 @@ impl Gateway {
         if draft.gateway != self.me.gateway && draft.content.kind() == AdvertKind::SpokeLinks {
             self.fabric.stale.others.insert(draft.gateway.clone());
         }
+        if matches!(draft.content.kind(), AdvertKind::Topology | AdvertKind::Offer) {
+            self.note_adverts_of(&draft.gateway, &draft.region);
+        }
         // What we advertise while we observe depends on whether a sibling forwards.
         self.fabric.stale.ours |= draft.region == self.me.region
             && draft.gateway != self.me.gateway
@@ -110,6 +118,7 @@ impl Gateway {
             let _ = self.fabric.routes.table(&self.me.gateway, &self.me.region);
             self.reroute();
         }
+        self.review_roster();
         let gateways = u32::try_from(self.fabric.routes.graph().vertex_count()).unwrap_or(u32::MAX);
         self.fabric.stale.paused_until =
             (gateways > LARGE_FABRIC).then(|| self.now.mono + PAUSE_PER_GATEWAY * gateways);

@@ -217,9 +217,15 @@ impl Gateway {
 
     fn drop_discarded(&mut self, discarded: Discarded) {
         for (queued, reason) in discarded {
-            let is_local = queued.frame.end.to == self.me.region;
-            let away = reason == DropReason::NoRoute && is_local;
-            self.drop_queued(queued, if away { DropReason::BrokerAway } else { reason });
+            let to = &queued.frame.end.to;
+            let reason = if reason == DropReason::NoRoute && *to == self.me.region {
+                DropReason::BrokerAway
+            } else if self.is_away(to) {
+                DropReason::Away
+            } else {
+                reason
+            };
+            self.drop_queued(queued, reason);
         }
     }
 

@@ -64,7 +64,7 @@ impl Gateway {
             return Vec::new();
         };
         let hint = |region: &RegionId| self.hint_of(region, &asked.head.collective, identity);
-        let hinted: Vec<(&Candidate, Hint)> =
+        let mut hinted: Vec<(&Candidate, Hint)> =
             candidates.iter().map(|candidate| (candidate, hint(&candidate.region))).collect();
         let matching = hinted.iter().filter(|(_, hint)| hint.holding == Holding::Yes);
         let found = matching.map(|(candidate, _)| *candidate);
@@ -72,6 +72,16 @@ impl Gateway {
             found.filter(|candidate| self.relies_on(asked, candidate, identity)).collect();
         if found.is_empty() {
             return Vec::new();
+        }
+        let confirms = |it: &&Candidate| it.is_accepted() || it.region == self.me.region;
+        if found.iter().any(confirms) {
+            for (candidate, hint) in &mut hinted {
+                if hint.holding == Holding::Unknown
+                    && self.was_not_in(&candidate.region, &asked.head.collective, identity)
+                {
+                    hint.holding = Holding::No;
+                }
+            }
         }
         let expected = found.into_iter().filter(|candidate| candidate.is_accepted());
         let expected = expected.map(|candidate| candidate.region.clone()).collect();
@@ -92,6 +102,21 @@ impl Gateway {
             }
         }
         expected
+    }
+
+    /// Returns true if a region is away or lost, and its last hints did not list a node.
+    fn was_not_in(&self, region: &RegionId, collective: &Collective, node: IdentityHash) -> bool {
+        if self.absence(region).is_none() {
+            return false;
+        }
+        let store = &self.hints.store;
+        let last = store.of_region(region).map(|(_, hints)| hints).chain(store.former(region));
+        let mut last = last.filter_map(|hints| hints.get(collective));
+        if self.fabric.database.gateways_of(region).next().is_some() {
+            // Its link may return while the request waits, so only complete hints rule it out.
+            return last.any(|index| index.complete);
+        }
+        last.all(|index| !index.may_hold(node))
     }
 
     /// Returns true if other regions may be ruled out because the hints of this one list the node.
@@ -164,10 +189,9 @@ impl Gateway {
         collective: &Collective,
         agent: &str,
     ) -> bool {
-        let is_silent = self.hints.store.of_region(region).next().is_none();
-        let former = self.hints.store.former_services(region, collective).filter(|_| is_silent);
+        let former = self.hints.store.former(region).and_then(|hints| hints.get(collective));
         self.service_hosts(region, collective, agent).next().is_some()
-            || former.is_some_and(|services| services.contains(agent))
+            || former.is_some_and(|index| index.hints.services.contains(agent))
     }
 
     /// Returns the gateways of a region that advertise the service.

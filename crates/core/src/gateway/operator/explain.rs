@@ -93,6 +93,7 @@ impl Gateway {
             candidates: Vec::new(),
             refused: None,
             hold: self.config.periods.hold,
+            away: Vec::new(),
             from,
             entry,
         };
@@ -109,6 +110,9 @@ impl Gateway {
         });
         let holds = waiting.map(|candidate| self.hold_for(&candidate.region));
         explanation.hold = holds.fold(explanation.hold, Ord::max);
+        let accepted = explanation.candidates.iter().filter(|it| it.rejection.is_none());
+        let away = accepted.map(|candidate| &candidate.region).filter(|it| self.is_away(it));
+        explanation.away = away.cloned().collect();
         Ok(explanation)
     }
 

@@ -210,6 +210,9 @@ impl Gateway {
             let why = format!("not asked, because this gateway shuts out region {region}");
             return self.actions.push(ended(ticket, Err(AskFailure::Refused(why))));
         }
+        if self.is_behind_suspect_link(&to) {
+            return self.actions.push(ended(ticket, Err(AskFailure::Suspect)));
+        }
         self.questions.last_number += 1;
         let number = self.questions.last_number;
         let from = self.me.gateway.clone();
@@ -226,6 +229,15 @@ impl Gateway {
         let deadline = self.now.mono + timeout.min(PATIENCE_MAX) + travel;
         let open = OpenQuestion { ticket, question, deadline, parts: Vec::new(), refusal: None };
         self.questions.open.insert(number, open);
+    }
+
+    /// Returns true if a question to this gateway would most likely wait until its timeout.
+    fn is_behind_suspect_link(&mut self, gateway: &GatewayId) -> bool {
+        let peer = self.peers.get(gateway).filter(|peer| peer.link.is_some());
+        let direct = peer.map(|peer| peer.is_suspect());
+        let table = self.fabric.routes.table(&self.me.gateway, &self.me.region);
+        let routed = table.gateway(gateway).map(crate::Route::is_suspect);
+        direct.into_iter().chain(routed).min() == Some(true)
     }
 
     /// Answers a question for this gateway, or passes it on.

@@ -27,6 +27,13 @@ impl Gateway {
             pending: tally.pending(),
         });
         let (events, tallies) = tallies.partition(|view| view.key.kind == UnitKind::Event);
+        let never_joined = self.never_joined();
+        let (mut links, mut gateways, mut regions) =
+            (self.link_views(now), self.member_views(now), self.region_views());
+        // These are dialled at their listed addresses, but not missed.
+        links.retain(|view| !never_joined.contains(&view.region));
+        gateways.retain(|view| !never_joined.contains(&view.region));
+        regions.retain(|view| !never_joined.contains(&view.region));
         Snapshot {
             fabric: self.config.fabric.clone(),
             region: self.me.region.clone(),
@@ -35,9 +42,10 @@ impl Gateway {
             state: self.state,
             joined: self.local.queue_groups.is_joined(),
             broker: self.local.broker.view(now),
-            links: self.link_views(now),
-            gateways: self.member_views(now),
-            regions: self.region_views(),
+            links,
+            gateways,
+            regions,
+            never_joined,
             spokes: self.spokes().clone(),
             queues: self
                 .traffic
@@ -209,7 +217,7 @@ impl Gateway {
     fn member_views(&self, now: Now) -> Vec<MemberView> {
         // Gossip does not report the gateways of a region that was lost before this one started.
         let mut lost: BTreeMap<&GatewayId, &RegionId> = BTreeMap::new();
-        for (region, last) in self.fabric.database.lost().iter() {
+        for (region, last) in self.fabric.database.roster.absent() {
             lost.extend(last.gateways.iter().map(|gateway| (gateway, region)));
         }
         let known: BTreeSet<&GatewayId> = self
@@ -319,7 +327,7 @@ impl Gateway {
             views.entry(region).or_insert_with(|| self.empty_region(region)).gateways += 1;
         }
         // Gossip may never have reported the gateways of a region that is reached through others.
-        for (region, _) in self.fabric.database.lost().iter() {
+        for (region, _) in self.fabric.database.roster.absent() {
             let view = views.entry(region).or_insert_with(|| self.empty_region(region));
             view.gateways = view.gateways.max(1);
         }
@@ -351,7 +359,8 @@ impl Gateway {
             suspect: route.is_some_and(Route::is_suspect),
             native: *region != self.me.region && self.local.beacons.is_native(region),
             transit: self.fabric.routes.graph().allows_transit(region),
-            spoke: self.is_known_spoke(region),
+            spoke: self.is_known_spoke(region) || self.is_away(region),
+            absence: self.absence(region),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use crate::{
     Action, Alarm, Beacon, Config, Gateway, GatewayId, Now, RegionId,
-    fabric::{database::Database, lost::LOST_FOR},
+    fabric::{database::Database, roster::LOST_FOR},
     gateway::fabric::{peer::Peer, peers::Peers},
 };
 

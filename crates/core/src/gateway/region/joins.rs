@@ -64,7 +64,7 @@ impl<'a> NativeJoins<'a> {
             topology.native.iter().map(move |other| (region, other))
         });
         // The link to a lost region may return while a frame waits for it.
-        let lost = database.lost().iter();
+        let lost = database.roster.absent();
         let lost = lost.flat_map(|(region, lost)| lost.native.iter().map(move |to| (region, to)));
         Self(joins.chain(lost).collect())
     }

@@ -284,9 +284,6 @@ impl Gateway {
         for member in members.cloned().collect::<Vec<_>>() {
             self.members.forget_of_region(&member.gateway, &member.region);
         }
-        for region in &self.rules.membership.removed {
-            self.fabric.stale.all |= self.fabric.database.give_up(region);
-        }
         self.on_distrusted(&excluded);
         self.rules.forget_orders_of_removed();
     }

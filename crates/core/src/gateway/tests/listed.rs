@@ -279,3 +279,25 @@ fn configured_admission_without_enough_keys_replaces_nothing() {
     bench.handle(Event::Reconfigured { config: Box::new(config) });
     assert_eq!(bench.gateway.region_list().member(&region("us")), Some(&described("signed")));
 }
+
+#[test]
+fn member_is_expected_after_an_orderly_stop_and_not_before_it_has_joined() {
+    let mut bench = listed();
+    submit(&mut bench, "us", Change::Add(described("ca")));
+    submit(&mut bench, "ap", Change::Add(at_address("ap-1", "ap-1.example.net:7440")));
+    trust_changed(&mut bench, false);
+    let mut leaving = topology_of("us-1", "us", "eu-1");
+    leaving.draft.stamp.version = 2;
+    place_of(&mut leaving).state = GatewayState::Draining;
+    control(&mut bench, Control::Adverts { adverts: vec![leaving], answered: false });
+    bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+    bench.wait(101);
+    bench.wait(30 * 24 * 3600);
+
+    let view = bench.gateway.snapshot(bench.now());
+    let lost = view.regions.iter().filter(|view| view.is_lost()).map(|view| view.region.as_str());
+    assert_eq!((lost.collect(), view.never_joined), (vec!["us"], [region("ap")].into()));
+    assert!(bench.gateway.may_forget(&region("us")).is_err());
+    submit(&mut bench, "us", Change::Remove);
+    assert_eq!(bench.gateway.expected_regions(), []);
+}

@@ -5,7 +5,7 @@ use super::*;
 /// Returns the regions that an alarm names as users of this gateway name.
 fn accused(actions: &[Action], name: &str) -> Vec<String> {
     let accused = actions.iter().filter_map(|action| match action {
-        Action::Alarm { alarm: Alarm::DuplicateGateway { gateway, region }, raised: true }
+        Action::Alarm { alarm: Alarm::DuplicateGateway { gateway, region, .. }, raised: true }
             if gateway.as_str() == name =>
         {
             region.as_ref().map(ToString::to_string)

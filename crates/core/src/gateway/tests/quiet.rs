@@ -153,7 +153,7 @@ fn a_lost_region_expires_and_returns_with_unchanged_adverts() {
     assert!(net.knows("eu", "ap"));
     assert_eq!(members(&net, "eu"), ["us"]);
     net.run(3);
-    assert!(net.gateways["eu"].fabric.database.lost().contains(&"ap".parse().unwrap()));
+    assert!(net.gateways["eu"].absence(&"ap".parse().unwrap()).is_some());
     assert!(net.gateways["eu"].hints.store.region_of(&id("ap")).is_none());
     net.link("us", "ap");
     net.run(1);

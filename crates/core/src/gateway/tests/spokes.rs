@@ -54,6 +54,22 @@ fn spoke_forgets_another_only_if_all_seeds_agree() {
 }
 
 #[test]
+fn spoke_refuses_the_links_of_another_only_if_all_seeds_agree() {
+    let mut bench = site();
+    let closes = |actions: Vec<Action>| {
+        let link = LinkId(3);
+        let reason = "both regions are spokes".to_owned();
+        actions.contains(&Action::Link(LinkOrder::CloseLink { link, reason }))
+    };
+    let up = Event::LinkUp { link: LinkId(3), peer: hello("ap", "ap-1", 5), dialed: None };
+    notify(&mut bench, LINK, &["eu", "ap"]);
+    assert!(!closes(bench.handle(up.clone())));
+    let notice = SpokeNotice { spokes: spokes(&["eu", "ap"]), ..SpokeNotice::default() };
+    assert!(closes(receive(&mut bench, OTHER, Control::Spokes(notice))), "the link that is up");
+    assert!(closes(bench.handle(up)), "a new link");
+}
+
+#[test]
 fn spoke_notice_of_another_peer_than_a_seed_is_not_followed() {
     let mut bench = Bench::with(config("eu", "eu-1"));
     notify(&mut bench, LINK, &["eu", "ap"]);

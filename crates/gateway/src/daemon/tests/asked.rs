@@ -38,6 +38,7 @@ impl Fabric {
             Topic::NodeChanges => serde_json::to_vec(&NodeChangesQuery::default()),
             Topic::Effects => serde_json::to_vec(&antiphon_admin::orders::EffectsQuery::default()),
             Topic::Regions => serde_json::to_vec(&antiphon_admin::regions::RegionsQuery::default()),
+            Topic::Forget => Ok(br#"{"region":"ap","by":"ops"}"#.to_vec()),
             Topic::Reload => serde_json::to_vec(&antiphon_admin::ReloadQuery::default()),
             Topic::Report | Topic::Advert | Topic::Trace | Topic::Explain | Topic::Servers => {
                 Ok(Vec::new())
@@ -120,6 +121,8 @@ async fn only_the_own_region_sees_in_which_folders_files_are() {
 async fn only_a_gateway_of_the_same_region_may_request_a_reload() {
     let fabric = Fabric::of(&["us-1", "eu-1", "eu-2"]).await;
     fabric.until_meshed().await;
+    assert!(fabric.ask("us-1", "eu-1", Topic::Forget).await.is_err());
+    assert!(fabric.ask("eu-2", "eu-1", Topic::Forget).await.is_ok());
     let refused = fabric.ask("us-1", "eu-1", Topic::Reload).await.unwrap_err().to_string();
     assert!(refused.contains("only a gateway of its region"), "{refused}");
     let outcome = fabric.ask("eu-2", "eu-1", Topic::Reload).await.unwrap();

@@ -55,12 +55,13 @@ impl Named {
         if core.regions.len() <= REGIONS_MAX {
             return None;
         }
-        let lost = core.regions.iter().filter(|view| !view.ours && view.route.is_none());
+        let lost = core.regions.iter().filter(|view| view.is_lost());
+        let away = core.away();
         let links = core.links.iter().filter(|link| {
             !link.state.is_up() || link.suppressed || link.held_down || link.line.lossy
         });
         let faulty = lost.map(|view| &view.region).chain(links.map(|link| &link.region));
-        let faulty: BTreeSet<&RegionId> = faulty.collect();
+        let faulty: BTreeSet<&RegionId> = faulty.filter(|it| !away.contains(it)).collect();
         let faulty = faulty.into_iter().take(FAULTY_MAX).map(ToString::to_string).collect();
         Some(Self { ours: core.region.to_string(), faulty })
     }

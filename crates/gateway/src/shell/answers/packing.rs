@@ -3,7 +3,7 @@
 
 use std::io::{self, Read, Write};
 
-use antiphon_admin::{Question, Report, earlier};
+use antiphon_admin::{Question, Report, earlier::Earlier};
 use antiphon_core::QuestionKey;
 use bytes::Bytes;
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
@@ -63,19 +63,19 @@ pub(super) fn without_folders(report: Box<Report>, folders: Folders) -> Work {
     }))
 }
 
-/// Returns the work for the same reply in the form that a command of 0.1.0 can read.
-pub(super) fn for_earlier(work: Work) -> Work {
+/// Returns the work for the same reply in the form that an earlier command can read.
+pub(super) fn for_earlier(earlier: Earlier, work: Work) -> Work {
     Box::pin(async move {
         let packed = work.await?;
-        on_thread(move || translate(&packed)).await
+        on_thread(move || translate(earlier, &packed)).await
     })
 }
 
-/// Translates a packed reply for a command of 0.1.0.
-pub(super) fn translate(packed: &[u8]) -> Result<Bytes, String> {
+/// Translates a packed reply for an earlier command.
+pub(super) fn translate(earlier: Earlier, packed: &[u8]) -> Result<Bytes, String> {
     let json = unpack(packed).map_err(|error| failed(&error))?;
     let mut reply = serde_json::from_slice(&json).map_err(|error| failed(&error))?;
-    earlier::translate(&mut reply);
+    earlier.translate(&mut reply);
     pack(&reply)
 }
 

@@ -3,12 +3,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::{ClockFacts, DialFacts, RefusalFacts, TroubleFacts};
-use antiphon_core::{DialFailure, DialTarget, GatewayId, Now};
+use antiphon_core::{DialFailure, DialTarget, GatewayId, Hello, Incarnation, Now};
 
 use crate::link::reasons::ANSWERED_ITSELF;
 
 /// Limit for the dial targets whose failures are remembered. Failures of further ones are ignored.
 const DIALS_MAX: usize = 1024;
+/// Limit for the gateways whose addresses are remembered. Beyond it, the first by name is forgotten.
+const ADDRESSES_MAX: usize = 16_384;
 /// Limit for the kinds of refusals that are remembered.
 const REFUSALS_MAX: usize = 256;
 /// Limit for the gateways of 0.1.0 that are remembered. Further ones are refused without a report.
@@ -29,6 +31,8 @@ pub(in crate::shell) struct Troubles {
     refusals: BTreeMap<(String, String), RefusalFacts>,
     /// The gateways of 0.1.0, and until when they are reported.
     outdated: BTreeMap<GatewayId, Duration>,
+    /// The addresses of the last two processes that have had a link under each name.
+    addresses: BTreeMap<GatewayId, Vec<(Incarnation, String)>>,
     clock: ClockFacts,
     clock_before: Option<Now>,
     /// The last failed attempt to connect to the broker, until an attempt succeeds.
@@ -124,6 +128,23 @@ impl Troubles {
             Target::Seed(_) => answered.get(target) != Some(gateway),
             Target::Member(member) => member != gateway,
         });
+    }
+
+    pub(in crate::shell) fn note_address(&mut self, peer: &Hello, address: String) {
+        if self.addresses.len() >= ADDRESSES_MAX {
+            self.addresses.pop_first();
+        }
+        let known = self.addresses.entry(peer.gateway.clone()).or_default();
+        known.retain(|(incarnation, _)| *incarnation != peer.incarnation);
+        known.insert(0, (peer.incarnation, address));
+        known.truncate(2);
+    }
+
+    /// Returns the addresses of the last two processes with this name, the older process first.
+    pub(in crate::shell) fn addresses(&self, gateway: &GatewayId) -> Vec<String> {
+        let known: BTreeMap<_, _> =
+            self.addresses.get(gateway).into_iter().flatten().cloned().collect();
+        known.into_values().collect()
     }
 
     /// Returns the last dial to a gateway if nothing answered, and forgets it.

@@ -57,7 +57,7 @@ async fn a_host_name_that_the_peer_does_not_know_is_not_reported_as_an_unknown_c
     eu.dial(&us.hello.endpoint);
     let reason = format!("rejected by the peer: {}", reasons::NAME_REJECTED);
     assert_eq!(eu.dial_failure().await, DialFailure::Refused { reason });
-    let LinkEvent::Refused { kind, detail } = us.next().await else { panic!("no refusal") };
+    let LinkEvent::Refused { kind, detail, .. } = us.next().await else { panic!("no refusal") };
     assert_eq!(kind, "unknown-region");
     assert!(detail.contains("DNS:gw.eu.example.net"), "{detail}");
 }

@@ -95,7 +95,7 @@ impl Side {
 
     pub(crate) async fn up(&mut self) -> Up {
         self.until(|event| match event {
-            LinkEvent::Up { link, peer, dialed, certificates } => {
+            LinkEvent::Up { link, peer, dialed, certificates, .. } => {
                 Some(Up { link, peer, dialed, not_after: certificates.not_after })
             }
             LinkEvent::DialFailed { failure, .. } => panic!("no link: {failure:?}"),

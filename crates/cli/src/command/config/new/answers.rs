@@ -60,7 +60,9 @@ pub(super) struct Answers {
     pub(super) separate_teams: bool,
     /// The signed list of regions, if the gateway uses one.
     pub(super) join: Option<Join>,
-    /// True if the list states that other regions cannot dial the gateway.
+    /// The regions of which the gateway is a spoke.
+    pub(super) hubs: Vec<RegionId>,
+    /// True if other regions cannot dial the gateway.
     pub(super) behind_firewall: bool,
     /// The files with which the gateway vouches for callers of listed regions.
     pub(super) vouch: Option<VouchFiles>,
@@ -115,9 +117,17 @@ impl Answers {
             [..] => args.broker,
         };
         let mut seeds = args.seed;
+        if let (Some(join), true) = (&join, seeds.is_empty()) {
+            args.hub.iter().try_for_each(|hub| join.addresses(hub).map(|its| seeds.extend(its)))?;
+        }
         if seeds.is_empty() && join.is_none() {
             let question = "Gateway of another region (host:port, empty for none)";
             seeds.extend(prompt.may_want::<Endpoint>(question));
+        }
+        if seeds.is_empty() && !args.hub.is_empty() {
+            return Err(Failure::usage(anyhow!(
+                "--hub needs --join, or --seed for each gateway of the hub"
+            )));
         }
         args.advertise.iter().try_for_each(|address| check_dialable("--advertise", address))?;
         seeds.iter().try_for_each(|seed| check_dialable("--seed", seed))?;
@@ -155,7 +165,8 @@ impl Answers {
             certificate: from_folder(&folder, certificate)?,
             join: join.transpose()?,
             vouch: vouch.transpose()?,
-            behind_firewall: listed.is_some_and(|listed| listed.address.is_none()),
+            behind_firewall: !args.hub.is_empty() || listed.is_some_and(|it| it.address.is_none()),
+            hubs: args.hub,
             key: from_folder(&folder, key.ok_or_else(missing)?)?,
             ca: from_folder(&folder, ca.ok_or_else(missing)?)?,
             fabric: fabric.ok_or_else(missing)?,
@@ -211,6 +222,9 @@ impl Answers {
         let address = &self.advertise;
         let is_local = self.loopback().is_some();
         let mut warnings = Vec::new();
+        if !self.hubs.is_empty() {
+            return warnings;
+        }
         if !address.host().contains(['.', ':']) && !is_local {
             warnings.push(format!(
                 "Other gateways dial {address}. Where this name is unknown, set --advertise"

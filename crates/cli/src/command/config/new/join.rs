@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use antiphon_admin::regions::{ListedGateway, RegionList, denied};
-use antiphon_core::{GatewayId, RegionId};
+use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_identity::key_of;
 use anyhow::anyhow;
 
@@ -45,6 +45,17 @@ impl Join {
             let (gateway, _) = gateways.find(|(_, it)| it.host.as_ref().is_some_and(is_held))?;
             Some((region.clone(), gateway.clone()))
         })
+    }
+
+    /// Returns the addresses of a hub's gateways.
+    pub(super) fn addresses(&self, hub: &RegionId) -> Result<Vec<Endpoint>, Failure> {
+        let gateways = self.list.member(hub).into_iter().flat_map(|it| it.gateways.values());
+        let addresses: Vec<_> = gateways.filter_map(|it| it.address.clone()).collect();
+        if addresses.is_empty() {
+            let file = self.file.display();
+            return Err(Failure::usage(anyhow!("--hub: {file} has no address of region {hub}")));
+        }
+        Ok(addresses)
     }
 
     /// Returns what the list states about a gateway. Fails if other gateways would refuse it.

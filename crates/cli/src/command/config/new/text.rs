@@ -51,7 +51,7 @@ impl Answers {
              listen = {listen}\n\
              # The address for gateways of other regions.\n\
              advertise = {advertise}\n\
-             {reach}\
+             {reach}{peers}\
              # {seeds_purpose}\n\
              seeds = {seeds}\n\
              {tls}\n\
@@ -87,7 +87,14 @@ impl Answers {
             listen = quoted(self.listen()),
             advertise = quoted(&self.advertise),
             reach = if self.behind_firewall { "reach = \"siblings\"\n" } else { "" },
-            seeds_purpose = if self.join.is_some() {
+            peers = if self.hubs.is_empty() {
+                String::new()
+            } else {
+                format!("peers = {}\n", list(&self.hubs))
+            },
+            seeds_purpose = if !self.hubs.is_empty() {
+                "All gateways of the hub, and no others."
+            } else if self.join.is_some() {
                 "Gateways to dial besides those in the list of regions."
             } else {
                 "Gateways of other regions. One that is running is enough."

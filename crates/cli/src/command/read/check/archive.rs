@@ -21,11 +21,13 @@ pub(super) fn evidence(archive: Archive) -> Evidence {
     let all = first.into_iter().chain(others);
     let answers = all.map(|report| GatewayAnswer { report, local: false, took: None, here: None });
     let silent = silent.into_iter().map(|gateway| (gateway.gateway.to_string(), gateway.reason));
-    Evidence {
+    let mut evidence = Evidence {
         asked: answers.collect(),
         silent: silent.collect(),
         whole: true,
         callers: super::callers::of(requests).collect(),
         ..Evidence::default()
-    }
+    };
+    evidence.set_aside_absent();
+    evidence
 }

@@ -44,10 +44,12 @@ pub(super) async fn ask(admin: &AdminArgs) -> Result<(Evidence, admin::AdminConn
             evidence.asked.push(GatewayAnswer { report, local, took: Some(took), here });
             others(&gateway, &mut evidence).await?;
             evidence.whole = true;
+            evidence.set_aside_absent();
             Ok((evidence, gateway))
         }
         Some(dir) => {
             let gateway = lab(admin, dir, &mut evidence).await?;
+            evidence.set_aside_absent();
             Ok((evidence, gateway))
         }
     }
@@ -58,6 +60,7 @@ pub(super) async fn ask(admin: &AdminArgs) -> Result<(Evidence, admin::AdminConn
 pub(super) async fn renew(evidence: &mut Evidence, admin: &AdminArgs) {
     if let Ok((newer, _)) = ask(admin).await {
         (evidence.asked, evidence.silent) = (newer.asked, newer.silent);
+        evidence.with_absent = newer.with_absent;
     }
 }
 

@@ -24,6 +24,8 @@ pub(super) async fn look(config: &Path) -> Checked {
     let running = Box::pin(is_running(&tried)).await;
     let evidence = PreflightEvidence { tried, servers, running };
     Checked {
+        absent: Vec::new(),
+        notes: Vec::new(),
         at: evidence.tried.at,
         fabric: who.as_ref().map(|who| who.fabric.to_string()).unwrap_or_default(),
         region,

@@ -26,7 +26,8 @@ pub(super) async fn show(args: &Args) -> Result<Exit, Failure> {
     };
     let at = records.at();
     let Records { answers, silent, .. } = records;
-    for gateway in &silent {
+    let missing = crate::source::absence::print_away(&silent);
+    for gateway in &missing {
         message(format_args!("{} of {}: {}", gateway.gateway, gateway.region, gateway.reason));
     }
     let requests = requests::merge(&answers, args.limit);
@@ -45,7 +46,7 @@ pub(super) async fn show(args: &Args) -> Result<Exit, Failure> {
         };
         args.output.screen().show_tables(&tables)?;
     }
-    Ok(if silent.is_empty() { Exit::Good } else { Exit::Problem })
+    Ok(if missing.is_empty() { Exit::Good } else { Exit::Problem })
 }
 
 /// The requests that several gateways remember.

@@ -1,0 +1,64 @@
+//! `antiphon region forget`: stops expecting a region that no list has.
+
+use std::time::Duration;
+
+use antiphon_admin::ForgetQuery;
+use antiphon_core::RegionId;
+use anyhow::anyhow;
+
+use crate::{
+    Exit, Failure,
+    command::runtime,
+    output::{human, screen::message},
+    source::{
+        admin::{AdminArgs, who},
+        ask_all, siblings,
+        target::Target,
+    },
+    suggest::did_you_mean,
+};
+
+/// The time that a gateway of the same region may take to answer.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The arguments of `antiphon region forget`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    /// The region
+    region: RegionId,
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+pub(super) fn run(Args { region, admin }: &Args) -> Result<Exit, Failure> {
+    runtime()?.block_on(async {
+        let mut asked = admin.connect().await?;
+        let report = asked.report().await?;
+        let core = &report.core;
+        let known = core.regions.iter().map(|view| &view.region).chain(&core.never_joined);
+        if !known.clone().any(|known| known == region) {
+            let hint = did_you_mean(region.as_str(), known.map(RegionId::as_str));
+            return Err(Failure::usage(anyhow!(
+                "{} expects no region {region}{hint}",
+                core.gateway
+            )));
+        }
+        let query = ForgetQuery { region: region.clone(), by: who() };
+        let own = asked.ask(&Target::of(core), &query, TIMEOUT).await?;
+        own.map_err(|why| Failure::usage(anyhow!("cannot forget {region}: {why}")))?;
+        let (done, silent) = ask_all(&asked, siblings(&report), |asked, target| {
+            let query = query.clone();
+            async move { asked.ask(&target, &query, TIMEOUT).await }
+        })
+        .await?;
+        for it in &silent {
+            message(format_args!(
+                "{} still expects it, so repeat this there: {}",
+                it.gateway, it.reason
+            ));
+        }
+        let gateways = human::count(done.len() as u64 + 1, "gateway");
+        message(format_args!("{region} is forgotten by {gateways} of {}", core.region));
+        Ok(if silent.is_empty() { Exit::Good } else { Exit::Unanswered })
+    })
+}

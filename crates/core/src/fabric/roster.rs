@@ -1,0 +1,103 @@
+//! The other regions that have joined. They stay here after their adverts have expired, so that
+//! messages for them are still counted. `gateway/fabric/expected.rs` decides about their states.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use crate::{
+    Absence, AbsenceCause, ExpectedRegion, GatewayId, Offer, RegionId,
+    model::expiring_map::ExpiringMap,
+};
+
+const HOUR_SECS: u64 = 3600;
+
+/// Time for which a lost gateway, or a lost region that is not a member, is expected back: a long
+/// weekend.
+pub(crate) const LOST_FOR: Duration = Duration::from_secs(72 * HOUR_SECS);
+
+/// The expected regions.
+///
+/// Limit: `regions_max`. A further region displaces an absent one, first the spokes of other hubs.
+#[derive(Debug, Default)]
+pub(crate) struct Roster {
+    pub(crate) regions: BTreeMap<RegionId, Expected>,
+    pub(crate) regions_max: usize,
+    /// The regions that an operator has just forgotten. Peers still hold their adverts.
+    pub(crate) forgotten: ExpiringMap<RegionId, ()>,
+    /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
+    pub(crate) outage: Option<Duration>,
+    /// The time of the next review, even if no route changes.
+    pub(crate) due: Option<Duration>,
+}
+
+/// One region. See [`ExpectedRegion`] for the fields that it shares with that.
+#[derive(Debug, Default)]
+pub(crate) struct Expected {
+    pub(crate) gateways: BTreeSet<GatewayId>,
+    pub(crate) offer: Offer,
+    pub(crate) native: BTreeSet<RegionId>,
+    pub(crate) hubs: BTreeSet<RegionId>,
+    pub(crate) absence: Option<Absence>,
+    /// When an absent region is given up unless it is a member, on the monotonic clock.
+    pub(crate) until: Duration,
+    /// The time until which its last refused link counts, on the monotonic clock.
+    pub(crate) refused_until: Duration,
+}
+
+impl Roster {
+    /// Returns the entry of a region, which may be new. Returns `None` if there is no room.
+    pub(crate) fn enter(&mut self, region: &RegionId) -> Option<&mut Expected> {
+        if self.regions.len() >= self.regions_max && !self.regions.contains_key(region) {
+            let rank = |it: &Expected| (it.hubs.is_empty(), it.absence.map(|it| it.since));
+            let displaced = self.absent().min_by_key(|(_, it)| rank(it))?.0.clone();
+            self.regions.remove(&displaced);
+        }
+        Some(self.regions.entry(region.clone()).or_default())
+    }
+
+    /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
+    pub(crate) fn merge(&mut self, other: ExpectedRegion, unseen: Absence, now: Duration) {
+        let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
+        let absence = Some(absence.unwrap_or(unseen));
+        let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
+        if let Some(known) = self.regions.get_mut(&region) {
+            if known.absence.is_some() && rank(absence) > rank(known.absence) {
+                known.absence = absence;
+            }
+        } else if let Some(new) = self.enter(&region) {
+            let until = now + Duration::from_secs(hours.saturating_mul(HOUR_SECS)).min(LOST_FOR);
+            *new =
+                Expected { gateways, offer, native, hubs, absence, until, ..Expected::default() };
+        }
+        self.due = Some(now);
+    }
+
+    /// Returns the regions in the form that survives a restart.
+    pub(crate) fn stored(&self, now: Duration) -> impl Iterator<Item = ExpectedRegion> {
+        self.regions.iter().map(move |(region, it)| {
+            let left = if it.absence.is_some() { it.until.saturating_sub(now) } else { LOST_FOR };
+            ExpectedRegion {
+                region: region.clone(),
+                gateways: it.gateways.clone(),
+                offer: it.offer.clone(),
+                native: it.native.clone(),
+                hours: left.as_secs().div_ceil(HOUR_SECS),
+                hubs: it.hubs.clone(),
+                absence: it.absence,
+            }
+        })
+    }
+
+    /// Returns the regions that are away or lost.
+    pub(crate) fn absent(&self) -> impl Iterator<Item = (&RegionId, &Expected)> + Clone {
+        self.regions.iter().filter(|(_, it)| it.absence.is_some())
+    }
+
+    /// Returns true if a region was lost together with all other sites of this hub.
+    pub(crate) fn is_in_outage(&self, absence: Absence) -> bool {
+        matches!(absence.cause, AbsenceCause::Unreachable | AbsenceCause::Unseen)
+            && self.outage.is_some_and(|from| absence.since >= from)
+    }
+}

@@ -1,0 +1,279 @@
+//! Sites that are often off: who expects them, and when they are away.
+
+use super::{quiet::net::Net, *};
+use crate::{Absence, AbsenceCause, AskFailure, RegionId, Spokes};
+
+const HOUR: u64 = 3600;
+const SITES: [&str; 3] = ["s1", "s2", "s3"];
+
+fn region(name: &str) -> RegionId {
+    name.parse().unwrap()
+}
+
+/// Makes a gateway a hub whose sites may be off for an hour.
+fn hub(config: &mut Config) {
+    config.spokes = Spokes { regions: ["s*".parse().unwrap()].into(), ..Spokes::default() };
+    (config.away, config.transit) = (Some(Duration::from_secs(HOUR)), true);
+}
+
+/// Returns a hub with three sites and the data centre `dc`, behind which `far` lies.
+fn star(adjust: fn(&mut Config)) -> Net {
+    let mut net = Net::default();
+    net.start("hub", adjust);
+    for other in SITES.into_iter().chain(["dc", "far"]) {
+        net.start(other, |config| config.transit = other == "dc");
+        net.link(if other == "far" { "dc" } else { "hub" }, other);
+    }
+    net.run(10);
+    net
+}
+
+fn stop(net: &mut Net, site: &'static str) {
+    net.handle(site, Event::Drain { grace: Duration::from_secs(1) });
+    net.run(2);
+    kill(net, site);
+}
+
+fn kill(net: &mut Net, site: &str) {
+    net.cut(site);
+    net.gateways.remove(site);
+    net.run(2);
+}
+
+/// Returns the state of a region, as a gateway's snapshot shows it.
+fn state(net: &Net, at: &str, of: &str) -> &'static str {
+    let regions = net.gateways[at].snapshot(net.clocks(at)).regions;
+    match regions.iter().find(|view| view.region.as_str() == of) {
+        None => "unknown",
+        Some(view) if view.is_away() => "away",
+        Some(view) if view.is_lost() => "lost",
+        Some(_) => "reached",
+    }
+}
+
+fn absence(net: &Net, of: &str) -> Absence {
+    net.gateways["hub"].absence(&region(of)).unwrap()
+}
+
+fn restart_hub(net: &mut Net) {
+    let regions = net.gateways["hub"].expected_regions();
+    net.cut("hub");
+    net.start("hub", hub);
+    net.handle("hub", Event::RegionsRestored { regions });
+}
+
+#[test]
+fn site_is_away_for_its_time_at_the_hub_and_behind_it() {
+    let mut net = star(hub);
+    stop(&mut net, "s1");
+    kill(&mut net, "s2");
+    for (seconds, expected) in [(0, "away"), (HOUR - 60, "away"), (120, "lost")] {
+        net.run(seconds);
+        for at in ["hub", "dc", "far"] {
+            let states = SITES.map(|site| state(&net, at, site));
+            assert_eq!(states, [expected, expected, "reached"], "{at} after {seconds} s");
+        }
+    }
+    let causes = ["s1", "s2"].map(|site| absence(&net, site).cause);
+    assert_eq!(causes, [AbsenceCause::Stopped, AbsenceCause::Unreachable]);
+    assert_eq!(net.gateways["far"].absence(&region("s1")), Some(absence(&net, "s1")));
+    assert_eq!(state(&net, "s3", "s1"), "unknown");
+}
+
+#[test]
+fn site_without_the_key_is_lost_until_it_is_forgotten() {
+    let mut net = star(|config| {
+        hub(config);
+        config.away = None;
+    });
+    stop(&mut net, "s1");
+    kill(&mut net, "s2");
+    assert!(net.gateways["hub"].may_forget(&region("s3")).is_err(), "it runs");
+    // The data centre still holds the adverts of this one.
+    net.handle("hub", Event::Forget { region: region("s2") });
+    for _ in 0..10 {
+        net.run(30);
+        assert_eq!(SITES.map(|site| state(&net, "hub", site)), ["lost", "unknown", "reached"]);
+    }
+}
+
+#[test]
+fn site_that_stopped_in_order_is_expected_for_longer_than_other_regions() {
+    let mut bench = Bench::with({
+        let mut config = config("eu", "eu-1");
+        config.spokes.regions.insert("us".parse().unwrap());
+        config
+    });
+    let mut leaving = topology_of("us-1", "us", "eu-1");
+    leaving.draft.stamp.version = 2;
+    place_of(&mut leaving).state = GatewayState::Draining;
+    hinted::hear(&mut bench, vec![leaving]);
+    bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+    bench.wait(101);
+    bench.wait(30 * 24 * HOUR);
+    let (subject, payload) = golden("v1-ping.json", 0);
+    let actions = [bench.publish(&subject, payload), bench.wait(10)].concat();
+    assert_eq!(dropped(&actions), [DropReason::NoRoute]);
+}
+
+#[test]
+fn site_keeps_its_time_over_a_restart_of_the_hub() {
+    let mut net = star(hub);
+    stop(&mut net, "s1");
+    net.run(HOUR / 2);
+    let before = absence(&net, "s1");
+    restart_hub(&mut net);
+    assert_eq!(SITES.map(|site| state(&net, "hub", site)), ["away", "lost", "lost"]);
+    net.link("hub", "s3");
+    net.run(10);
+    assert_eq!(SITES.map(|site| state(&net, "hub", site)), ["away", "away", "reached"]);
+    assert_eq!(absence(&net, "s1"), before);
+    net.run(HOUR / 2);
+    assert_eq!(state(&net, "hub", "s1"), "lost");
+}
+
+#[test]
+fn gateway_without_state_learns_the_absent_sites_from_a_sibling() {
+    let mut net = star(hub);
+    stop(&mut net, "s1");
+    net.run(200);
+    let mut sibling = config("hub", "hub-2");
+    hub(&mut sibling);
+    let mut sibling = Gateway::new(sibling, 1, net.clocks("hub"));
+    let (link, now) = (LinkId(99), net.clocks("hub"));
+    let up = |peer| Event::LinkUp { link, peer, dialed: None };
+    let sent = net.gateways.get_mut("hub").unwrap().handle(up(hello("hub", "hub-2", 1)), now);
+    let message = sent.into_iter().find_map(|action| match action {
+        Action::Link(LinkOrder::Control { message: it @ Control::Expected(_), .. }) => Some(it),
+        _ => None,
+    });
+    let message = Event::Link(LinkFact::FromPeer { link, message: message.unwrap() });
+    for (region_of_peer, expected) in [("dc", None), ("hub", Some(absence(&net, "s1")))] {
+        sibling.handle(up(hello(region_of_peer, &format!("{region_of_peer}-1"), 1)), now);
+        sibling.handle(message.clone(), now);
+        assert_eq!(sibling.absence(&region("s1")), expected, "from {region_of_peer}");
+        sibling.handle(Event::LinkDown { link, reason: String::new() }, now);
+    }
+}
+
+#[test]
+fn site_that_is_refused_or_has_no_broker_is_lost_at_once() {
+    let mut net = star(hub);
+    stop(&mut net, "s1");
+    net.handle("hub", Event::RegionRefused { region: region("s1") });
+    net.handle("hub", Event::RegionRefused { region: region("s9") });
+    net.handle("s2", Event::BrokerDown);
+    net.run(1);
+    for at in ["hub", "far"] {
+        let states = ["s1", "s2", "s9"].map(|site| state(&net, at, site));
+        assert_eq!(states, ["lost", "lost", "unknown"], "{at}");
+    }
+    let causes = ["s1", "s2"].map(|site| absence(&net, site).cause);
+    assert_eq!(causes, [AbsenceCause::Refused, AbsenceCause::Running]);
+    kill(&mut net, "s2");
+    net.run(300);
+    assert_eq!(["s1", "s2"].map(|site| state(&net, "hub", site)), ["away"; 2], "both are off now");
+}
+
+#[test]
+fn sites_that_are_all_lost_within_a_minute_are_not_away() {
+    for (pause, expected) in [(30, "lost"), (90, "away")] {
+        let mut net = star(hub);
+        stop(&mut net, "s1");
+        kill(&mut net, "s2");
+        net.run(pause);
+        kill(&mut net, "s3");
+        assert_eq!(SITES.map(|site| state(&net, "dc", site)), ["away", expected, expected]);
+        assert_eq!(absence(&net, "s3").cause == AbsenceCause::Together, expected == "lost");
+    }
+}
+
+#[test]
+fn hub_excuses_only_its_own_spokes() {
+    let mut net = star(hub);
+    kill(&mut net, "far");
+    assert_eq!(state(&net, "hub", "far"), "lost");
+
+    // A region with a link of its own to `dc` is not excused there by a hub that calls it a spoke.
+    net.start("south", |_| {});
+    ["hub", "dc"].into_iter().for_each(|other| net.link(other, "south"));
+    net.run(10);
+    kill(&mut net, "south");
+    assert_eq!(["hub", "dc"].map(|at| state(&net, at, "south")), ["away", "lost"]);
+}
+
+#[test]
+fn request_for_a_site_that_is_away_is_dropped_as_away() {
+    let mut config = config("eu", "eu-1");
+    config.spokes.regions.insert("us".parse().unwrap());
+    config.away = Some(Duration::from_secs(HOUR));
+    let mut bench = Bench::with(config);
+    bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+    for (seconds, reason) in [(0, DropReason::Away), (HOUR, DropReason::NoRoute)] {
+        bench.wait(seconds);
+        let (subject, payload) = golden("v1-ping.json", 0);
+        let actions = [bench.publish(&subject, payload), bench.wait(10)].concat();
+        assert_eq!(dropped(&actions), [reason]);
+    }
+}
+
+#[test]
+fn request_by_name_skips_a_lost_region_unless_its_last_hints_had_the_node() {
+    const NODE: &str = "n1.example.net";
+    for (nodes_of_ap, nodes_of_us, is_lost) in
+        [("other", NODE, false), (NODE, NODE, true), ("other", "another", true)]
+    {
+        for seconds in [1, 150] {
+            let mut bench = hinted::bench();
+            hinted::hear(
+                &mut bench,
+                hinted::hints_of(("us-1", "us"), 2, true, &[nodes_of_us], &[]),
+            );
+            hinted::hear(
+                &mut bench,
+                hinted::hints_of(("ap-1", "ap"), 2, true, &[nodes_of_ap], &[]),
+            );
+            let mut without_ap = topology_of("us-1", "us", "eu-1");
+            without_ap.draft.stamp.version = 3;
+            hinted::hear(&mut bench, vec![without_ap]);
+            (0..seconds).for_each(|_| drop(bench.wait(1)));
+            let (_, payload) = golden("v1-rpc-directed.json", 0);
+            bench.publish(&format!("mcollective.node.{NODE}"), payload);
+            let sent = fallback::record(&bench).sent;
+            let is_sent = |to: &str| sent.iter().any(|units| units.region.as_str() == to);
+            let case = format!("{nodes_of_ap}, {nodes_of_us}, {seconds} s");
+            assert_eq!((is_sent("us"), is_sent("ap")), (true, is_lost), "{case}");
+        }
+    }
+}
+
+#[test]
+fn question_does_not_wait_for_a_suspect_link_but_a_request_uses_it() {
+    let mut bench = Bench::new();
+    bench.seconds += 9;
+    bench.handle(Event::Tick);
+    let (to, topic, timeout) =
+        ("us-1".parse().unwrap(), "report".to_owned(), Duration::from_secs(3));
+    let actions = bench.handle(Event::Ask { ticket: 5, to, topic, body: Bytes::new(), timeout });
+    assert!(actions.contains(&Action::Answered { ticket: 5, answer: Err(AskFailure::Suspect) }));
+    let (subject, payload) = golden("v1-ping.json", 0);
+    bench.publish(&subject, payload);
+    assert_eq!(fallback::sent(&bench), ["us"]);
+}
+
+#[test]
+fn clone_raises_an_alarm_but_a_restart_with_an_old_clock_does_not() {
+    for is_clone in [true, false] {
+        let mut bench = Bench::new();
+        let mut dial = |link| {
+            let peer = hello("us", "us-1", 4);
+            let actions = bench.handle(Event::LinkUp { link: LinkId(link), peer, dialed: None });
+            bench.seconds += 2;
+            if is_clone {
+                bench.wait(0);
+            }
+            alarmed(&actions)
+        };
+        assert_eq!([dial(2), dial(3)], [false, is_clone]);
+    }
+}
