@@ -1,6 +1,8 @@
 //! The adverts of all gateways. The newest version replaces older ones, and adverts expire unless
 //! they are held or refreshed.
 
+mod contents;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -8,10 +10,7 @@ use std::{
 
 use super::{origin_keys::OriginKeys, roster::Roster};
 use crate::model::{
-    advert::{
-        Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, GatewayState, Offer, Stamp,
-        Topology,
-    },
+    advert::{Advert, AdvertDraft, AdvertKey, AdvertKind, Stamp},
     config::Periods,
     expiring_map::ExpiringMap,
     frame::OriginKey,
@@ -393,52 +392,6 @@ impl Database {
         self.get(gateway, kind).map(|entry| entry.refreshed)
     }
 
-    /// Returns the topology of every gateway, with its region.
-    pub(crate) fn topologies(&self) -> impl Iterator<Item = (&GatewayId, &RegionId, &Topology)> {
-        self.entries.values().filter_map(|entry| match &entry.advert.draft.content {
-            AdvertContent::Topology(topology) => {
-                Some((&entry.advert.draft.gateway, &entry.advert.draft.region, &**topology))
-            }
-            AdvertContent::Offer(_)
-            | AdvertContent::Hints(_)
-            | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_)
-            | AdvertContent::SpokeLinks(_) => None,
-        })
-    }
-
-    /// Returns the offers of all gateways that have not left and of all absent regions, with their
-    /// regions.
-    pub(crate) fn offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
-        let absent = self.roster.absent().map(|(region, expected)| (region, &expected.offer));
-        let current =
-            self.entries.iter().filter_map(|(key, entry)| match &entry.advert.draft.content {
-                AdvertContent::Offer(offer) if self.stays(&key.gateway) => {
-                    Some((&entry.advert.draft.region, offer))
-                }
-                AdvertContent::Offer(_)
-                | AdvertContent::Topology(_)
-                | AdvertContent::Hints(_)
-                | AdvertContent::HintsPart(_)
-                | AdvertContent::Orders(_)
-                | AdvertContent::SpokeLinks(_) => None,
-            });
-        current.chain(absent)
-    }
-
-    /// Returns a hub's links with spokes, if they are from the same incarnation as its topology.
-    pub(crate) fn spoke_links(&self, hub: &GatewayId) -> Option<&crate::SpokeLinks> {
-        self.spoke_report(hub).map(|report| &report.links)
-    }
-
-    /// Returns the whole advert that has these links.
-    pub(crate) fn spoke_report(&self, hub: &GatewayId) -> Option<&crate::SpokeReport> {
-        let draft = &self.get(hub, AdvertKind::SpokeLinks)?.advert.draft;
-        let AdvertContent::SpokeLinks(links) = &draft.content else { return None };
-        let topology = self.stamp(hub, AdvertKind::Topology)?;
-        (topology.incarnation == draft.stamp.incarnation).then_some(links)
-    }
-
     /// Removes the chosen adverts. Returns true if there were
     /// any.
     pub(crate) fn forget_adverts(&mut self, chosen: impl Fn(&AdvertDraft) -> bool) -> bool {
@@ -448,55 +401,9 @@ impl Database {
         !keys.is_empty()
     }
 
-    /// Returns the offer of a gateway.
-    pub(crate) fn offer(&self, gateway: &GatewayId) -> Option<&Offer> {
-        match &self.get(gateway, AdvertKind::Offer)?.advert.draft.content {
-            AdvertContent::Offer(offer) => Some(offer),
-            AdvertContent::Topology(_)
-            | AdvertContent::Hints(_)
-            | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_)
-            | AdvertContent::SpokeLinks(_) => None,
-        }
-    }
-
-    /// Returns true if any gateway of this region has sent an advert, or the region is expected
-    /// back.
-    pub(crate) fn knows(&self, region: &RegionId) -> bool {
-        self.regions.contains_key(region) || self.roster.regions.contains_key(region)
-    }
-
     /// Returns the region that advertises a gateway of this name.
     pub(crate) fn region_of(&self, gateway: &GatewayId) -> Option<&RegionId> {
         self.of_gateway(gateway).next().map(|(_, entry)| &entry.advert.draft.region)
-    }
-
-    /// Returns the region and the topology of a gateway.
-    pub(crate) fn topology(&self, gateway: &GatewayId) -> Option<(&RegionId, &Topology)> {
-        let draft = &self.get(gateway, AdvertKind::Topology)?.advert.draft;
-        match &draft.content {
-            AdvertContent::Topology(topology) => Some((&draft.region, topology)),
-            AdvertContent::Offer(_)
-            | AdvertContent::Hints(_)
-            | AdvertContent::HintsPart(_)
-            | AdvertContent::Orders(_)
-            | AdvertContent::SpokeLinks(_) => None,
-        }
-    }
-
-    /// Returns the regions of all gateways that advertise this key, or did until recently. Only one
-    /// of them has made it, but any gateway can advertise it too.
-    pub(crate) fn regions_of_key(
-        &self,
-        key: OriginKey,
-        now: Duration,
-    ) -> impl Iterator<Item = &RegionId> {
-        let current = self.keys.gateways(key).filter_map(|gateway| self.topology(gateway));
-        current.map(|(region, _)| region).chain(self.keys.former_regions(key, now))
-    }
-
-    fn stays(&self, gateway: &GatewayId) -> bool {
-        self.topology(gateway).is_some_and(|(_, topology)| topology.state != GatewayState::Left)
     }
 
     /// Returns all adverts of a gateway.
@@ -515,20 +422,14 @@ impl Database {
 
 /// Returns the key in a topology advert.
 fn key_of(advert: &Advert) -> Option<OriginKey> {
-    match &advert.draft.content {
-        AdvertContent::Topology(topology) => topology.origin_key,
-        AdvertContent::Offer(_)
-        | AdvertContent::Hints(_)
-        | AdvertContent::HintsPart(_)
-        | AdvertContent::Orders(_)
-        | AdvertContent::SpokeLinks(_) => None,
-    }
+    advert.draft.content.topology()?.origin_key
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testing::at;
+    use crate::{AdvertContent, Topology};
     use bytes::Bytes;
 
     fn advert(gateway: &str, incarnation: u64, version: u64, broker: bool) -> Advert {

@@ -292,4 +292,12 @@ impl AdvertContent {
             Self::SpokeLinks(_) => AdvertKind::SpokeLinks,
         }
     }
+
+    pub(crate) fn topology(&self) -> Option<&Topology> {
+        if let Self::Topology(topology) = self { Some(topology) } else { None }
+    }
+
+    pub(crate) fn offer(&self) -> Option<&Offer> {
+        if let Self::Offer(offer) = self { Some(offer) } else { None }
+    }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use crate::{
     AdvertDraft, AdvertKey, AdvertKind, Gateway, GatewayId, Incarnation, LinkId, Member, Presence,
-    Release, SUSPECT_COST, Stamp, fabric::discovery::MEMBER_GRACE, gateway::fabric::peer::Peer,
+    SUSPECT_COST, Stamp, fabric::discovery::MEMBER_GRACE, gateway::fabric::peer::Peer,
 };
 
 /// Least time between two searches, because each visits all gateways. Routes do not wait for it.
@@ -59,21 +59,6 @@ impl Presences {
 }
 
 impl Gateway {
-    /// Returns the release of a gateway, according to its link or its topology; `None` if the gateway
-    /// is unknown.
-    #[must_use]
-    pub fn release_of(&self, gateway: &GatewayId) -> Option<Release> {
-        let linked = self.peers.get(gateway).filter(|peer| peer.link.is_some());
-        let advertised = || Some(self.fabric.database.topology(gateway)?.1.release());
-        linked.map(|peer| peer.hello.release()).or_else(advertised)
-    }
-
-    /// Returns true if the topology of a gateway of 0.2.0 is known. It visits all gateways.
-    #[must_use]
-    pub fn knows_release_0_2(&self) -> bool {
-        self.fabric.database.topologies().any(|(.., it)| it.release() == Release::V0_2)
-    }
-
     /// Returns the other gateways that advertise their addresses, and are present or recently were.
     pub(crate) fn advertised_members(&self) -> Vec<Member> {
         let database = &self.fabric.database;

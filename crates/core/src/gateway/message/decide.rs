@@ -24,7 +24,7 @@
 use antiphon_wire::{Collective, RequestHead};
 
 use crate::{
-    Candidate, DropReason, Gateway, Offer, RegionId, Rejection, Target, Topology, Verdict,
+    Candidate, DropReason, Gateway, Offer, RegionId, Rejection, Target, Verdict,
     fabric::routes::Table,
     gateway::{
         region::joins::NativeJoins,
@@ -194,7 +194,7 @@ impl Gateway {
         let native = if ours {
             self.local.beacons.is_native(region)
         } else {
-            self.advertises_native_join(asked.origin, region)
+            self.fabric.database.advertises_native_join(asked.origin, region)
         };
         if native {
             return Err(Rejection::NativelyJoined);
@@ -206,16 +206,6 @@ impl Gateway {
         check_region(asked, region)?;
         check_halted_pair(asked.intent.orders, self.region(), region)?;
         asked.check_export(region)
-    }
-
-    /// Returns true if one of two regions advertises that it hears the other's broker. Neither then
-    /// forwards to the other.
-    pub(crate) fn advertises_native_join(&self, first: &RegionId, other: &RegionId) -> bool {
-        let hears = |(_, region, topology): (_, &RegionId, &Topology)| {
-            (region == first && topology.native.contains(other))
-                || (region == other && topology.native.contains(first))
-        };
-        self.fabric.database.topologies().any(hears)
     }
 
     /// Returns the other regions that hold a collective.

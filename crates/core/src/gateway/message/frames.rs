@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::{
-    Connection, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId,
-    Malformed, Periods, RegionId, Sequenced,
+    Connection, DropReason, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId, Malformed,
+    Periods, RegionId, Sequenced,
     delivery::{
         queue::Discarded,
         queued::Queued,
@@ -180,7 +180,9 @@ impl Gateway {
         if self.fabric.start.is_waiting() && matches!(end.body, crate::Body::Request(_)) {
             return Step::Wait;
         }
-        let other = |gateway: &&GatewayId| **gateway != me.gateway && self.is_usable(gateway, end);
+        let other = |gateway: &&GatewayId| {
+            **gateway != me.gateway && self.fabric.database.is_usable(gateway, end)
+        };
         let prefer = end.prefer.as_ref().filter(other);
         let here = Here {
             publishes: end.to == me.region && self.local.broker.is_up() && !self.is_bystander(),
@@ -189,13 +191,6 @@ impl Gateway {
             table: self.fabric.routes.table(&me.gateway, &end.creator.region),
         };
         next_step(frame, &here)
-    }
-
-    /// Returns true if a preferred gateway is in the destination region and can publish there.
-    pub(crate) fn is_usable(&self, gateway: &GatewayId, end: &EndToEnd) -> bool {
-        self.fabric.database.topology(gateway).is_some_and(|(region, topology)| {
-            *region == end.to && topology.broker && topology.state.takes_frames()
-        })
     }
 
     /// Returns a frame with its payloads, which a queue may have compressed. Drops the frame if they

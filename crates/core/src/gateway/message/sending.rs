@@ -91,8 +91,9 @@ impl Gateway {
         if peer.is_none_or(|peer| peer.hello.region == self.me.region) {
             return false;
         }
-        let other = |prefer: &GatewayId| prefer != gateway && self.is_usable(prefer, end);
-        !self.is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
+        let other =
+            |prefer: &GatewayId| prefer != gateway && self.fabric.database.is_usable(prefer, end);
+        !self.fabric.database.is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
     }
 
     /// Notes that the peer has received the frames before number `next`. The caller then passes the

@@ -250,7 +250,7 @@ impl Gateway {
         let known = self.members.get(gateway);
         let member = known.map(|known| &known.member);
         let table = self.fabric.routes.peek(&self.me.region);
-        let observes = self.observes(gateway);
+        let observes = self.fabric.database.observes(gateway);
         let region = advertised.map(|(region, _)| region).or(member.map(|member| &member.region));
         Some(MemberView {
             gateway: gateway.clone(),
@@ -286,12 +286,6 @@ impl Gateway {
         })
     }
 
-    /// Returns true if a gateway advertises that it only observes.
-    fn observes(&self, gateway: &GatewayId) -> bool {
-        let offer = self.fabric.database.offer(gateway);
-        offer.is_some_and(|offer| offer.collectives.is_empty() && !offer.observed.is_empty())
-    }
-
     /// Returns the state of a gateway. A gateway that drained and has no links any more has left.
     /// Its advert outlives it, and still reaches gateways that start in the meantime.
     fn state_of(&self, gateway: &GatewayId, topology: &Topology) -> GatewayState {
@@ -313,7 +307,7 @@ impl Gateway {
         for (gateway, region, topology) in self.fabric.database.topologies() {
             let view = views.entry(region).or_insert_with(|| self.empty_region(region));
             let left = self.state_of(gateway, topology) == GatewayState::Left;
-            let hidden = !topology.broker && self.observes(gateway);
+            let hidden = !topology.broker && self.fabric.database.observes(gateway);
             view.gateways += u64::from(!left && !hidden);
             view.usable += u64::from(topology.broker && topology.state.takes_frames());
         }

@@ -315,7 +315,7 @@ impl Gateway {
     pub(crate) fn orders_to_advertise(&self) -> Option<AdvertContent> {
         let store = &self.rules.orders.store;
         let mut orders: Vec<_> = store.forwarding().cloned().collect();
-        if self.knows_release_0_2() {
+        if self.fabric.database.knows_release_0_2() {
             orders.extend(store.newest_of_ours());
             orders.truncate(ORDERS_MAX);
         }

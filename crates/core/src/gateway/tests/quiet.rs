@@ -298,14 +298,18 @@ fn a_peer_cannot_ask_for_an_endless_timeout() {
 #[test]
 fn release_is_known_from_links_and_from_adverts() {
     let mut net = Net::row(&["eu", "us"]);
-    assert!(!net.gateways["eu"].knows_release_0_2());
+    assert!(!net.gateways["eu"].fabric.database.knows_release_0_2());
     net.start("ap", |config| config.imitate(crate::Release::V0_2));
     net.link("us", "ap");
     net.run(2);
     for region in ["eu", "us"] {
-        assert_eq!(net.gateways[region].release_of(&id("ap")), Some(crate::Release::V0_2));
-        assert!(net.gateways[region].knows_release_0_2());
+        assert_eq!(release(&net.gateways[region], "ap"), Some(crate::Release::V0_2));
+        assert!(net.gateways[region].fabric.database.knows_release_0_2());
     }
-    assert_eq!(net.gateways["ap"].release_of(&id("eu")), Some(crate::Release::Current));
-    assert_eq!(net.gateways["ap"].release_of(&id("za")), None);
+    assert_eq!(release(&net.gateways["ap"], "eu"), Some(crate::Release::Current));
+    assert_eq!(release(&net.gateways["ap"], "za"), None);
+}
+
+fn release(gateway: &Gateway, of: &str) -> Option<crate::Release> {
+    Some(gateway.fabric.database.topology(&id(of))?.1.release())
 }

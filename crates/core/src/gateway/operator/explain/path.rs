@@ -90,7 +90,9 @@ impl Gateway {
                     && !assumptions.cuts((entry, &self.me.region), (peer, region())))
         };
         let end = &frame.end;
-        let other = |gateway: &&GatewayId| *gateway != entry && self.is_usable(gateway, end);
+        let other = |gateway: &&GatewayId| {
+            *gateway != entry && self.fabric.database.is_usable(gateway, end)
+        };
         let prefer = end.prefer.as_ref().filter(other);
         let publishes = *to == end.creator.region && (!first_hand || self.local.broker.is_up());
         let step = next_step(&frame, &Here { publishes, prefer, open, table });
