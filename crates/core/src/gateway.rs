@@ -30,6 +30,7 @@ use self::{
 };
 use crate::{
     Action, Config, Creator, DialFailure, DialTarget, Event, GatewayState, LinkId, Now, RegionId,
+    gateway::fabric::adverts::Adverts,
 };
 
 /// The state machine of one gateway: what it knows, and every decision that it makes.
@@ -50,7 +51,9 @@ pub struct Gateway {
     members: Members,
     /// Gateways that this one has links with, and the sessions over these links.
     peers: Peers,
-    /// The adverts of all gateways, and the routes that follow from them.
+    /// The adverts of all gateways, and their exchange with the peers.
+    adverts: Adverts,
+    /// The routes that follow from the adverts, and the place of this gateway among the others.
     fabric: Fabric,
     /// The hints about which nodes are in which region.
     hints: Hinting,
@@ -87,6 +90,7 @@ impl Gateway {
             gossip: Gossip::new(now.mono),
             members: Members::new(&config),
             peers: Peers::new(&config, &mut rng),
+            adverts: Adverts::new(&config),
             fabric: Fabric::new(&config, now.mono),
             hints: Hinting::new(&config, now.mono),
             traffic: Traffic::new(me.clone(), &config),
@@ -193,15 +197,15 @@ impl Gateway {
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),
             Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
             Event::CredentialsChanged { is_renewed } => {
-                self.review_refusals();
+                self.adverts.review_refusals();
                 self.compare_orders_again();
                 if is_renewed {
                     self.advertise_again();
                 }
             }
-            Event::Unverified { gateways } => self.on_unverified(gateways),
+            Event::Unverified { gateways } => self.adverts.on_unverified(gateways),
             Event::Disputed { gateways } => {
-                self.rules.membership.disputes.add_gateways(gateways, &self.fabric.database)
+                self.rules.membership.disputes.add_gateways(gateways, &self.adverts.database)
             }
             Event::Listed { entries, source } => self.on_entries_given(entries, source),
             Event::TrustChanged { is_revoked, vouch_for } => {

@@ -11,7 +11,7 @@ impl Gateway {
     /// Returns the signed topology advert of each other gateway. After a change of trust, the driver
     /// verifies them again, and reports [`crate::Event::Distrusted`].
     pub fn signed_topologies(&self) -> impl Iterator<Item = (&GatewayId, &Bytes)> {
-        let all = self.fabric.database.signed_topologies();
+        let all = self.adverts.database.signed_topologies();
         all.filter(|(gateway, _)| **gateway != self.me.gateway)
     }
 
@@ -25,13 +25,15 @@ impl Gateway {
             ..config
         };
         let before = std::mem::replace(&mut self.config, config);
+        self.adverts.reconfigure(&self.config);
         self.actions.extend(self.local.reconfigure(&self.config, self.now.mono));
         self.reconfigure_hints(&before);
         self.reconfigure_dialing();
         self.reconfigure_membership(&before);
         self.reconfigure_spokes(&before.spokes);
-        self.apply_limits();
-        self.recheck_agreement();
+        self.traffic.queues.set_limit(self.config.limits.queue_bytes_max);
+        self.traffic.fallbacks.set_limit(self.config.limits.queue_bytes_max);
+        self.adverts.recheck_agreement();
         if self.config.periods != before.periods {
             let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
             self.actions.extend(links.filter_map(|link| request_pace(link, &self.config.periods)));
@@ -48,25 +50,17 @@ impl Gateway {
         self.fabric.stale.ours = true;
     }
 
-    fn apply_limits(&mut self) {
-        let limits = &self.config.limits;
-        self.traffic.queues.set_limit(limits.queue_bytes_max);
-        self.traffic.fallbacks.set_limit(limits.queue_bytes_max);
-        self.fabric.database.set_limit(limits.gateways_max);
-        self.hints.store.set_limit(limits.gateways_max);
-    }
-
     /// Forgets gateways at once. Until their adverts expired, their keys would still prove messages
     /// that other gateways carry here, and they would be dialled and reported as missing.
     pub(crate) fn on_distrusted(&mut self, gateways: &[GatewayId]) {
         for gateway in gateways.iter().filter(|gateway| **gateway != self.me.gateway) {
-            if let Some(region) = self.fabric.database.region_of(gateway).cloned() {
+            if let Some(region) = self.adverts.database.region_of(gateway).cloned() {
                 self.members.forget_of_region(gateway, &region);
-                self.fabric.database.forget_old_keys(&region);
+                self.adverts.database.forget_old_keys(&region);
             }
             self.gossip.forget(gateway, self.now.mono);
-            self.hints.store.forget(gateway);
-            self.fabric.database.forget(gateway);
+            self.adverts.hints.forget(gateway);
+            self.adverts.database.forget(gateway);
             self.fabric.stale.all = true;
         }
         self.members.dialing.wake();

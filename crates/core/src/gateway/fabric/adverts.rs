@@ -1,14 +1,35 @@
-//! The adverts of this gateway, and the flooding of all adverts.
+//! The adverts of all gateways, and the protocol by which the gateways agree on them.
+//!
+//! An advert is flooded when it changes. Peers repair what a lost link has swallowed by their
+//! [`exchange`] of checksums and digests. An advert is kept for as long as the [`presence`] of its
+//! gateway lasts, and [`sharing`] decides which links carry it.
+
+mod exchange;
+mod presence;
+pub(crate) mod sharing;
+#[cfg(test)]
+mod tests;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use self::{
+    exchange::{Exchange, Request},
+    presence::Presences,
+    sharing::Sharing,
+};
 use crate::{
-    ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKind, Control, DropReason,
-    Gateway, GatewayId, LinkId, RegionId, Stop,
-    fabric::database::Taken,
+    Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Config, Control, GatewayId,
+    Now, RegionId, Stop,
+    fabric::{
+        database::{Database, Taken},
+        hints::HintStore,
+    },
     gateway::{
-        fabric::{links::send, names::NameUse},
-        message::drops::Undelivered,
+        fabric::{
+            links::send,
+            peers::Peers,
+            stamps::{Stamps, may_be_refused},
+        },
         task::Task,
     },
 };
@@ -16,254 +37,201 @@ use crate::{
 /// Least time between two versions of one of our adverts, so that a burst of changes becomes one
 /// advert.
 const SPACING: Duration = Duration::from_millis(20);
-
 /// Limit on the age of an advert that another gateway than its creator sends. It leaves room for
 /// adverts that are about to expire, and for clocks that are wrong by several minutes.
 const AGE_MAX: Duration = Duration::from_secs(600);
-
-/// Largest advert that is accepted, in bytes. The fields that we read need less.
-const ADVERT_BYTES_MAX: usize = 2 << 20;
-
 /// Interval between refreshes of an advert with orders. A gateway that restarts without its files
 /// learns them from its own advert, which therefore must not reach [`AGE_MAX`].
 const ORDERS_REFRESH: Duration = Duration::from_secs(240);
 
-/// The adverts that this gateway has last sent, and when.
+/// The adverts that this gateway knows, and those that its peers still need.
+///
+/// The methods take the peers and the time, and return the actions to carry out. The caller decides
+/// which adverts it trusts, and what they mean for routes.
 #[derive(Debug)]
 pub(crate) struct Adverts {
-    advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
-    /// The task that advertises: woken when our topology changes, and due at each interval of
-    /// refreshes.
+    me: GatewayId,
+    region: RegionId,
+    /// All adverts except for hints.
+    pub(crate) database: Database,
+    pub(crate) hints: HintStore,
+    pub(crate) sharing: Sharing,
+    pub(super) stamps: Stamps,
+    /// The task that advertises: woken when our topology changes, and due at each `refresh`.
     pub(crate) task: Task,
+    refresh: Duration,
+    /// The adverts that this gateway has last sent, and when.
+    advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
+    /// The exchange with each peer that has a link.
+    exchanges: BTreeMap<GatewayId, Exchange>,
+    /// The renewals that this gateway has asked for. Limit: one for each advert that is kept.
+    renewals: BTreeMap<AdvertKey, Request>,
+    presences: Presences,
 }
 
 impl Adverts {
-    pub(crate) fn new() -> Self {
-        Self { advertised: BTreeMap::new(), task: Task::new() }
+    pub(crate) fn new(config: &Config) -> Self {
+        let Config { limits, periods, .. } = config;
+        Self {
+            me: config.gateway.clone(),
+            region: config.region.clone(),
+            database: Database::new(config.region.clone(), limits.gateways_max, periods),
+            hints: HintStore::new(
+                limits.hint_bytes_max,
+                limits.gateways_max,
+                periods.advert_expiry,
+            ),
+            sharing: Sharing::new(config),
+            stamps: Stamps::new(config.incarnation),
+            task: Task::new(),
+            refresh: periods.advert_refresh,
+            advertised: BTreeMap::new(),
+            exchanges: BTreeMap::new(),
+            renewals: BTreeMap::new(),
+            presences: Presences::default(),
+        }
+    }
+
+    pub(crate) fn reconfigure(&mut self, config: &Config) {
+        self.refresh = config.periods.advert_refresh;
+        self.sharing.reconfigure(config);
+        self.database.set_limit(config.limits.gateways_max);
+        self.hints.set_limit(config.limits.gateways_max);
     }
 
     /// Returns true if this gateway has advertised something of this kind since it started.
     pub(crate) fn has_advertised(&self, kind: AdvertKind) -> bool {
         self.advertised.contains_key(&kind)
     }
-}
 
-impl Gateway {
-    /// Advertises what has changed, and refreshes the unchanged adverts that need it.
-    pub(crate) fn advertise(&mut self) {
-        if !self.fabric.adverts.task.begin(self.now.mono) {
-            return;
-        }
-        let refresh = self.config.periods.advert_refresh;
-        self.fabric.adverts.task.due = None;
-        let usual = self.topology_adverts().into_iter().chain([AdvertContent::Offer(self.offer())]);
-        for content in usual.chain(self.orders_to_advertise()) {
-            let advertised = self.fabric.adverts.advertised.get(&content.kind());
-            let due = match advertised {
-                None => self.now.mono,
+    /// Advertises the contents that have changed, and refreshes the unchanged ones that need it.
+    pub(crate) fn advertise(&mut self, contents: Vec<AdvertContent>, now: Now) -> Vec<Action> {
+        let mut actions = Vec::new();
+        self.task.due = None;
+        for content in contents {
+            let mut due = match self.advertised.get(&content.kind()) {
+                None => now.mono,
                 Some((before, at)) if *before != content => *at + SPACING,
                 Some((_, at)) if has_lasting_orders(&content) => *at + ORDERS_REFRESH,
-                Some(_) => self.now.mono + refresh,
+                Some(_) => now.mono + self.refresh,
             };
-            if due <= self.now.mono {
-                self.advertise_one(content);
-                self.note_due(self.now.mono + refresh);
-            } else {
-                self.note_due(due);
+            if due <= now.mono {
+                self.advertised.insert(content.kind(), (content.clone(), now.mono));
+                actions.push(self.originate(content, now));
+                due = now.mono + self.refresh;
             }
+            self.task.due = self.task.due.into_iter().chain([due]).min();
         }
+        actions
     }
 
-    /// Makes this gateway sign and flood all its adverts again.
+    /// Makes the next call of [`Self::advertise`] sign and flood all contents again.
     pub(crate) fn advertise_again(&mut self) {
-        self.fabric.adverts.advertised.clear();
-        self.fabric.adverts.task.wake();
-        self.hints.advertise_again();
+        self.advertised.clear();
+        self.task.wake();
     }
 
-    fn note_due(&mut self, due: Duration) {
-        let due = self.fabric.adverts.task.due.map_or(due, |earlier| earlier.min(due));
-        self.fabric.adverts.task.due = Some(due);
-    }
-
-    fn advertise_one(&mut self, content: AdvertContent) {
-        self.fabric.adverts.advertised.insert(content.kind(), (content.clone(), self.now.mono));
-        self.originate(content);
-    }
-
-    /// Creates an advert of this gateway. The driver signs it.
-    pub(crate) fn originate(&mut self, content: AdvertContent) {
+    /// Creates an advert of this gateway. The driver signs it, and returns it for [`Self::take`].
+    pub(crate) fn originate(&mut self, content: AdvertContent, now: Now) -> Action {
         let draft = AdvertDraft {
-            gateway: self.me.gateway.clone(),
-            region: self.me.region.clone(),
-            stamp: self.fabric.stamps.next(),
-            made: Some(self.now.unix),
+            gateway: self.me.clone(),
+            region: self.region.clone(),
+            stamp: self.stamps.next(),
+            made: Some(now.unix),
             content,
         };
-        self.actions.push(Action::Originate { draft });
+        Action::Originate { draft }
     }
 
-    pub(crate) fn on_originated(&mut self, advert: Advert) {
-        if advert.draft.gateway == self.me.gateway {
-            self.keep_and_flood(&advert, None);
-        }
-    }
-
-    pub(crate) fn on_adverts(&mut self, link: LinkId, adverts: Vec<Advert>, answered: bool) {
-        let Some((gateway, peer)) = self.peers.of(link) else { return };
-        peer.synchronised |= answered;
-        if answered {
-            self.local.joining.wake();
-            self.gossip.task.wake();
-        }
-        for advert in adverts.into_iter().take(ADVERTS_MAX) {
-            let stamp = advert.draft.stamp;
-            let is_excluded =
-                self.rules.membership.excludes(&advert.draft.region, &advert.draft.gateway);
-            if is_excluded || self.ignores(&advert.draft) || advert.sealed.len() > ADVERT_BYTES_MAX
-            {
-                continue;
-            }
-            if let AdvertDraft { made: Some(made), content: AdvertContent::Topology(_), .. } =
-                &advert.draft
-                && advert.draft.gateway == gateway
-                && advert.draft.region != self.me.region
-            {
-                self.rules.orders.witness(*made, self.now.mono);
-            }
-            if self.is_too_far_ahead(stamp) {
-                self.drop_misdated(&advert, Duration::from_micros(stamp.incarnation.0));
-                continue;
-            }
-            let AdvertDraft { gateway: name, region, .. } = &advert.draft;
-            let is_our_name = *name == self.me.gateway;
-            // An old advert may be a replay.
-            let is_outdated = *name != gateway && self.is_outdated(&advert.draft);
-            if is_our_name && *region == self.me.region {
-                if !is_outdated {
-                    self.learn_orders(&advert.draft);
-                }
-                self.raise_incarnation(&advert.draft);
-            } else if is_outdated {
-                self.drop_misdated(&advert, advert.draft.made.unwrap_or_default());
-            } else if is_our_name || self.name_conflict(name, region, NameUse::Advert).is_some() {
-                self.raise_name_alarm(name, region);
-            } else {
-                self.assign_name(name, region);
-                self.keep_and_flood(&advert, Some(&gateway));
-            }
-        }
-    }
-
-    /// Returns true if an advert is too old to be relayed by an honest gateway.
-    ///
-    /// Filters have no age limit: they are not refreshed, and count only together with a summary
-    /// of the same generation.
-    fn is_outdated(&self, draft: &AdvertDraft) -> bool {
-        !matches!(draft.content, AdvertContent::HintsPart(_))
-            && draft.made.unwrap_or_default().saturating_add(AGE_MAX) < self.now.unix
-    }
-
-    /// Counts an advert that is rejected for its date, because the clock of its gateway may be
-    /// wrong. Only topologies count, because one kind of advert is enough to notice that. One that
-    /// is not newer than the known topology does not count: it was only repeated.
-    fn drop_misdated(&mut self, advert: &Advert, date: Duration) {
-        self.on_refused(&advert.draft);
-        let AdvertDraft { gateway, region, stamp, content, .. } = &advert.draft;
-        let known = self.fabric.database.stamp(gateway, AdvertKind::Topology);
-        if content.kind() != AdvertKind::Topology || known >= Some(*stamp) {
-            return;
-        }
-        let minutes = date.abs_diff(self.now.unix).as_secs() / 60;
-        let age = if date > self.now.unix { "ahead of our clock" } else { "old" };
-        let subject = &format!("advert of {gateway} in region {region}, {minutes} min {age}");
-        let size = advert.sealed.len() as u64;
-        self.drop_message(
-            Undelivered::Message { subject, request: None, size },
-            DropReason::Expired,
-        );
-    }
-
-    fn keep_and_flood(&mut self, advert: &Advert, from: Option<&GatewayId>) {
-        self.forget_withdrawn(&advert.draft);
-        let is_hint = advert.draft.content.kind().is_hint();
-        let taken = if is_hint {
-            self.hints.store.take(advert.clone(), self.now.mono)
+    /// Stores an advert if it is newer than the known one. [`Self::pass_on`] must follow.
+    pub(crate) fn take(&mut self, advert: &Advert, now: Now) -> Taken {
+        self.forget_withdrawn(&advert.draft, now);
+        if advert.draft.content.kind().is_hint() {
+            self.hints.take(advert.clone(), now.mono)
         } else {
-            self.fabric.database.take(advert, self.now.mono)
+            self.database.take(advert, now.mono)
+        }
+    }
+
+    /// Sends an advert that was taken to the peers that need it. `from` is the peer that sent it.
+    pub(crate) fn pass_on(
+        &mut self,
+        advert: &Advert,
+        taken: Taken,
+        from: Option<&GatewayId>,
+        peers: &Peers,
+        now: Duration,
+    ) -> Vec<Action> {
+        let mut actions = match taken {
+            Taken::Full => return Vec::new(),
+            Taken::Known => return self.on_repeated(advert, from, peers, now),
+            Taken::Renewed => Vec::new(),
+            Taken::Refreshed | Taken::Changed => self.flood(advert, taken, from, peers),
         };
-        match taken {
-            Taken::Full => return,
-            Taken::Known => return self.on_repeated(advert, from),
-            Taken::Renewed | Taken::Refreshed => {}
-            Taken::Changed if is_hint => {
-                self.on_new_filters(&advert.draft.gateway, &advert.draft.region);
-            }
-            Taken::Changed => {
-                if from.is_some() {
-                    self.learn_orders(&advert.draft);
-                }
-                self.on_topology_changed(&advert.draft);
-            }
-        }
-        self.fabric.presences.on_replaced(&advert.draft);
-        if taken != Taken::Renewed {
-            self.flood(advert, from, taken);
-        }
-        self.pass_to_waiting_peers(advert, from);
+        self.presences.on_replaced(&advert.draft);
+        actions.extend(self.pass_to_waiting_peers(advert, from, peers, now));
+        actions
+    }
+
+    /// Removes the hints that are neither held nor refreshed.
+    pub(crate) fn expire_hints(&mut self, now: Duration) {
+        self.hints.expire(now, |draft| self.database.is_held(draft));
     }
 
     /// Sends a newer advert to the peers, except for those that wait for it.
-    fn flood(&mut self, advert: &Advert, from: Option<&GatewayId>, taken: Taken) {
+    fn flood(
+        &self,
+        advert: &Advert,
+        taken: Taken,
+        from: Option<&GatewayId>,
+        peers: &Peers,
+    ) -> Vec<Action> {
         let (maker, key) = (&advert.draft.gateway, advert.draft.key());
-        let reached = if taken == Taken::Refreshed && from == Some(maker) {
-            self.fabric.database.topology(maker).map(|(_, topology)| &topology.adjacencies)
-        } else {
-            None
+        // An advert with news goes to all peers, whatever happens to links meanwhile. A mere refresh
+        // that came from its creator is not passed on to peers that have a link with the creator,
+        // because they get it from there. In a full mesh this takes one message for each peer, not
+        // one for each pair. If a refresh is lost with its link, the next checksum shows it.
+        let is_refresh = taken == Taken::Refreshed && from == Some(maker);
+        let reached = self.database.topology(maker).filter(|_| is_refresh);
+        let needing = peers.iter().filter(|(gateway, peer)| {
+            Some(*gateway) != from
+                && reached.is_none_or(|(_, topology)| !topology.adjacencies.contains_key(*gateway))
+                && self.sharing.shares(peer, &advert.draft)
+        });
+        let exchanges = needing.filter_map(|(gateway, _)| self.exchanges.get(gateway));
+        let message = || Control::Adverts { adverts: vec![advert.clone()], answered: false };
+        exchanges.filter(|it| !it.owes(&key)).map(|it| send(it.link, message())).collect()
+    }
+
+    pub(crate) fn get(&self, key: &AdvertKey) -> Option<&Advert> {
+        if key.kind.is_hint() { self.hints.advert(key) } else { self.database.advert(key) }
+    }
+
+    /// Removes the known advert if only a wrong clock made it newer than this one. That is one of
+    /// ours, or one that was accepted while our clock was as wrong as that of its creator.
+    fn forget_withdrawn(&mut self, draft: &AdvertDraft, now: Now) {
+        let key = draft.key();
+        let Some(known) = self.get(&key).map(|known| known.draft.stamp.incarnation) else {
+            return;
         };
-        for (gateway, peer) in self.peers.iter() {
-            let Some(link) = peer.link.as_ref().filter(|_| Some(gateway) != from) else { continue };
-            // An advert with news goes to all peers, whatever happens to links meanwhile. A mere
-            // refresh that came from its creator is not passed on to peers that have a link with
-            // the creator, because they get it from there. In a full mesh this takes one message
-            // for each peer, not one for each pair. If a refresh is lost with its link, the next
-            // checksum shows it.
-            if reached.is_some_and(|peers| peers.contains_key(gateway))
-                || link.exchange.owes(&key)
-                || !self.shares(peer, &advert.draft)
-            {
-                continue;
-            }
-            let adverts = vec![advert.clone()];
-            let message = Control::Adverts { adverts, answered: false };
-            self.actions.push(send(link.id, message));
+        if known <= draft.stamp.incarnation || !may_be_refused(known, now.unix) {
+            return;
+        }
+        if key.kind.is_hint() {
+            self.hints.forget(&key.gateway);
+        } else {
+            self.database.forget_adverts(|known| known.key() == key);
         }
     }
+}
 
-    /// Returns the link over which a message for this gateway goes, or `None` without a route. A
-    /// suspect link with the gateway itself is used only if no route avoids it.
-    pub(crate) fn link_towards(&mut self, gateway: &GatewayId) -> Option<LinkId> {
-        self.link_between(None, gateway)
-    }
-
-    /// Returns the same link for a message of another region, which has its own carriers.
-    pub(crate) fn link_between(
-        &mut self,
-        from: Option<&RegionId>,
-        gateway: &GatewayId,
-    ) -> Option<LinkId> {
-        let direct =
-            self.peers.get(gateway).and_then(|peer| peer.link.as_ref()).map(|link| link.id);
-        if direct.is_some() && !self.is_suspect(gateway) {
-            return direct;
-        }
-        let from = from.filter(|_| self.fabric.routes.graph().has_carriers());
-        let table = self.fabric.routes.table(&self.me.gateway, from.unwrap_or(&self.me.region));
-        let Some(route) = table.gateway(gateway) else { return direct };
-        let link_of = |peer: &GatewayId| self.peers.get(peer).and_then(|peer| peer.open_link());
-        let backup = route.backup.iter().map(|backup| &backup.next_hop);
-        route.next_hops.iter().chain(backup).find_map(link_of).or(direct)
-    }
+/// Returns true if an advert is too old to be relayed by an honest gateway.
+///
+/// Filters have no age limit: they are not refreshed, and count only together with a summary
+/// of the same generation.
+pub(crate) fn is_outdated(draft: &AdvertDraft, now: Now) -> bool {
+    !matches!(draft.content, AdvertContent::HintsPart(_))
+        && draft.made.unwrap_or_default().saturating_add(AGE_MAX) < now.unix
 }
 
 /// Returns true for an advert with orders that outlast a restart. An order to forward does not.

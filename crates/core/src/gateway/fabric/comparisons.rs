@@ -10,11 +10,11 @@ use crate::{
     Action, Control, Disagreement, Gateway, LinkId, OrderEntry, OrderKey, OrdersMessage, RegionId,
     fabric::comparison::{Comparison, Replica},
     gateway::{
-        fabric::{links::send, peer::Peer},
+        fabric::{adverts::sharing::Sharing, links::send, peer::Peer},
         rules::membership::Membership,
     },
     regions::{EntryRefusal, ListMessage, SignedEntry, Source},
-    rules::orders::weight,
+    rules::orders::{OrderStore, weight},
 };
 
 /// The comparisons, by link. Limit: one for each link.
@@ -65,15 +65,15 @@ impl Replica for Membership {
 }
 
 /// The orders that this gateway shares with one peer.
-struct OrdersFor<'a>(&'a Gateway, &'a Peer);
+struct OrdersFor<'a>(&'a OrderStore, &'a Sharing, &'a Peer);
 
 impl OrdersFor<'_> {
     fn shared(&self, key: &OrderKey) -> impl Iterator<Item = (&OrderEntry, u64)> {
-        let Self(gateway, peer) = self;
+        let Self(store, sharing, peer) = self;
         // A spoke keeps the halts that it got from another site before they became spokes.
-        let is_sibling = peer.hello.region == *gateway.region();
-        gateway.rules.orders.store().shared(key).filter(move |(entry, _)| {
-            is_sibling || entry.sources().all(|region| gateway.shares_region(peer, region))
+        let is_sibling = sharing.is_sibling(peer);
+        store.shared(key).filter(move |(entry, _)| {
+            is_sibling || entry.sources().all(|region| sharing.shares_region(peer, region))
         })
     }
 }
@@ -87,7 +87,7 @@ impl Replica for OrdersFor<'_> {
     }
 
     fn keys(&self) -> impl Iterator<Item = &OrderKey> {
-        self.0.rules.orders.store().keys()
+        self.0.keys()
     }
 
     fn checksum(&self, key: &OrderKey) -> Option<u64> {
@@ -136,7 +136,7 @@ impl Gateway {
     /// Offers changed regions to the peers. A gateway of such a region gets its entries at once,
     /// because they may end its link, and it has to learn why.
     pub(crate) fn offer_list_changes(&mut self, changed: &BTreeSet<RegionId>) {
-        for link in self.current_links() {
+        for link in self.peers.current_links() {
             let is_open =
                 self.fabric.comparisons.links.get(&link).is_some_and(|it| it.list.is_open());
             let Some(Peer { hello, .. }) = self.peers.at(link).filter(|_| is_open) else {
@@ -164,7 +164,8 @@ impl Gateway {
         for (link, _) in self.fabric.comparisons.links.iter().filter(|(_, it)| it.orders.is_open())
         {
             let Some(peer) = self.peers.at(*link) else { continue };
-            let entries = OrdersFor(self, peer).entries(key);
+            let entries =
+                OrdersFor(self.rules.orders.store(), &self.adverts.sharing, peer).entries(key);
             let message = OrdersMessage::Entries { key: key.clone(), entries };
             self.actions.push(send(*link, Control::Orders(message)));
         }
@@ -234,7 +235,7 @@ impl Gateway {
                 self.peers.at(*link).filter(|peer| !self.rules.shuts_out(&peer.hello.region))?;
             let list = state.list.differences(&self.rules.membership, now);
             let list = list.map(|(region, why)| (format!("a list entry of region {region}"), why));
-            let orders = OrdersFor(self, peer);
+            let orders = OrdersFor(self.rules.orders.store(), &self.adverts.sharing, peer);
             let mut orders = state.orders.differences(&orders, now).peekable();
             let is_foreign_list = orders.peek().is_none() && peer.hello.region != self.me.region;
             let list = list.filter(|_| self.config.regions.is_some());
@@ -253,7 +254,7 @@ impl Gateway {
     }
 
     fn compare_all(&mut self, change: impl Fn(&mut LinkComparisons)) {
-        for link in self.current_links() {
+        for link in self.peers.current_links() {
             self.compare(link, &change);
         }
     }
@@ -274,7 +275,9 @@ impl Gateway {
             messages.extend(list.into_iter().map(Control::List));
             due.push(state.list.next_deadline());
         }
-        let orders = state.orders.poll(&OrdersFor(self, peer), now);
+        let orders = state
+            .orders
+            .poll(&OrdersFor(self.rules.orders.store(), &self.adverts.sharing, peer), now);
         messages.extend(orders.into_iter().map(Control::Orders));
         due.push(state.orders.next_deadline());
         self.actions.extend(messages.into_iter().map(|message| send(link, message)));

@@ -38,19 +38,11 @@ impl Gateway {
         self.hints.duplicates.plan(self.now.mono);
     }
 
-    /// Handles new filters that another gateway has advertised for the nodes of its region.
-    pub(crate) fn on_new_filters(&mut self, gateway: &GatewayId, region: &RegionId) {
-        // Only one of the two regions compares, because both learn the result.
-        if *region > self.me.region {
-            self.hints.duplicates.on_filters(gateway, self.now.mono);
-        }
-    }
-
     /// Looks for a new node of our region in the filters of other regions.
     pub(crate) fn look_for_duplicates_of(&mut self, collective: Option<&Collective>, name: &str) {
         let identity = IdentityHash::of(name);
         let meant = |other: &Collective| collective.is_none_or(|collective| collective == other);
-        for (region, gateway, hints) in self.hints.store.all() {
+        for (region, gateway, hints) in self.adverts.hints.all() {
             if *region == self.me.region {
                 continue;
             }
@@ -68,15 +60,15 @@ impl Gateway {
     /// Compares the next identities of our region with the filters of another gateway.
     fn compare_some(&mut self) {
         let hinting = &mut self.hints;
-        let known = |gateway: &GatewayId| self.fabric.database.topology(gateway).is_some();
-        hinting.duplicates.forget(self.fabric.database.changes(), known);
+        let known = |gateway: &GatewayId| self.adverts.database.topology(gateway).is_some();
+        hinting.duplicates.forget(self.adverts.database.changes(), known);
         let collectives = || hinting.local.collectives().map(|(collective, _)| collective);
         let again = self.config.hints.poll;
         let Some(step) = hinting.duplicates.next_step(collectives(), self.now.mono, again) else {
             return;
         };
-        let region = self.fabric.database.topology(&step.gateway).map(|(region, _)| region);
-        let hints = region.and_then(|region| hinting.store.of_gateway(region, &step.gateway));
+        let region = self.adverts.database.topology(&step.gateway).map(|(region, _)| region);
+        let hints = region.and_then(|region| self.adverts.hints.of_gateway(region, &step.gateway));
         let index = hints.and_then(|hints| hints.get(&step.collective));
         let known = hinting.local.get(&step.collective);
         let Some((index, known)) = index.zip(known) else {
@@ -151,7 +143,7 @@ impl Gateway {
         });
         self.clear_duplicate_alarms(over);
         self.record_duplicates(&answer);
-        let Some((region, _)) = self.fabric.database.topology(&answer.from) else { return };
+        let Some((region, _)) = self.adverts.database.topology(&answer.from) else { return };
         for node in answer.nodes.iter().filter(|node| node.held) {
             self.hints.duplicates.on_answered(region, node.identity);
         }
@@ -181,7 +173,7 @@ impl Gateway {
 
     /// Records the nodes that another region certainly has and that our region has too.
     fn record_duplicates(&mut self, call: &NodeQuery) {
-        let Some((region, _)) = self.fabric.database.topology(&call.from) else { return };
+        let Some((region, _)) = self.adverts.database.topology(&call.from) else { return };
         // Regions that are joined natively hear each other's nodes, which another alarm reports.
         if *region == self.me.region || self.local.beacons.is_native(region) {
             return;

@@ -83,15 +83,16 @@ impl Gateway {
     /// Passes the gateways that are present, or recently were, to discovery.
     pub(crate) fn review_addresses(&mut self) {
         self.review_partners();
-        let (database, gossip) = (&self.fabric.database, &self.gossip);
+        let (database, gossip) = (&self.adverts.database, &self.gossip);
         let discards_gossip = database.topologies().any(|(_, region, topology)| {
             topology.release() == Release::V0_2 && !self.is_known_spoke(region)
         });
-        let by_gossip = self.search(
+        let by_gossip = self.adverts.search(
+            &self.peers,
             |peer| !discards_gossip && gossip.partners.contains_key(peer),
             |gateway| database.topology(gateway).is_some_and(|(_, it)| it.gossips()),
         );
-        let advertised = self.advertised_members().into_iter().map(|member| {
+        let advertised = self.adverts.members(self.now.mono).into_iter().map(|member| {
             // A spoke sees no links that lead to its siblings, until it has dialled them.
             let path = if gossip.is_on && !database.holds(&member.gateway) {
                 Path::Gone
@@ -159,7 +160,7 @@ impl Gateway {
         let is_on = self.config.peers.is_none()
             && self.config.release() != Release::V0_2
             && !is_waiting
-            && !self.is_named_as_spoke();
+            && !self.fabric.role.is_named_as_spoke(&self.peers, self.region());
         self.fabric.stale.ours |= std::mem::replace(&mut self.gossip.is_on, is_on) != is_on;
         let partners = self.peers.iter().filter(|(_, peer)| is_on && self.gossips_with(peer));
         let partners: BTreeMap<_, _> = partners
@@ -175,11 +176,11 @@ impl Gateway {
     /// count, because the configuration may have changed. After a corrected clock, the current one may
     /// look earlier too.
     fn gossips_with(&self, peer: &Peer) -> bool {
-        let (database, gateway) = (&self.fabric.database, &peer.hello.gateway);
+        let (database, gateway) = (&self.adverts.database, &peer.hello.gateway);
         let stamp = database.stamp(gateway, AdvertKind::Topology);
         let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello.incarnation);
         database.topology(gateway).is_some_and(|(_, topology)| topology.gossips())
             && (is_new || peer.synchronised)
-            && self.is_link_without_spoke(peer)
+            && self.adverts.sharing.is_link_without_spoke(peer)
     }
 }

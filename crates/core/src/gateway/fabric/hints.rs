@@ -31,11 +31,11 @@ const DUTY_CHECK: Duration = Duration::from_secs(5);
 /// Time after which a reading is given up, if the driver does not report its end.
 const READING_MAX: Duration = Duration::from_secs(300);
 
-/// The hints that this gateway knows, and the state of those that it advertises.
+/// The nodes and services of our region, and the state of the hints that advertise them.
 #[derive(Debug)]
 pub(crate) struct Hinting {
     pub(crate) local: Local,
-    pub(crate) store: HintStore,
+
     /// Identities that other regions have too.
     pub(crate) duplicates: DuplicateFinder,
     settling: Settling,
@@ -64,14 +64,10 @@ pub(crate) struct Hinting {
 
 impl Hinting {
     pub(crate) fn new(config: &Config, now: Duration) -> Self {
-        let (limits, hints) = (&config.limits, &config.hints);
+        let hints = &config.hints;
         Self {
             local: Local::new(&config.export, &hints.identities, hints.poll),
-            store: HintStore::new(
-                limits.hint_bytes_max,
-                limits.gateways_max,
-                config.periods.advert_expiry,
-            ),
+
             duplicates: DuplicateFinder::default(),
             settling: Settling::new(hints.poll),
             reading: None,
@@ -88,11 +84,11 @@ impl Hinting {
         }
     }
 
-    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+    pub(crate) fn next_deadline(&self, store: &HintStore) -> Option<Duration> {
         let reading = self.reading.map(|began| began.mono + READING_MAX);
         [Some(self.due), self.next_read.or(reading), self.local.next_deadline()]
             .into_iter()
-            .chain([self.store.next_deadline(), self.duplicates.next_deadline()])
+            .chain([store.next_deadline(), self.duplicates.next_deadline()])
             .flatten()
             .min()
     }
@@ -135,10 +131,15 @@ impl Hinting {
     }
 
     /// Returns a part that may be built now, or else the time at which one may be built.
-    fn next_part(&self, us: &GatewayId, now: Duration) -> Result<u16, Option<Duration>> {
+    fn next_part(
+        &self,
+        store: &HintStore,
+        us: &GatewayId,
+        now: Duration,
+    ) -> Result<u16, Option<Duration>> {
         let mut soonest: Option<Duration> = None;
         for index in &self.dirty {
-            let built = self.store.part(us, *index);
+            let built = store.part(us, *index);
             let ready = built.filter(|(part, _)| part.generation == self.generation);
             let ready = ready.map_or(Duration::ZERO, |(_, at)| at + PART_SPACING);
             if ready <= now {
@@ -154,7 +155,7 @@ impl Gateway {
     /// Does the work that is due: forgets old hints, reads the brokers, builds filters and
     /// advertises them.
     pub(crate) fn update_hints(&mut self) {
-        self.hints.store.expire(self.now.mono, |draft| self.fabric.database.is_held(draft));
+        self.adverts.expire_hints(self.now.mono);
         if self.hints.local.expire(self.now.mono, !self.hints.reads) {
             self.hints.touch(self.now);
         }
@@ -217,7 +218,7 @@ impl Gateway {
         let earlier = |(gateway, hints): (&GatewayId, &GatewayHints)| {
             hints.monitors && *gateway < self.me.gateway && self.is_live(gateway)
         };
-        self.state.takes_frames() && !self.hints.store.of_region(self.region()).any(earlier)
+        self.state.takes_frames() && !self.adverts.hints.of_region(self.region()).any(earlier)
     }
 
     /// Returns true if the hints of a gateway are up to date: it is active, has a broker, and can be
@@ -228,7 +229,7 @@ impl Gateway {
 
     /// Returns the route to a gateway, if the gateway is active and has a broker.
     pub(crate) fn route_to_active(&self, gateway: &GatewayId) -> Option<&Route> {
-        let (_, topology) = self.fabric.database.topology(gateway)?;
+        let (_, topology) = self.adverts.database.topology(gateway)?;
         let route = self.fabric.routes.peek(&self.me.region)?.gateway(gateway)?;
         (topology.state == GatewayState::Active && topology.broker).then_some(route)
     }
@@ -320,15 +321,15 @@ impl Gateway {
             self.lay_out();
         }
         let refresh = self.config.periods.advert_refresh;
-        match self.hints.next_part(&self.me.gateway, self.now.mono) {
+        match self.hints.next_part(&self.adverts.hints, &self.me.gateway, self.now.mono) {
             Ok(index) => {
                 self.hints.dirty.remove(&index);
                 self.hints.due = self.now.mono + PACE;
                 let part = self.build(index);
-                let advertised = self.hints.store.part(&self.me.gateway, index);
+                let advertised = self.adverts.hints.part(&self.me.gateway, index);
                 if advertised.is_none_or(|(advertised, _)| *advertised != part) {
                     let content = AdvertContent::HintsPart(Arc::new(part));
-                    self.originate(content);
+                    self.actions.push(self.adverts.originate(content, self.now));
                 }
             }
             Err(wait) => {
@@ -345,7 +346,8 @@ impl Gateway {
                 let due = if due <= self.now.mono {
                     let hints = Arc::new(hints);
                     self.hints.advertised = Some((Arc::clone(&hints), self.now.mono));
-                    self.originate(AdvertContent::Hints(hints));
+                    self.actions
+                        .push(self.adverts.originate(AdvertContent::Hints(hints), self.now));
                     self.now.mono + refresh
                 } else {
                     due
@@ -384,7 +386,7 @@ impl Gateway {
                 && hints.get(collective).is_some_and(|index| index.may_hold(identity))
                 && self.is_live(gateway)
         };
-        !self.hints.store.of_region(self.region()).any(advertised)
+        !self.adverts.hints.of_region(self.region()).any(advertised)
     }
 
     fn own_hints(&self) -> Hints {

@@ -10,12 +10,11 @@ use crate::{
         session::{Breach, Inbox},
     },
     gateway::fabric::{
-        exchange::Exchange,
-        health::{Health, request_pace},
+        health::request_pace,
         line::Segments,
         names::{NAME_TAKEN, NameUse},
         peer::{Link, Peer, Phase},
-        spokes::{BOTH_SPOKES, SpokeLink},
+        spokes::BOTH_SPOKES,
     },
 };
 
@@ -147,16 +146,8 @@ impl Gateway {
         peer.synchronised &= phase == Phase::Handover;
         peer.down_since = None;
         peer.clock = PeerClock::default();
-        peer.link = Some(Link {
-            id: link,
-            dialed,
-            phase,
-            since: self.now.mono,
-            health: Health::new(self.now.mono),
-            spokes: SpokeLink::default(),
-            rival: None,
-            exchange: Exchange::new(self.now.mono + self.config.periods.advert_refresh),
-        });
+        peer.link = Some(Link::new(link, dialed, phase, self.now.mono));
+        self.adverts.on_link_up(gateway.clone(), link, self.now.mono);
         let open = peer.outbox.open();
         self.peers.arm(&gateway, self.now.mono);
         if let Some(member) = self.members.get_mut(&gateway) {
@@ -193,6 +184,7 @@ impl Gateway {
 
     pub(crate) fn on_link_down(&mut self, link: LinkId, reason: String) {
         let Some(gateway) = self.peers.unlink(link) else { return };
+        self.adverts.on_link_down(&gateway);
         let peer = self.peers.get(&gateway);
         let delay =
             peer.map_or(Duration::ZERO, |peer| self.dial_delay(&gateway, &peer.hello.region));
@@ -332,7 +324,7 @@ impl Gateway {
         self.end_epoch(gateway);
         let Some(peer) = self.peers.get(gateway) else { return };
         self.fabric.reserved_names.on_ended(peer, self.config.limits.gateways_max, self.now.mono);
-        self.traffic.former_trips.remember(peer, &self.fabric.database);
+        self.traffic.former_trips.remember(peer, &self.adverts.database);
         self.peers.forget(gateway);
     }
 
@@ -384,15 +376,17 @@ impl Gateway {
             return self.forget_peer(gateway);
         }
         self.update_health(gateway);
-        self.update_exchange(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
+        self.actions.extend(self.adverts.poll(peer, self.now.mono));
         if peer.is_previous_over(self.now.mono) {
             self.actions.extend(peer.close_previous(REPLACED));
         }
         if let Some((link, ack)) = peer.take_ack(self.now.mono) {
             self.actions.push(send(link, Control::Ack(ack)));
         }
-        if let Some(due) = peer.next_deadline(&self.config.periods) {
+        let answer = self.adverts.answer_deadline(gateway);
+        if let Some(due) = peer.next_deadline(&self.config.periods).into_iter().chain(answer).min()
+        {
             self.peers.arm(gateway, due);
         }
     }

@@ -224,7 +224,7 @@ impl Gateway {
         known.lost.get_or_insert(self.now.mono);
         known.is_confirmed |= known.down.is_some()
             || self.peers.contains(gateway)
-            || self.fabric.database.topology(gateway).is_some();
+            || self.adverts.database.topology(gateway).is_some();
         // Gossip also has the records of gateways that ended before this one started.
         let is_over = known.leaves() || !known.is_confirmed;
         self.members.dialing.wake();
@@ -304,7 +304,8 @@ impl Gateway {
         // The other gateway may not know yet that this one has started, and requests wait meanwhile.
         let waits = dials_us && *gateway < self.me.gateway && !self.fabric.start.is_waiting();
         let courtesy = if waits { self.config.periods.dial_courtesy } else { Duration::ZERO };
-        courtesy + self.spoke_dial_delay(gateway, region)
+        let is_spoke = self.config.spokes.contains(region);
+        courtesy + if is_spoke { self.fabric.role.dial_delay(gateway) } else { Duration::ZERO }
     }
 
     /// Returns the region of a gateway that is or was a member. If several regions use

@@ -9,7 +9,7 @@ use crate::{
         send_window::SendWindow,
         session::{Inbox, Outbox},
     },
-    gateway::fabric::{exchange::Exchange, health::Health, line::Line, links::close},
+    gateway::fabric::{health::Health, line::Line, links::close, spokes::SpokeLink},
 };
 
 /// Round trips until a new link has resumed a session: six for its two connections, one to open
@@ -86,11 +86,25 @@ pub(crate) struct Link {
     pub(crate) phase: Phase,
     pub(crate) since: Duration,
     pub(crate) health: Health,
-    pub(crate) spokes: super::spokes::SpokeLink,
-    pub(crate) exchange: Exchange,
+    pub(crate) spokes: SpokeLink,
+
     /// Another process under the peer's name whose link was closed for this one, and when that first
     /// happened.
     pub(crate) rival: Option<(crate::Incarnation, Duration)>,
+}
+
+impl Link {
+    pub(crate) fn new(id: LinkId, dialed: Option<DialTarget>, phase: Phase, now: Duration) -> Self {
+        Self {
+            id,
+            dialed,
+            phase,
+            since: now,
+            health: Health::new(now),
+            spokes: SpokeLink::default(),
+            rival: None,
+        }
+    }
 }
 
 impl Peer {
@@ -176,8 +190,8 @@ impl Peer {
     pub(crate) fn next_deadline(&self, periods: &Periods) -> Option<Duration> {
         let link = self.link.as_ref().map(|link| link.health.next_deadline(&self.line, periods));
         let ack = self.link.as_ref().and(self.inbox.as_ref()).and_then(Inbox::ack_due);
-        let answer = self.link.as_ref().and_then(|link| link.exchange.next_deadline());
-        [link, ack, answer, self.forget_at(periods)].into_iter().flatten().min()
+
+        [link, ack, self.forget_at(periods)].into_iter().flatten().min()
     }
 
     /// Numbers a frame that is sent now, and retains it until the peer acknowledges it.
@@ -208,5 +222,10 @@ impl Peer {
     pub(crate) fn measure(&mut self, sample: Duration, now: Duration) {
         self.line.round_trip.measure(sample, now);
         self.window.on_round_trip(sample);
+    }
+
+    /// Returns true if adverts pass between this gateway and the peer.
+    pub(crate) fn works(&self) -> bool {
+        self.is_adjacent() && !self.is_suspect()
     }
 }

@@ -209,6 +209,11 @@ impl Peers {
             }
         }
     }
+
+    /// Returns the current links, sorted by the names of their peers.
+    pub(crate) fn current_links(&self) -> Vec<LinkId> {
+        self.values().filter_map(|peer| Some(peer.link.as_ref()?.id)).collect()
+    }
 }
 
 type Timers = BTreeSet<(Duration, GatewayId)>;

@@ -27,7 +27,7 @@ pub(crate) enum Sender {
 impl Gateway {
     /// Sends a message of our region towards a gateway. Returns false if there is no route.
     pub(crate) fn send_towards(&mut self, to: &GatewayId, message: Control) -> bool {
-        let Some(link) = self.link_towards(to) else { return false };
+        let Some(link) = self.link_between(None, to) else { return false };
         self.send_over(link, message);
         true
     }
@@ -109,7 +109,7 @@ impl Gateway {
         let vouches = |signer: &&RegionId| {
             **signer == self.me.region || named.is_none_or(|named| named == *signer)
         };
-        let signer = self.fabric.database.regions_of_key(key?, self.now.mono).find(vouches)?;
+        let signer = self.adverts.database.regions_of_key(key?, self.now.mono).find(vouches)?;
         Some(named.unwrap_or(signer).clone())
     }
 
@@ -210,8 +210,29 @@ impl Gateway {
         if *gateway == self.me.gateway {
             return Some(&self.me.region);
         }
-        let advertised = self.fabric.database.topology(gateway).map(|(region, _)| region);
+        let advertised = self.adverts.database.topology(gateway).map(|(region, _)| region);
         advertised.or_else(|| self.peers.get(gateway).map(|peer| &peer.hello.region))
+    }
+
+    /// Returns the link over which a message for this gateway goes, or `None` without a route. A
+    /// suspect link with the gateway itself is used only if no route avoids it. `from` is the region of
+    /// a message that is not ours, because each region has its own carriers.
+    pub(crate) fn link_between(
+        &mut self,
+        from: Option<&RegionId>,
+        gateway: &GatewayId,
+    ) -> Option<LinkId> {
+        let direct =
+            self.peers.get(gateway).and_then(|peer| peer.link.as_ref()).map(|link| link.id);
+        if direct.is_some() && !self.is_suspect(gateway) {
+            return direct;
+        }
+        let from = from.filter(|_| self.fabric.routes.graph().has_carriers());
+        let table = self.fabric.routes.table(&self.me.gateway, from.unwrap_or(&self.me.region));
+        let Some(route) = table.gateway(gateway) else { return direct };
+        let link_of = |peer: &GatewayId| self.peers.get(peer).and_then(|peer| peer.open_link());
+        let backup = route.backup.iter().map(|backup| &backup.next_hop);
+        route.next_hops.iter().chain(backup).find_map(link_of).or(direct)
     }
 }
 

@@ -11,8 +11,8 @@ use std::{
 };
 
 use crate::{
-    AdvertContent, Control, Gateway, GatewayId, LinkId, RegionId, SUSPECT_COST, SpokeLinks,
-    SpokeReport, Topology, gateway::fabric::links::send,
+    AdvertContent, Gateway, GatewayId, LinkId, RegionId, SUSPECT_COST, SpokeLinks, SpokeReport,
+    Topology,
 };
 
 impl Gateway {
@@ -21,50 +21,24 @@ impl Gateway {
     pub(crate) fn topology_adverts(&self) -> Vec<AdvertContent> {
         let mut topology = self.shown_topology();
         let mut links = topology.adjacencies.clone();
-        links.retain(|gateway, _| self.is_hub_of(gateway));
+        let is_spoke = |gateway: &GatewayId| {
+            self.peers.get(gateway).is_some_and(|it| self.adverts.sharing.is_our_spoke(it))
+        };
+        links.retain(|gateway, _| is_spoke(gateway));
         topology.hub =
             (!links.is_empty() || !self.config.spokes.is_empty()) && !self.is_bystander();
         if !topology.hub {
             return vec![AdvertContent::Topology(topology.into())];
         }
-        let stays =
-            |gateway: &GatewayId| !self.peers.get(gateway).is_some_and(|it| self.is_our_spoke(it));
-        topology.adjacencies.retain(|gateway, _| stays(gateway));
-        topology.silent.retain(stays);
+        topology.adjacencies.retain(|gateway, _| !is_spoke(gateway));
+        topology.silent.retain(|gateway| !is_spoke(gateway));
         let report = SpokeReport { links, absent: self.absent_spokes() };
         vec![AdvertContent::SpokeLinks(Arc::new(report)), AdvertContent::Topology(topology.into())]
     }
 
     /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.
     pub(crate) fn is_known_spoke(&self, region: &RegionId) -> bool {
-        self.spokes().contains(region) || self.fabric.routes.is_spoke(region)
-    }
-
-    /// Returns the links of a gateway that its topology may leave out.
-    pub(crate) fn unlisted_links(&self, hub: &GatewayId) -> Cow<'_, SpokeLinks> {
-        let database = &self.fabric.database;
-        let Some((region, _)) = database.topology(hub).filter(|(_, topology)| topology.hub) else {
-            return Cow::default();
-        };
-        match database.spoke_links(hub) {
-            Some(links) => Cow::Borrowed(links),
-            None if region == self.region() => Cow::default(),
-            None => Cow::Owned(self.links_of_our_region(hub)),
-        }
-    }
-
-    /// Returns the links that the gateways of our region have with a hub. A sibling counts only
-    /// while its link with us works, because the advert of a dead one still has its links.
-    fn links_of_our_region(&self, hub: &GatewayId) -> SpokeLinks {
-        let ours = self.peers.get(hub).and_then(|peer| self.adjacency_cost(peer));
-        let siblings = self.peers.iter().filter(|(_, peer)| {
-            peer.hello.region == self.me.region && peer.is_adjacent() && !peer.is_suspect()
-        });
-        let theirs = siblings.filter_map(|(sibling, _)| {
-            let (_, topology) = self.fabric.database.topology(sibling)?;
-            Some((sibling.clone(), *topology.adjacencies.get(hub)?))
-        });
-        theirs.chain(ours.map(|cost| (self.me.gateway.clone(), cost))).collect()
+        self.adverts.sharing.spokes().contains(region) || self.fabric.routes.is_spoke(region)
     }
 
     /// Returns the advertised topology of a gateway with all its known links.
@@ -76,14 +50,15 @@ impl Gateway {
         if !topology.hub {
             return Cow::Borrowed(topology);
         }
-        let mut adjacencies = self.unlisted_links(gateway).into_owned();
+        let cost = self.peers.get(gateway).and_then(|peer| self.adjacency_cost(peer));
+        let mut adjacencies = self.adverts.unlisted_links(gateway, cost, &self.peers).into_owned();
         adjacencies.extend(topology.adjacencies.clone());
         Cow::Owned(Topology { adjacencies, ..topology.clone() })
     }
 
     /// Returns the whole topologies of the other gateways that are hubs.
     pub(crate) fn hub_topologies(&self) -> BTreeMap<GatewayId, Topology> {
-        let all = self.fabric.database.topologies();
+        let all = self.adverts.database.topologies();
         let hubs =
             all.filter(|(gateway, _, topology)| topology.hub && **gateway != self.me.gateway);
         let whole = |hub, topology| self.whole_topology(hub, topology).into_owned();
@@ -92,7 +67,7 @@ impl Gateway {
 
     /// Finds the other regions that are spokes, and reports to ours whether their links are silent.
     pub(crate) fn review_spoke_links(&mut self) {
-        let database = &self.fabric.database;
+        let database = &self.adverts.database;
         let hubs = database.topologies().filter(|(.., topology)| topology.hub);
         let links: Vec<_> =
             hubs.filter_map(|(hub, ..)| Some((hub, database.spoke_links(hub)?))).collect();
@@ -106,22 +81,7 @@ impl Gateway {
         let spokes: BTreeSet<RegionId> = spokes.map(|(_, region, _)| region.clone()).collect();
         self.review_spread(spokes.len());
         self.fabric.routes.set_spokes(spokes);
-        self.report_silent_spokes();
-    }
-
-    fn report_silent_spokes(&mut self) {
-        let changed = self.peers.values().filter_map(|peer| {
-            let link = peer.link.as_ref()?;
-            let is_silent = link.health.is_silent();
-            let is_news = link.spokes.unheard != Some(is_silent) && self.is_our_spoke(peer);
-            is_news.then_some((link.id, is_silent))
-        });
-        for (link, is_silent) in changed.collect::<Vec<_>>() {
-            if let Some(state) = self.spoke_link(link) {
-                state.unheard = Some(is_silent);
-            }
-            self.actions.push(send(link, Control::Unheard(is_silent)));
-        }
+        self.actions.extend(self.peers.report_silent_spokes(&self.adverts.sharing));
     }
 
     pub(crate) fn on_unheard(&mut self, link: LinkId, unheard: bool) {
@@ -139,7 +99,7 @@ impl Gateway {
             self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.synchronised)
         };
         let is_ahead = |sibling: &GatewayId| {
-            let links = self.fabric.database.spoke_links(sibling).into_iter().flatten();
+            let links = self.adverts.database.spoke_links(sibling).into_iter().flatten();
             let mut working = links.filter(|(_, cost)| **cost < SUSPECT_COST);
             !is_linked(sibling) || working.any(|(spoke, _)| !is_linked(spoke))
         };

@@ -1,4 +1,4 @@
-//! Spokes do not know each other: the adverts that a link leaves out, and what a spoke forgets.
+//! Spokes do not know each other: how a gateway learns that it is one, and what it then forgets.
 //!
 //! A hub's configuration names the spokes, and the hub passes on nothing of one spoke to another.
 //! It also sends them a notice. A spoke accepts that only from its seeds, and only if all of them
@@ -11,12 +11,15 @@ use std::{
 };
 
 use crate::{
-    Advert, AdvertDraft, AdvertKind, Control, Gateway, GatewayId, LinkId, RegionId, SpokeNotice,
+    Action, AdvertDraft, AdvertKind, Control, Gateway, GatewayId, LinkId, RegionId, SpokeNotice,
     Spokes,
+    fabric::dialer::Dialer,
     gateway::{
         fabric::{
+            adverts::sharing::Sharing,
             links::{close, send},
             peer::Peer,
+            peers::Peers,
         },
         task::Task,
     },
@@ -36,8 +39,7 @@ pub(super) const BOTH_SPOKES: &str = "both regions are spokes";
 pub(crate) struct Role {
     /// The last notice of each gateway of another region that has answered at a seed. Limit: seeds.
     seeds: BTreeMap<GatewayId, SpokeNotice>,
-    /// The different spokes that these gateways name, if each names our region; otherwise empty.
-    accepted: Vec<Spokes>,
+
     /// The time over which our own spokes spread their dials.
     spread: Duration,
     /// The task that follows the notices. Depends on them, on links and on the seeds.
@@ -52,131 +54,85 @@ pub(crate) struct SpokeLink {
     /// True if the peer has a notice of this gateway that names any spokes.
     is_notified: bool,
     /// The last [`Control::Unheard`] that this gateway has sent.
-    pub(super) unheard: Option<bool>,
+    unheard: Option<bool>,
 }
 
 impl Role {
     pub(crate) fn new() -> Self {
-        let (seeds, accepted) = (BTreeMap::new(), Vec::new());
-        Self { seeds, accepted, spread: Duration::ZERO, task: Task::new() }
+        Self { seeds: BTreeMap::new(), spread: Duration::ZERO, task: Task::new() }
+    }
+
+    /// Returns true if a seed or a peer names our region as a spoke, even if others do not.
+    pub(crate) fn is_named_as_spoke(&self, peers: &Peers, ours: &RegionId) -> bool {
+        let seeds = self.seeds.values().map(|notice| &notice.spokes);
+        let mut named = seeds.chain(peers.values().filter_map(Peer::spokes));
+        named.any(|spokes| spokes.contains(ours))
+    }
+
+    /// Returns how long a hub leaves dialling to a spoke, so that it does not dial all of them at
+    /// once.
+    pub(crate) fn dial_delay(&self, gateway: &GatewayId) -> Duration {
+        let share = u32::try_from(fnv1a(gateway.as_str().as_bytes()) % 1024).unwrap_or_default();
+        self.spread * share / 1024
+    }
+
+    /// Keeps the notice of each seed. That of a seed without a link stays as it was.
+    fn review_seed_notices(&mut self, dialer: &Dialer, peers: &Peers, ours: &RegionId) {
+        let answered: BTreeSet<&GatewayId> = dialer.answered_seeds().collect();
+        self.seeds.retain(|gateway, _| answered.contains(gateway));
+        for peer in answered.into_iter().filter_map(|gateway| peers.get(gateway)) {
+            let notice = peer.link.as_ref().and_then(|link| link.spokes.notice.as_ref());
+            let Some(notice) = notice.filter(|_| peer.hello.region != *ours) else {
+                continue;
+            };
+            // A spoke only repeats what its own seeds have sent.
+            let is_hub = !notice.spokes.contains(&peer.hello.region);
+            let notice = if is_hub { notice.clone() } else { SpokeNotice::default() };
+            self.seeds.insert(peer.hello.gateway.clone(), notice);
+        }
     }
 }
 
 impl Peer {
     /// Returns the spokes that the peer has named on its current link.
-    fn spokes(&self) -> Option<&Spokes> {
+    pub(super) fn spokes(&self) -> Option<&Spokes> {
         Some(&self.link.as_ref()?.spokes.notice.as_ref()?.spokes)
     }
 }
 
+impl Peers {
+    fn spoke_link(&mut self, link: LinkId) -> Option<&mut SpokeLink> {
+        Some(&mut self.at_mut(link)?.link.as_mut()?.spokes)
+    }
+
+    /// Reports to each of our spokes whether its link is silent, if that has changed.
+    pub(super) fn report_silent_spokes(&mut self, sharing: &Sharing) -> Vec<Action> {
+        let changed = self.values_mut().filter_map(|peer| {
+            let link = peer.link.as_ref()?;
+            let (id, is_silent) = (link.id, link.health.is_silent());
+            if link.spokes.unheard == Some(is_silent) || !sharing.is_our_spoke(peer) {
+                return None;
+            }
+            peer.link.as_mut()?.spokes.unheard = Some(is_silent);
+            Some(send(id, Control::Unheard(is_silent)))
+        });
+        changed.collect()
+    }
+}
+
 impl Gateway {
-    /// Returns true if this is another spoke, which this gateway is not meant to know.
-    #[must_use]
-    pub fn is_apart(&self, region: &RegionId) -> bool {
-        let mut accepted = self.fabric.role.accepted.iter();
-        self.is_spoke() && accepted.all(|spokes| spokes.separates(self.region(), region))
-    }
-
-    /// Returns true if this gateway has a link with one of its spokes under this name.
-    pub(crate) fn is_hub_of(&self, gateway: &GatewayId) -> bool {
-        self.peers.get(gateway).is_some_and(|peer| self.is_our_spoke(peer))
-    }
-
-    /// Returns true if our seeds agree that our region is a spoke.
-    pub(crate) fn is_spoke(&self) -> bool {
-        !self.fabric.role.accepted.is_empty()
-    }
-
-    /// Returns true if a seed or a peer names our region as a spoke, even if others do not.
-    pub(crate) fn is_named_as_spoke(&self) -> bool {
-        let seeds = self.fabric.role.seeds.values().map(|notice| &notice.spokes);
-        let mut named = seeds.chain(self.peers.values().filter_map(Peer::spokes));
-        named.any(|spokes| spokes.contains(self.region()))
-    }
-
-    /// Returns true if a peer has sent its digest, and neither end has named the peer as a spoke.
-    pub(crate) fn is_link_without_spoke(&self, peer: &Peer) -> bool {
-        let region = &peer.hello.region;
-        !self.config.spokes.contains(region) && peer.spokes().is_some_and(|it| !it.contains(region))
-    }
-
     /// Returns true if a seed in another region has sent its notice or its digest, or if there is no
     /// such seed.
     pub(crate) fn has_heard_a_seed(&self) -> bool {
         !self.fabric.role.seeds.is_empty() || self.has_heard_all_seeds()
     }
 
-    /// Returns the patterns for spokes that apply here.
-    pub(crate) fn spokes(&self) -> &Spokes {
-        self.fabric.role.accepted.first().unwrap_or(&self.config.spokes)
-    }
-
-    /// Returns true if this gateway is a hub for a peer: our configuration names the peer, or the
-    /// peer reports that it is a spoke.
-    pub(crate) fn is_our_spoke(&self, peer: &Peer) -> bool {
-        let region = &peer.hello.region;
-        let is_reported = || peer.spokes().is_some_and(|spokes| spokes.contains(region));
-        self.config.spokes.contains(region)
-            || (region != self.region() && !self.is_spoke() && is_reported())
-    }
-
-    /// Returns true if this advert is exchanged with a peer. Both ends get the same result.
-    pub(crate) fn shares(&self, peer: &Peer, draft: &AdvertDraft) -> bool {
-        if draft.content.kind() == AdvertKind::SpokeLinks {
-            return !self.hides_from(peer, |_| true);
-        }
-        self.shares_region(peer, &draft.region)
-    }
-
-    /// Returns true if the adverts and orders of a region are exchanged with a peer.
-    pub(crate) fn shares_region(&self, peer: &Peer, region: &RegionId) -> bool {
-        [&peer.hello.region, self.region()].contains(&region)
-            || !self.hides_from(peer, |spokes| spokes.contains(region))
-    }
-
-    /// Returns true if one end of a link is a spoke, by patterns for which `is_hidden` is true.
-    fn hides_from(&self, peer: &Peer, is_hidden: impl Fn(&Spokes) -> bool) -> bool {
-        let ends = [&peer.hello.region, self.region()];
-        let hides =
-            |spokes: &Spokes| is_hidden(spokes) && ends.iter().any(|end| spokes.contains(end));
-        hides(self.spokes()) || peer.spokes().is_some_and(hides)
-    }
-
-    /// Returns the adverts that may be shared with one of our spokes. It visits no adverts of the
-    /// other spokes, because it runs for each checksum of each link.
-    pub(crate) fn adverts_for_spoke<'a>(
-        &'a self,
-        peer: &'a Peer,
-    ) -> impl Iterator<Item = &'a Advert> {
-        let (database, region) = (&self.fabric.database, &peer.hello.region);
-        let spokes = peer.spokes().filter(|_| !self.config.spokes.contains(region));
-        let spokes = spokes.unwrap_or(&self.config.spokes);
-        let is_seen = move |other: &RegionId| {
-            !spokes.contains(other) || other == region || other == self.region()
-        };
-        let regions = database.regions().filter(move |other| is_seen(other));
-        regions.flat_map(|other| database.gateways_of(other)).flat_map(|gateway| {
-            let hints = self.hints.store.adverts_by(gateway);
-            database.adverts_by(gateway).chain(hints)
-        })
-    }
-
     /// Returns true if an advert is not for a spoke, or is left over from a forgotten region.
     pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
-        let forgotten = self.fabric.database.roster.forgotten.get(&draft.region, self.now.mono);
-        (self.is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
+        let forgotten = self.adverts.database.roster.forgotten.get(&draft.region, self.now.mono);
+        (self.adverts.sharing.is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
             || self.is_apart(&draft.region)
             || (forgotten.is_some() && !self.peers.contains(&draft.gateway))
-    }
-
-    /// Returns how long a hub leaves dialling to a spoke, so that it does not dial all of them at
-    /// once.
-    pub(crate) fn spoke_dial_delay(&self, gateway: &GatewayId, region: &RegionId) -> Duration {
-        if !self.config.spokes.contains(region) {
-            return Duration::ZERO;
-        }
-        let share = u32::try_from(fnv1a(gateway.as_str().as_bytes()) % 1024).unwrap_or_default();
-        self.fabric.role.spread * share / 1024
     }
 
     /// Sends a notice over a link if one end is a spoke, or was until now. Returns true if it did.
@@ -185,12 +141,12 @@ impl Gateway {
         let Role { seeds, spread, .. } = &self.fabric.role;
         let notice = if self.config.spokes.contains(&peer.hello.region) {
             SpokeNotice { spokes: self.config.spokes.clone(), spread: *spread }
-        } else if self.is_spoke() && !seeds.contains_key(&peer.hello.gateway) {
-            SpokeNotice { spokes: self.spokes().clone(), spread: Duration::ZERO }
+        } else if self.adverts.sharing.is_spoke() && !seeds.contains_key(&peer.hello.gateway) {
+            SpokeNotice { spokes: self.adverts.sharing.spokes().clone(), spread: Duration::ZERO }
         } else {
             SpokeNotice::default()
         };
-        let Some(state) = self.spoke_link(link) else { return false };
+        let Some(state) = self.peers.spoke_link(link) else { return false };
         let is_needed = state.is_notified || !notice.spokes.is_empty();
         state.is_notified = !notice.spokes.is_empty();
         if is_needed {
@@ -200,7 +156,7 @@ impl Gateway {
     }
 
     pub(crate) fn on_spoke_notice(&mut self, link: LinkId, notice: SpokeNotice) {
-        let Some(state) = self.spoke_link(link) else { return };
+        let Some(state) = self.peers.spoke_link(link) else { return };
         let spokes = notice.spokes.clone();
         let before = state.notice.replace(notice).map(|notice| notice.spokes);
         self.fabric.role.task.wake();
@@ -211,7 +167,7 @@ impl Gateway {
         if spokes.contains(self.region()) && self.config.spokes.is_empty() {
             // The peer sends no newer version, and this one would keep other spokes present for ever.
             let hub = self.peers.at(link).map(|peer| &peer.hello.region);
-            self.fabric.stale.all |= self.fabric.database.forget_adverts(|draft| {
+            self.fabric.stale.all |= self.adverts.database.forget_adverts(|draft| {
                 draft.content.kind() == AdvertKind::SpokeLinks && Some(&draft.region) == hub
             });
         }
@@ -222,7 +178,7 @@ impl Gateway {
 
     /// Notes that a peer has sent its digest. If it had a notice, that has arrived.
     pub(crate) fn on_spokes_complete(&mut self, link: LinkId) {
-        if let Some(state) = self.spoke_link(link) {
+        if let Some(state) = self.peers.spoke_link(link) {
             state.notice.get_or_insert_default();
             self.fabric.role.task.wake();
         }
@@ -243,12 +199,12 @@ impl Gateway {
         if self.config.spokes.is_empty() {
             return;
         }
-        let count = spokes.max(self.fabric.database.roster.regions.len());
+        let count = spokes.max(self.adverts.database.roster.regions.len());
         let count = u32::try_from(count.next_power_of_two()).unwrap_or(u32::MAX);
         let spread = SPREAD_PER_SPOKE.saturating_mul(count).min(SPREAD_MAX);
         if spread > self.fabric.role.spread {
             self.fabric.role.spread = spread;
-            for link in self.current_links() {
+            for link in self.peers.current_links() {
                 self.send_spoke_notice(link);
             }
         }
@@ -260,7 +216,7 @@ impl Gateway {
             return;
         }
         self.gossip.task.wake();
-        self.review_seed_notices();
+        self.fabric.role.review_seed_notices(&self.members.dialer, &self.peers, &self.me.region);
         let seeds = &self.fabric.role.seeds;
         let names_us = |notice: &SpokeNotice| notice.spokes.contains(self.region());
         let spreads = seeds.values().filter(|notice| names_us(notice)).map(|notice| notice.spread);
@@ -272,17 +228,19 @@ impl Gateway {
         let mut accepted: Vec<Spokes> = notices.map(|notice| notice.spokes.clone()).collect();
         accepted.dedup();
         self.members.dialer.set_spread(spread.min(SPREAD_MAX));
-        let before = std::mem::replace(&mut self.fabric.role.accepted, accepted);
-        if self.is_spoke() {
+        let was_spoke = self.adverts.sharing.is_spoke();
+        let has_changed = self.adverts.sharing.accept(accepted);
+        if self.adverts.sharing.is_spoke() {
             self.end_sessions_with_other_spokes();
             self.forget_other_spokes();
         }
-        if self.fabric.role.accepted != before {
+        if has_changed {
             self.fabric.stale.ours = true;
             self.announce_spokes();
             // Adverts that this gateway has ignored until now may have come from any peer.
-            let links = if before.is_empty() { Vec::new() } else { self.current_links() };
-            links.into_iter().for_each(|link| self.send_digest(link));
+            if was_spoke {
+                self.actions.extend(self.adverts.digests(&self.peers));
+            }
         }
     }
 
@@ -294,26 +252,9 @@ impl Gateway {
         !dialer.has_silent_seed() && dialer.answered_seeds().all(is_heard)
     }
 
-    /// Keeps the notice of each seed. That of a seed without a link stays as it was.
-    fn review_seed_notices(&mut self) {
-        let answered: BTreeSet<&GatewayId> = self.members.dialer.answered_seeds().collect();
-        let seeds = &mut self.fabric.role.seeds;
-        seeds.retain(|gateway, _| answered.contains(gateway));
-        for peer in answered.into_iter().filter_map(|gateway| self.peers.get(gateway)) {
-            let notice = peer.link.as_ref().and_then(|link| link.spokes.notice.as_ref());
-            let Some(notice) = notice.filter(|_| peer.hello.region != self.me.region) else {
-                continue;
-            };
-            // A spoke only repeats what its own seeds have sent.
-            let is_hub = !notice.spokes.contains(&peer.hello.region);
-            let notice = if is_hub { notice.clone() } else { SpokeNotice::default() };
-            seeds.insert(peer.hello.gateway.clone(), notice);
-        }
-    }
-
     /// Sends new notices. Other adverts may now be shared on their links, so digests follow.
     fn announce_spokes(&mut self) {
-        for link in self.current_links() {
+        for link in self.peers.current_links() {
             if self.send_spoke_notice(link) {
                 self.send_digest(link);
             }
@@ -336,7 +277,7 @@ impl Gateway {
 
     /// Forgets all about other spokes except for their halts, which a seed must not be able to end.
     fn forget_other_spokes(&mut self) {
-        let adverts = self.fabric.database.adverts().chain(self.hints.store.adverts());
+        let adverts = self.adverts.database.adverts().chain(self.adverts.hints.adverts());
         let advertised = adverts.map(|advert| (&advert.draft.gateway, &advert.draft.region));
         let members = self.members.iter().map(|(gateway, known)| (gateway, &known.member.region));
         let gateways = advertised.chain(members).filter(|(_, region)| self.is_apart(region));
@@ -344,21 +285,18 @@ impl Gateway {
             gateways.map(|(gateway, region)| (gateway.clone(), region.clone())).collect();
         for (gateway, region) in &gateways {
             self.members.forget_of_region(gateway, region);
-            if self.hints.store.region_of(gateway) == Some(region) {
-                self.hints.store.forget(gateway);
+            if self.adverts.hints.region_of(gateway) == Some(region) {
+                self.adverts.hints.forget(gateway);
             }
         }
         let regions: BTreeSet<RegionId> = gateways.into_iter().map(|(_, region)| region).collect();
-        self.fabric.stale.all |= self.fabric.database.forget_adverts(|draft| {
+        self.fabric.stale.all |= self.adverts.database.forget_adverts(|draft| {
             regions.contains(&draft.region) || draft.content.kind() == AdvertKind::SpokeLinks
         });
     }
 
-    pub(super) fn spoke_link(&mut self, link: LinkId) -> Option<&mut SpokeLink> {
-        Some(&mut self.peers.at_mut(link)?.link.as_mut()?.spokes)
-    }
-
-    pub(super) fn current_links(&self) -> Vec<LinkId> {
-        self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id)).collect()
+    /// Returns true if this is another spoke, which this gateway is not meant to know.
+    pub fn is_apart(&self, region: &RegionId) -> bool {
+        self.adverts.sharing.is_other_spoke(region)
     }
 }

@@ -7,9 +7,7 @@
 
 use std::time::Duration;
 
-use crate::{
-    AdvertContent, AdvertDraft, Alarm, Gateway, Incarnation, LinkId, Now, OriginKey, Stamp,
-};
+use crate::{AdvertContent, AdvertDraft, Alarm, Gateway, Incarnation, Now, OriginKey, Stamp};
 
 /// Limit on how far the incarnation of an advert may be ahead of our clock. No later advert could
 /// replace one without a limit.
@@ -57,50 +55,24 @@ impl Stamps {
 }
 
 impl Gateway {
-    /// Returns true if an advert has to be refused, because its incarnation is too far ahead.
-    pub(crate) fn is_too_far_ahead(&self, stamp: Stamp) -> bool {
-        stamp.incarnation > incarnation_at(self.now.unix.saturating_add(AHEAD_MAX))
-    }
-
     /// Repairs what depends on the wall clock, if that has jumped since the event at `before`.
     pub(crate) fn follow_clock(&mut self, before: Now) {
         if self.now.date_of(before).abs_diff(before.unix) <= CLOCK_STEP_MAX {
             return;
         }
-        self.fabric.stamps.follow_clock(self.now.unix);
+        self.adverts.stamps.follow_clock(self.now.unix);
         self.hints.follow_clock(self.now);
-        self.fabric.database.roster.due = Some(self.now.mono);
+        self.adverts.database.roster.due = Some(self.now.mono);
         // With the wrong time, others may have refused our adverts, and this gateway theirs.
-        self.review_refusals();
+        self.adverts.review_refusals();
         self.advertise_again();
-        let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
-        for link in links.collect::<Vec<LinkId>>() {
-            self.send_digest(link);
-        }
-    }
-
-    /// Removes the known advert if only a wrong clock made it newer than this one. That is one of
-    /// ours, or one that was accepted while our clock was as wrong as that of its creator.
-    pub(crate) fn forget_withdrawn(&mut self, draft: &AdvertDraft) {
-        let key = draft.key();
-        let Some(known) = self.stored_advert(&key).map(|known| known.draft.stamp.incarnation)
-        else {
-            return;
-        };
-        if known <= draft.stamp.incarnation || !may_be_refused(known, self.now.unix) {
-            return;
-        }
-        if key.kind.is_hint() {
-            self.hints.store.forget(&key.gateway);
-        } else {
-            self.fabric.database.forget_adverts(|known| known.key() == key);
-        }
+        self.actions.extend(self.adverts.digests(&self.peers));
     }
 
     /// Gives our adverts a higher incarnation if others know a newer one in our name. This gateway
     /// may have sent it before a restart, perhaps with a wrong clock.
     pub(crate) fn raise_incarnation(&mut self, theirs: &AdvertDraft) {
-        let stamps = &mut self.fabric.stamps;
+        let stamps = &mut self.adverts.stamps;
         if theirs.stamp <= stamps.last {
             return;
         }
@@ -122,10 +94,15 @@ impl Gateway {
 }
 
 /// Returns true if some gateway may find an incarnation too far ahead, while our clock shows `now`.
-fn may_be_refused(incarnation: Incarnation, now: Duration) -> bool {
+pub(super) fn may_be_refused(incarnation: Incarnation, now: Duration) -> bool {
     incarnation > incarnation_at(now.saturating_add(AHEAD_MAX - SKEW_MAX))
 }
 
 fn incarnation_at(time: Duration) -> Incarnation {
     Incarnation(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))
+}
+
+/// Returns true if an advert has to be refused, because its incarnation is too far ahead.
+pub(crate) fn is_too_far_ahead(stamp: Stamp, now: Now) -> bool {
+    stamp.incarnation > incarnation_at(now.unix.saturating_add(AHEAD_MAX))
 }

@@ -32,7 +32,7 @@ impl Gateway {
                 hint.holding = Holding::No;
             }
         }
-        for (gateway, hints) in self.hints.store.of_region(region) {
+        for (gateway, hints) in self.adverts.hints.of_region(region) {
             let Some(index) = hints.get(collective) else { continue };
             if *gateway == self.me.gateway {
                 continue;
@@ -109,10 +109,10 @@ impl Gateway {
         if self.absence(region).is_none() {
             return false;
         }
-        let store = &self.hints.store;
+        let store = &self.adverts.hints;
         let last = store.of_region(region).map(|(_, hints)| hints).chain(store.former(region));
         let mut last = last.filter_map(|hints| hints.get(collective));
-        if self.fabric.database.gateways_of(region).next().is_some() {
+        if self.adverts.database.gateways_of(region).next().is_some() {
             // Its link may return while the request waits, so only complete hints rule it out.
             return last.any(|index| index.complete);
         }
@@ -189,7 +189,7 @@ impl Gateway {
         collective: &Collective,
         agent: &str,
     ) -> bool {
-        let former = self.hints.store.former(region).and_then(|hints| hints.get(collective));
+        let former = self.adverts.hints.former(region).and_then(|hints| hints.get(collective));
         self.service_hosts(region, collective, agent).next().is_some()
             || former.is_some_and(|index| index.hints.services.contains(agent))
     }
@@ -201,7 +201,7 @@ impl Gateway {
         collective: &'a Collective,
         agent: &'a str,
     ) -> impl Iterator<Item = &'a GatewayId> {
-        let gateways = self.hints.store.of_region(region);
+        let gateways = self.adverts.hints.of_region(region);
         let has = move |hints: &GatewayHints| {
             hints.get(collective).is_some_and(|index| index.hints.services.contains(agent))
         };

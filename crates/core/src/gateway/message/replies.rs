@@ -82,7 +82,7 @@ impl Gateway {
         if let Some(batch) = self.traffic.reply_batches.take(echoed) {
             return Ok(Some(batch));
         }
-        let read = EchoedAddress::read(echoed, self.region(), &self.fabric.database)?;
+        let read = EchoedAddress::read(echoed, self.region(), &self.adverts.database)?;
         let destination =
             read.map(|read| ReplyDestination::new(read, &self.config, &self.local.broker));
         Ok(destination.map(|destination| ReplyBatch::new(echoed, destination, self.now.mono)))

@@ -92,8 +92,8 @@ impl Gateway {
             return false;
         }
         let other =
-            |prefer: &GatewayId| prefer != gateway && self.fabric.database.is_usable(prefer, end);
-        !self.fabric.database.is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
+            |prefer: &GatewayId| prefer != gateway && self.adverts.database.is_usable(prefer, end);
+        !self.adverts.database.is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
     }
 
     /// Notes that the peer has received the frames before number `next`. The caller then passes the

@@ -268,7 +268,7 @@ impl Gateway {
         if region == self.region() {
             return self.config.export.contains(collective);
         }
-        let mut offers = self.fabric.database.offers();
+        let mut offers = self.adverts.database.offers();
         offers.any(|(other, offer)| other == region && self.is_held(offer, collective))
     }
 
@@ -309,7 +309,7 @@ impl Gateway {
                 region: region.clone(),
                 why: rejection.as_ref().map_or("", |rejection| rejection.label()).to_owned(),
                 detail: detail
-                    + &transit_note(&self.fabric.database, &origin, region, way.as_ref()),
+                    + &transit_note(&self.adverts.database, &origin, region, way.as_ref()),
                 hint,
                 way,
                 rejection,

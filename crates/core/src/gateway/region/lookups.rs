@@ -131,11 +131,12 @@ impl Gateway {
         if self.hints.local.knows(Some(collective), identity) {
             return Listing::Listed;
         }
-        let matching = self.hints.store.of_region(self.region()).filter_map(|(gateway, hints)| {
-            let index = hints.get(collective).filter(|index| index.may_hold(identity))?;
-            let answers = *gateway != self.me.gateway && self.is_live(gateway);
-            answers.then_some((index.hints.read, gateway))
-        });
+        let matching =
+            self.adverts.hints.of_region(self.region()).filter_map(|(gateway, hints)| {
+                let index = hints.get(collective).filter(|index| index.may_hold(identity))?;
+                let answers = *gateway != self.me.gateway && self.is_live(gateway);
+                answers.then_some((index.hints.read, gateway))
+            });
         // The sibling with the latest reading knows most.
         matching.max().map_or(Listing::Unlisted, |(_, sibling)| Listing::KnownTo(sibling))
     }

@@ -231,8 +231,7 @@ impl Gateway {
         self.enter_listed_members();
         self.reconfigure_dialing();
         // Adverts of a new region may have arrived before its entry, and have been rejected.
-        let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
-        links.collect::<Vec<_>>().into_iter().for_each(|link| self.send_digest(link));
+        self.actions.extend(self.adverts.digests(&self.peers));
     }
 
     /// Returns the reason if the list forbids a link with this peer.
@@ -275,8 +274,8 @@ impl Gateway {
 
     fn forget_excluded(&mut self) {
         let membership = &self.rules.membership;
-        let advertised = self.fabric.database.gateways();
-        let hinted = self.hints.store.all().map(|(region, gateway, _)| (gateway, region));
+        let advertised = self.adverts.database.gateways();
+        let hinted = self.adverts.hints.all().map(|(region, gateway, _)| (gateway, region));
         let excluded = advertised.chain(hinted).filter(|(name, of)| membership.excludes(of, name));
         let excluded: Vec<GatewayId> = excluded.map(|(gateway, _)| gateway.clone()).collect();
         let members = self.members.iter().map(|(_, known)| &known.member);

@@ -105,7 +105,7 @@ fn silent_link_is_avoided_and_used_again_when_it_answers() {
     let target = dial_of(&pass(&mut bench, 3, &[DETOUR])).unwrap();
     assert_eq!(link_of_request(&mut bench), Some(DETOUR));
     let us = "us-1".parse().unwrap();
-    assert_eq!(bench.gateway.link_towards(&us), Some(DETOUR), "receipts and questions too");
+    assert_eq!(bench.gateway.link_between(None, &us), Some(DETOUR), "receipts and questions too");
 
     let actions = pass(&mut bench, 1, &[LINK, DETOUR]);
 

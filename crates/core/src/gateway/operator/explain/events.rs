@@ -46,7 +46,7 @@ impl Gateway {
         let policy = asking.intent.policy;
         let routing = EventRouting { policy, table: Some(&entry_point.table) };
         let sample = SampleMessage::event(subject.clone());
-        let offers = self.fabric.database.offers();
+        let offers = self.adverts.database.offers();
         let mut regions: Vec<&RegionId> = offers.map(|(region, _)| region).collect();
         regions.sort_unstable();
         regions.dedup();
@@ -65,7 +65,7 @@ impl Gateway {
                 region: region.clone(),
                 why: rejection.as_ref().map_or("", Rejection::label).to_owned(),
                 detail: detail
-                    + &transit_note(&self.fabric.database, self.region(), region, way.as_ref()),
+                    + &transit_note(&self.adverts.database, self.region(), region, way.as_ref()),
                 hint: None,
                 arrival: None,
                 way,
@@ -99,7 +99,7 @@ impl Gateway {
         if region == ours {
             return Some(Rejection::OwnRegion);
         }
-        if !self.fabric.database.offers().any(wants) {
+        if !self.adverts.database.offers().any(wants) {
             return Some(Rejection::EventNotWanted);
         }
         if routing.policy.shut_out.contains(region) {
@@ -109,7 +109,7 @@ impl Gateway {
             return Some(Rejection::NativelyJoined);
         }
         let (joins, regions) =
-            (NativeJoins::of(&self.fabric.database), self.event_destinations(subject, routing));
+            (NativeJoins::of(&self.adverts.database), self.event_destinations(subject, routing));
         let is_heard = |other: &&RegionId| *other != region && joins.contains(other, region);
         if let Some(through) = regions.iter().find(is_heard) {
             return Some(Rejection::HeardThrough { through: through.clone() });

@@ -110,7 +110,7 @@ impl Gateway {
             None => "the region that the client names".to_owned(),
         };
         let detail =
-            detail + &transit_note(&self.fabric.database, &explanation.from, region, way.as_ref());
+            detail + &transit_note(&self.adverts.database, &explanation.from, region, way.as_ref());
         vec![CandidateView {
             region: region.clone(),
             why: rejection.as_ref().map_or("", Rejection::label).to_owned(),

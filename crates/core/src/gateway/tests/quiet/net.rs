@@ -121,7 +121,7 @@ impl Net {
     /// Returns true if a gateway has the topology, the offer and the hints of another one.
     pub(crate) fn knows(&self, region: &str, other: &str) -> bool {
         [AdvertKind::Topology, AdvertKind::Offer, AdvertKind::Hints].into_iter().all(|kind| {
-            self.gateways[region].stored_advert(&AdvertKey { gateway: id(other), kind }).is_some()
+            self.gateways[region].adverts.get(&AdvertKey { gateway: id(other), kind }).is_some()
         })
     }
 

@@ -1,0 +1,183 @@
+//! The gateway's side of [`super::adverts`]: what it advertises, which adverts it accepts, and what
+//! follows from them.
+
+use std::time::Duration;
+
+use crate::{
+    ADVERTS_MAX, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, DropReason, Gateway,
+    GatewayId, LinkId, Presence, Stamp,
+    fabric::database::Taken,
+    gateway::{
+        fabric::{adverts::is_outdated, names::NameUse, stamps::is_too_far_ahead},
+        message::drops::Undelivered,
+    },
+};
+
+/// Largest advert that is accepted, in bytes. The fields that we read need less.
+const ADVERT_BYTES_MAX: usize = 2 << 20;
+
+impl Gateway {
+    /// Advertises what has changed, and refreshes the unchanged adverts that need it.
+    pub(crate) fn advertise(&mut self) {
+        if self.adverts.task.begin(self.now.mono) {
+            let mut contents = self.topology_adverts();
+            contents.push(AdvertContent::Offer(self.offer()));
+            contents.extend(self.orders_to_advertise());
+            self.actions.extend(self.adverts.advertise(contents, self.now));
+        }
+    }
+
+    /// Makes this gateway sign and flood all its adverts again.
+    pub(crate) fn advertise_again(&mut self) {
+        self.adverts.advertise_again();
+        self.hints.advertise_again();
+    }
+
+    pub(crate) fn on_originated(&mut self, advert: Advert) {
+        if advert.draft.gateway == self.me.gateway {
+            self.keep_and_flood(&advert, None);
+        }
+    }
+
+    pub(crate) fn on_adverts(&mut self, link: LinkId, adverts: Vec<Advert>, answered: bool) {
+        let Some((gateway, peer)) = self.peers.of(link) else { return };
+        peer.synchronised |= answered;
+        if answered {
+            self.local.joining.wake();
+            self.gossip.task.wake();
+        }
+        for advert in adverts.into_iter().take(ADVERTS_MAX) {
+            let stamp = advert.draft.stamp;
+            let is_excluded =
+                self.rules.membership.excludes(&advert.draft.region, &advert.draft.gateway);
+            if is_excluded || self.ignores(&advert.draft) || advert.sealed.len() > ADVERT_BYTES_MAX
+            {
+                continue;
+            }
+            if let AdvertDraft { made: Some(made), content: AdvertContent::Topology(_), .. } =
+                &advert.draft
+                && advert.draft.gateway == gateway
+                && advert.draft.region != self.me.region
+            {
+                self.rules.orders.witness(*made, self.now.mono);
+            }
+            if is_too_far_ahead(stamp, self.now) {
+                self.drop_misdated(&advert, Duration::from_micros(stamp.incarnation.0));
+                continue;
+            }
+            let AdvertDraft { gateway: name, region, .. } = &advert.draft;
+            let is_our_name = *name == self.me.gateway;
+            // An old advert may be a replay.
+            let is_outdated = *name != gateway && is_outdated(&advert.draft, self.now);
+            if is_our_name && *region == self.me.region {
+                if !is_outdated {
+                    self.learn_orders(&advert.draft);
+                }
+                self.raise_incarnation(&advert.draft);
+            } else if is_outdated {
+                self.drop_misdated(&advert, advert.draft.made.unwrap_or_default());
+            } else if is_our_name || self.name_conflict(name, region, NameUse::Advert).is_some() {
+                self.raise_name_alarm(name, region);
+            } else {
+                self.assign_name(name, region);
+                self.keep_and_flood(&advert, Some(&gateway));
+            }
+        }
+    }
+
+    /// Counts an advert that is rejected for its date, because the clock of its gateway may be
+    /// wrong. Only topologies count, because one kind of advert is enough to notice that. One that
+    /// is not newer than the known topology does not count: it was only repeated.
+    fn drop_misdated(&mut self, advert: &Advert, date: Duration) {
+        self.adverts.on_refused(&advert.draft);
+        let AdvertDraft { gateway, region, stamp, content, .. } = &advert.draft;
+        let known = self.adverts.database.stamp(gateway, AdvertKind::Topology);
+        if content.kind() != AdvertKind::Topology || known >= Some(*stamp) {
+            return;
+        }
+        let minutes = date.abs_diff(self.now.unix).as_secs() / 60;
+        let age = if date > self.now.unix { "ahead of our clock" } else { "old" };
+        let subject = &format!("advert of {gateway} in region {region}, {minutes} min {age}");
+        let size = advert.sealed.len() as u64;
+        self.drop_message(
+            Undelivered::Message { subject, request: None, size },
+            DropReason::Expired,
+        );
+    }
+
+    fn keep_and_flood(&mut self, advert: &Advert, from: Option<&GatewayId>) {
+        let draft = &advert.draft;
+        let taken = self.adverts.take(advert, self.now);
+        if taken == Taken::Changed && draft.content.kind().is_hint() {
+            // Only one of two regions compares their filters, because both learn the result.
+            if draft.region > self.me.region {
+                self.hints.duplicates.on_filters(&draft.gateway, self.now.mono);
+            }
+        } else if taken == Taken::Changed {
+            if from.is_some() {
+                self.learn_orders(draft);
+            }
+            self.on_topology_changed(draft);
+        }
+        self.actions.extend(self.adverts.pass_on(advert, taken, from, &self.peers, self.now.mono));
+    }
+
+    pub(crate) fn send_digest(&mut self, link: LinkId) {
+        self.actions.extend(self.peers.at(link).and_then(|peer| self.adverts.digest(peer)));
+    }
+
+    pub(crate) fn on_digest(&mut self, link: LinkId, digest: &[(AdvertKey, Stamp)]) {
+        self.hasten_presence();
+        let Some(peer) = self.peers.at(link) else { return };
+        self.actions.extend(self.adverts.on_digest(peer, digest, &self.peers, self.now));
+        let gateway = peer.hello.gateway.clone();
+        if let Some(due) = self.adverts.answer_deadline(&gateway) {
+            self.peers.arm(&gateway, due);
+        }
+    }
+
+    pub(crate) fn on_renew(&mut self, link: LinkId, keys: Vec<AdvertKey>) {
+        self.hasten_presence();
+        let Some(peer) = self.peers.at(link) else { return };
+        self.actions.extend(self.adverts.on_renew(peer, keys, &self.peers, self.now));
+    }
+
+    pub(crate) fn on_checksum(&mut self, link: LinkId, theirs: u64) {
+        if self.peers.at(link).is_some_and(|peer| self.adverts.admits_checksum(peer, self.now.mono))
+        {
+            self.hasten_presence();
+            self.actions
+                .extend(self.peers.at(link).and_then(|it| self.adverts.on_checksum(it, theirs)));
+        }
+    }
+
+    /// Returns the presence that this gateway advertises.
+    pub(crate) fn presence(&self) -> Presence {
+        let contact = self.config.contact.clone();
+        let is_bystander = self.is_bystander();
+        let unrouted =
+            self.peers.iter().filter(|(_, peer)| peer.works() && (peer.disabled || is_bystander));
+        let unrouted = unrouted.map(|(gateway, _)| gateway.clone()).collect();
+        Presence { contact, reach: self.config.reach, unrouted, gossips: self.gossip.is_on() }
+    }
+
+    pub(crate) fn update_presence(&mut self) {
+        if self.adverts.presence_deadline().is_some_and(|due| due <= self.now.mono) {
+            self.review_presence();
+        }
+    }
+
+    /// Searches at once if adverts have changed, because a peer waits for the result. A large fabric
+    /// does not, because all spokes of a hub may ask within seconds.
+    pub(crate) fn hasten_presence(&mut self) {
+        if self.adverts.is_presence_stale() && !self.fabric.stale.is_paused(self.now.mono) {
+            self.review_presence();
+        }
+    }
+
+    fn review_presence(&mut self) {
+        self.adverts.review_presence(&self.peers, self.now.mono);
+        self.review_addresses();
+        self.actions.extend(self.adverts.send_all_owed(&self.peers, self.now));
+    }
+}

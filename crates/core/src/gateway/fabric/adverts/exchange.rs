@@ -1,0 +1,427 @@
+//! The exchange of adverts with one peer: digests, renewals and checksums.
+//!
+//! An unchanged advert grows old, and a gateway refuses old adverts because they may be replays. So
+//! a peer that lacks one gets a renewed copy: its creator signs the same version with a new date.
+//! Only the gateways on the shortest way to the creator take part, unless that way fails.
+//!
+//! ```text
+//!  peer                  this gateway                next hop                  creator
+//!    │── Digest ──────────────▶│                         │                        │
+//!    │◀─── the recent adverts ─│── Renew ───────────────▶│── Renew ──────────────▶│
+//!    │◀─ the others, answered ─│◀─────────────── Adverts ─│◀────────────── Adverts ─│
+//! ```
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use crate::{
+    ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKey, Control, GatewayId, LinkId,
+    Now, Stamp,
+    gateway::fabric::{adverts::Adverts, links::send, peer::Peer, peers::Peers},
+    model::hash::fnv1a_of,
+};
+
+/// Limit on the age of an advert that is sent without a renewal. It is well below the age at which
+/// a peer refuses it, because clocks differ.
+const RECENT: Duration = Duration::from_secs(60);
+/// Time for which the answer to a digest waits for renewals. Later ones still follow.
+const ANSWER_WAIT: Duration = Duration::from_secs(5);
+/// Time after which all peers are asked for a renewal, because a gateway on the shortest way may
+/// lack the advert, or withhold it.
+const ASK_ALL_AFTER: Duration = Duration::from_secs(20);
+/// Time for which a request for a renewal is remembered, and so not repeated.
+const REQUEST_MEMORY: Duration = Duration::from_secs(240);
+/// Limit on the differing checksums between two digests. A difference lasts while one end refuses
+/// an advert, and each digest lists all gateways.
+const DIFFERENCES_MAX: u32 = 16;
+/// Limit on the bytes of adverts in one message, except for a single larger advert. Each link keeps
+/// a buffer of the size of its largest message.
+const BATCH_BYTES_MAX: usize = 8 << 10;
+
+/// The state of the exchange on one link. Limit: one entry for each advert that is kept.
+#[derive(Debug)]
+pub(super) struct Exchange {
+    pub(super) link: LinkId,
+    /// The adverts that the peer needs, and of which this gateway has no recent copy.
+    owed: BTreeSet<AdvertKey>,
+    /// Those of them for which a renewal is expected.
+    awaited: BTreeSet<AdvertKey>,
+    /// When the answer to the peer's digest ends at the latest; `None` if it has ended.
+    answer_by: Option<Duration>,
+    /// When the next checksum is due. It waits for a ping, so that it needs no timer.
+    next_checksum: Duration,
+    /// The time before which the peer's checksums are ignored, because each takes work.
+    not_before: Duration,
+    /// The difference between our checksum and the peer's last one.
+    difference: u64,
+    /// The number of checksums in a row that had this difference.
+    differences: u32,
+}
+
+/// A request for a renewal that has not been answered.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Request {
+    source: Source,
+    at: Duration,
+    /// True if the other peers have been asked too.
+    is_to_all: bool,
+}
+
+/// The place from which a renewed advert comes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source {
+    Ourselves,
+    Link(LinkId),
+}
+
+impl Exchange {
+    pub(super) fn owes(&self, key: &AdvertKey) -> bool {
+        self.owed.contains(key)
+    }
+
+    /// Ends the answer to the digest if it need not wait any longer. Returns true if it ends now.
+    fn end_answer(&mut self, now: Duration) -> bool {
+        self.answer_by.take_if(|by| self.awaited.is_empty() || *by <= now).is_some()
+    }
+
+    /// Notes that the peer no longer waits for an advert, and sends it the copy if it needs one.
+    fn settle(&mut self, key: &AdvertKey, copy: Option<Advert>, now: Duration) -> Option<Action> {
+        self.owed.remove(key);
+        self.awaited.remove(key);
+        let answered = self.end_answer(now);
+        let adverts: Vec<Advert> = copy.into_iter().collect();
+        (answered || !adverts.is_empty())
+            .then(|| send(self.link, Control::Adverts { adverts, answered }))
+    }
+
+    /// Notes the difference between two checksums. Returns true if a digest is due: with growing
+    /// pauses while the same difference lasts.
+    fn needs_digest(&mut self, difference: u64) -> bool {
+        let is_same = std::mem::replace(&mut self.difference, difference) == difference;
+        let before = if is_same { self.differences } else { 0 };
+        let count = if difference == 0 { 0 } else { before.saturating_add(1) };
+        self.differences = count;
+        count.is_power_of_two() || (count > 0 && count.is_multiple_of(DIFFERENCES_MAX))
+    }
+}
+
+impl Adverts {
+    /// Begins the exchange over a new link, which replaces any earlier one with this peer.
+    pub(crate) fn on_link_up(&mut self, peer: GatewayId, link: LinkId, now: Duration) {
+        let exchange = Exchange {
+            link,
+            owed: BTreeSet::new(),
+            awaited: BTreeSet::new(),
+            answer_by: None,
+            next_checksum: now + self.refresh,
+            not_before: Duration::ZERO,
+            difference: 0,
+            differences: 0,
+        };
+        self.exchanges.insert(peer, exchange);
+    }
+
+    pub(crate) fn on_link_down(&mut self, peer: &GatewayId) {
+        self.exchanges.remove(peer);
+    }
+
+    /// Returns when [`Self::poll`] has to end the answer to a peer's digest.
+    pub(crate) fn answer_deadline(&self, peer: &GatewayId) -> Option<Duration> {
+        self.exchanges.get(peer)?.answer_by
+    }
+
+    /// Asks a peer for the adverts that this gateway lacks.
+    pub(crate) fn digest(&self, peer: &Peer) -> Option<Action> {
+        let link = peer.link.as_ref()?.id;
+        let digest = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp)).collect();
+        Some(send(link, Control::Digest(digest)))
+    }
+
+    pub(crate) fn digests(&self, peers: &Peers) -> Vec<Action> {
+        peers.values().filter_map(|peer| self.digest(peer)).collect()
+    }
+
+    /// Answers a peer's digest with the adverts that the peer lacks.
+    pub(crate) fn on_digest(
+        &mut self,
+        peer: &Peer,
+        digest: &[(AdvertKey, Stamp)],
+        peers: &Peers,
+        now: Now,
+    ) -> Vec<Action> {
+        self.doubt_higher_incarnations(&peer.hello.gateway, digest);
+        let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
+        let ours = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp));
+        let lacking = ours.filter(|(key, stamp)| theirs.get(key).is_none_or(|known| known < stamp));
+        let lacking: Vec<AdvertKey> = lacking.map(|(key, _)| key).collect();
+        let Some(exchange) = self.exchanges.get_mut(&peer.hello.gateway) else { return Vec::new() };
+        exchange.owed.extend(lacking);
+        exchange.answer_by.get_or_insert(now.mono + ANSWER_WAIT);
+        self.send_owed(peer, peers, now)
+    }
+
+    pub(crate) fn on_renew(
+        &mut self,
+        peer: &Peer,
+        mut keys: Vec<AdvertKey>,
+        peers: &Peers,
+        now: Now,
+    ) -> Vec<Action> {
+        let gateway = &peer.hello.gateway;
+        let Some(exchange) = self.exchanges.get_mut(gateway) else { return Vec::new() };
+        let (link, source) = (exchange.link, Source::Link(exchange.link));
+        exchange.owed.extend(keys.iter().cloned());
+        let mut actions = self.send_owed(peer, peers, now);
+        // If our shortest way leads through the peer that asks, that way has failed.
+        keys.retain(|key| {
+            self.exchanges.get(gateway).is_some_and(|exchange| exchange.owes(key))
+                && self.get(key).and_then(|advert| self.source_of(&advert.draft)) == Some(source)
+        });
+        let blocked = keys.into_iter().map(|key| (key, source)).collect();
+        actions.extend(self.ask_for_renewals(link, blocked, peers, now));
+        actions
+    }
+
+    /// Sends or renews the adverts that peers wait for, because the ways to their creators may have
+    /// changed.
+    pub(crate) fn send_all_owed(&mut self, peers: &Peers, now: Now) -> Vec<Action> {
+        self.renewals.retain(|_, request| request.at + REQUEST_MEMORY > now.mono);
+        let waiting = self.exchanges.iter().filter(|(_, exchange)| !exchange.owed.is_empty());
+        let waiting: Vec<&Peer> = waiting.filter_map(|(gateway, _)| peers.get(gateway)).collect();
+        waiting.into_iter().flat_map(|peer| self.send_owed(peer, peers, now)).collect()
+    }
+
+    /// Ends an answer that has waited long enough, and sends a checksum if one is due.
+    pub(crate) fn poll(&mut self, peer: &Peer, now: Duration) -> Vec<Action> {
+        let mut actions = Vec::new();
+        let Some(exchange) = self.exchanges.get_mut(&peer.hello.gateway) else { return actions };
+        let link = exchange.link;
+        if exchange.end_answer(now) {
+            actions.push(send(link, Control::Adverts { adverts: Vec::new(), answered: true }));
+        }
+        if exchange.next_checksum <= now {
+            exchange.next_checksum = now + self.refresh;
+            actions.extend(self.checksum(peer).map(|sum| send(link, Control::Checksum(sum))));
+        }
+        actions
+    }
+
+    /// Returns true if a peer's checksum may be compared now, and then ignores further ones for a while.
+    pub(crate) fn admits_checksum(&mut self, peer: &Peer, now: Duration) -> bool {
+        let exchange = self.exchanges.get_mut(&peer.hello.gateway);
+        let Some(exchange) = exchange.filter(|it| it.not_before <= now) else { return false };
+        exchange.not_before = now + self.refresh / 2;
+        true
+    }
+
+    /// Sends a digest if the peer has other adverts.
+    pub(crate) fn on_checksum(&mut self, peer: &Peer, theirs: u64) -> Option<Action> {
+        let difference = self.checksum(peer)?.wrapping_sub(theirs);
+        let exchange = self.exchanges.get_mut(&peer.hello.gateway)?;
+        if exchange.needs_digest(difference) { self.digest(peer) } else { None }
+    }
+
+    /// Ends the pauses between digests, because this gateway may now accept what it has refused.
+    pub(crate) fn recheck_agreement(&mut self) {
+        self.exchanges.values_mut().for_each(|exchange| exchange.differences = 0);
+    }
+
+    /// Sends a recent copy of an advert to the peers that wait for it.
+    pub(super) fn pass_to_waiting_peers(
+        &mut self,
+        advert: &Advert,
+        from: Option<&GatewayId>,
+        peers: &Peers,
+        now: Duration,
+    ) -> Vec<Action> {
+        let key = advert.draft.key();
+        self.renewals.remove(&key);
+        let waiting = self.exchanges.iter_mut().filter(|(_, exchange)| exchange.owes(&key));
+        let settled = waiting.filter_map(|(gateway, exchange)| {
+            let is_needed =
+                Some(gateway) != from && self.sharing.shares(peers.get(gateway)?, &advert.draft);
+            exchange.settle(&key, is_needed.then(|| advert.clone()), now)
+        });
+        settled.collect()
+    }
+
+    /// Handles an advert that is not newer than the known one. It may be the answer to a renewal,
+    /// because the clock of its creator may be behind ours.
+    pub(super) fn on_repeated(
+        &mut self,
+        advert: &Advert,
+        from: Option<&GatewayId>,
+        peers: &Peers,
+        now: Duration,
+    ) -> Vec<Action> {
+        let key = advert.draft.key();
+        if self.get(&key).is_none_or(|known| known.draft.stamp != advert.draft.stamp) {
+            return Vec::new();
+        }
+        let exchange = from.and_then(|peer| self.exchanges.get_mut(peer));
+        let source = exchange.as_ref().map_or(Source::Ourselves, |it| Source::Link(it.link));
+        if self.renewals.get(&key).is_some_and(|it| it.is_to_all || it.source == source) {
+            return self.pass_to_waiting_peers(advert, from, peers, now);
+        }
+        // The peer that sent the advert no longer needs it.
+        Vec::from_iter(
+            exchange.filter(|it| it.owes(&key)).and_then(|it| it.settle(&key, None, now)),
+        )
+    }
+
+    /// Returns the checksum for a peer, or `None` while its topology is unknown. A gateway whose clock
+    /// is wrong refuses all adverts, and comparing them would repair nothing.
+    fn checksum(&self, peer: &Peer) -> Option<u64> {
+        self.database.topology(&peer.hello.gateway)?;
+        let held = self.shared_with(peer).filter(|draft| self.holds(draft));
+        Some(held.map(hash).fold(0, u64::wrapping_add))
+    }
+
+    fn shared_with<'a>(&'a self, peer: &'a Peer) -> impl Iterator<Item = &'a AdvertDraft> {
+        let Self { database, hints, sharing, .. } = self;
+        let all: Box<dyn Iterator<Item = &Advert>> = if sharing.is_our_spoke(peer) {
+            // This runs for each checksum of each link, so it visits no adverts of the other spokes.
+            let is_seen = sharing.seen_by(peer);
+            let regions = database.regions().filter(move |region| is_seen(region));
+            let gateways = regions.flat_map(|region| database.gateways_of(region));
+            Box::new(gateways.flat_map(|it| database.adverts_by(it).chain(hints.adverts_by(it))))
+        } else {
+            Box::new(database.adverts().chain(hints.adverts()))
+        };
+        all.map(|advert| &advert.draft).filter(move |draft| sharing.shares(peer, draft))
+    }
+
+    fn holds(&self, draft: &AdvertDraft) -> bool {
+        self.database.is_held(draft) && !self.hints.is_orphan(draft)
+    }
+
+    /// Sends the owed adverts that a peer can accept, and asks for renewals of the others.
+    fn send_owed(&mut self, peer: &Peer, peers: &Peers, now: Now) -> Vec<Action> {
+        let Some((gateway, mut exchange)) = self.exchanges.remove_entry(&peer.hello.gateway) else {
+            return Vec::new();
+        };
+        let (mut ready, mut wanted) = (Vec::new(), Vec::new());
+        exchange.owed.retain(|key| {
+            let advert = self.get(key).filter(|advert| self.sharing.shares(peer, &advert.draft));
+            let Some(advert) = advert else { return false };
+            if self.is_sendable(&advert.draft, &gateway, now) {
+                ready.push(advert.clone());
+                return false;
+            }
+            // If the peer itself is on the way to the creator, it gets the advert from there.
+            if self.presences.next_hop(&key.gateway) != Some(&gateway) {
+                wanted.extend(self.source_of(&advert.draft).map(|source| (key.clone(), source)));
+            }
+            true
+        });
+        exchange.awaited = wanted.iter().map(|(key, _)| key.clone()).collect();
+        let (link, answered) = (exchange.link, exchange.end_answer(now.mono));
+        self.exchanges.insert(gateway, exchange);
+        let mut actions = if answered || !ready.is_empty() {
+            send_adverts(link, ready, answered)
+        } else {
+            Vec::new()
+        };
+        actions.extend(self.ask_for_renewals(link, wanted, peers, now));
+        actions
+    }
+
+    /// Returns true if an advert can be sent to a peer without a renewal.
+    fn is_sendable(&self, draft: &AdvertDraft, peer: &GatewayId, now: Now) -> bool {
+        let is_filter = matches!(draft.content, AdvertContent::HintsPart(_));
+        draft.made.is_some_and(|made| made.abs_diff(now.unix) <= RECENT)
+            // A peer that has restarted must learn which stamps it has to exceed.
+            || draft.gateway == *peer
+            // Filters have no age limit.
+            || (is_filter && self.holds(draft))
+    }
+
+    /// Returns where to ask for the renewal of an advert, or `None` if its creator is not present.
+    fn source_of(&self, draft: &AdvertDraft) -> Option<Source> {
+        if !self.holds(draft) {
+            None
+        } else if draft.gateway == self.me {
+            Some(Source::Ourselves)
+        } else {
+            let exchange = self.exchanges.get(self.presences.next_hop(&draft.gateway)?)?;
+            Some(Source::Link(exchange.link))
+        }
+    }
+
+    /// Asks for the renewals that the peer of the link `waiting` needs.
+    fn ask_for_renewals(
+        &mut self,
+        waiting: LinkId,
+        wanted: Vec<(AdvertKey, Source)>,
+        peers: &Peers,
+        now: Now,
+    ) -> Vec<Action> {
+        let mut actions = Vec::new();
+        let mut messages: BTreeMap<LinkId, Vec<AdvertKey>> = BTreeMap::new();
+        for (key, source) in wanted {
+            let earlier = self.renewals.get(&key);
+            let Some(request) = next_request(earlier, source, waiting, now.mono) else { continue };
+            self.renewals.insert(key.clone(), request);
+            let Some(Advert { draft, .. }) = self.get(&key) else { continue };
+            match source {
+                Source::Ourselves => {
+                    let draft = AdvertDraft { made: Some(now.unix), ..draft.clone() };
+                    actions.push(Action::Originate { draft });
+                }
+                Source::Link(_) if request.is_to_all => {
+                    let peers = peers.values().filter(|peer| self.sharing.shares(peer, draft));
+                    for link in peers.filter_map(Peer::open_link).filter(|link| *link != waiting) {
+                        messages.entry(link).or_default().push(key.clone());
+                    }
+                }
+                Source::Link(link) => messages.entry(link).or_default().push(key),
+            }
+        }
+        actions.extend(messages.into_iter().map(|(link, keys)| send(link, Control::Renew(keys))));
+        actions
+    }
+}
+
+/// Returns the request to make for a renewal, or `None` if an earlier one may still be answered.
+fn next_request(
+    earlier: Option<&Request>,
+    source: Source,
+    waiting: LinkId,
+    now: Duration,
+) -> Option<Request> {
+    let earlier = earlier.filter(|it| it.source == source && it.at + REQUEST_MEMORY > now);
+    let is_late = earlier.is_some_and(|it| it.at + ASK_ALL_AFTER <= now);
+    let is_to_all = is_late || source == Source::Link(waiting);
+    let is_new = earlier.is_none_or(|it| is_to_all && !it.is_to_all);
+    is_new.then_some(Request { source, at: now, is_to_all })
+}
+
+/// Returns the share of an advert in a checksum, as `link.proto` defines it. The kind is left out,
+/// because a gateway never uses a stamp twice.
+fn hash(draft: &AdvertDraft) -> u64 {
+    let Stamp { incarnation, version } = draft.stamp;
+    let (region, gateway) = (draft.region.as_str().as_bytes(), draft.gateway.as_str().as_bytes());
+    fnv1a_of(&[&version.to_le_bytes(), &incarnation.0.to_le_bytes(), region, b"/", gateway])
+}
+
+/// Sends adverts in messages with a limited number of adverts and bytes, so that a ping never waits
+/// long behind one. Returns at least one message; only the last may end the answer to a digest.
+fn send_adverts(link: LinkId, mut adverts: Vec<Advert>, answered: bool) -> Vec<Action> {
+    // Routes must not wait for filters.
+    adverts.sort_by_key(|advert| advert.draft.content.kind().is_hint());
+    let (mut actions, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for advert in adverts {
+        let size = advert.sealed.len();
+        if batch.len() == ADVERTS_MAX || (!batch.is_empty() && bytes + size > BATCH_BYTES_MAX) {
+            let adverts = std::mem::take(&mut batch);
+            actions.push(send(link, Control::Adverts { adverts, answered: false }));
+            bytes = 0;
+        }
+        bytes += size;
+        batch.push(advert);
+    }
+    actions.push(send(link, Control::Adverts { adverts: batch, answered }));
+    actions
+}
