@@ -159,9 +159,11 @@ impl Gateway {
             Event::PublishRefused { subject, reason } => {
                 self.on_publish_refused(&subject, reason);
             }
-            Event::InterestRead(reading) => self.on_interest_read(reading),
+            Event::InterestRead(reading) => {
+                self.hints.on_interest_read(reading, &self.config, self.now)
+            }
             Event::InterestAnswered(answer) => self.on_interest(answer),
-            Event::ServicesFound(services) => self.on_services_found(services),
+            Event::ServicesFound(services) => self.hints.on_services_found(services, self.now),
             Event::BeaconHeard(beacon) => self.on_beacon(beacon),
             Event::LinkUp { link, peer, dialed } => self.on_link_up(link, peer, dialed),
             Event::LinkDown { link, reason } => self.on_link_down(link, reason),

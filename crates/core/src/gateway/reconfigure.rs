@@ -27,7 +27,7 @@ impl Gateway {
         let before = std::mem::replace(&mut self.config, config);
         self.adverts.reconfigure(&self.config);
         self.actions.extend(self.local.reconfigure(&self.config, self.now.mono));
-        self.reconfigure_hints(&before);
+        self.hints.reconfigure(&before, &self.config, self.now);
         self.reconfigure_dialing();
         self.reconfigure_membership(&before);
         self.reconfigure_spokes(&before.spokes);

@@ -351,6 +351,20 @@ impl HintStore {
         let hints = GatewayHints::new(hints, &parts);
         self.by_region.entry(region.clone()).or_default().insert(gateway.clone(), hints);
     }
+
+    /// Returns the gateways of a region that advertise the service.
+    pub(crate) fn service_hosts<'a>(
+        &'a self,
+        region: &RegionId,
+        collective: &'a Collective,
+        agent: &'a str,
+    ) -> impl Iterator<Item = &'a GatewayId> {
+        let gateways = self.of_region(region);
+        let has = move |hints: &GatewayHints| {
+            hints.get(collective).is_some_and(|index| index.hints.services.contains(agent))
+        };
+        gateways.filter(move |(_, hints)| has(hints)).map(|(gateway, _)| gateway)
+    }
 }
 
 impl GatewayHints {

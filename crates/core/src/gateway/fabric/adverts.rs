@@ -19,10 +19,11 @@ use self::{
 };
 use crate::{
     Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Config, Control, GatewayId,
-    Now, RegionId, Stop,
+    GatewayState, Now, RegionId, Route, Stop,
     fabric::{
         database::{Database, Taken},
-        hints::HintStore,
+        hints::{GatewayHints, HintStore},
+        routes::Routes,
     },
     gateway::{
         fabric::{
@@ -176,6 +177,32 @@ impl Adverts {
     /// Removes the hints that are neither held nor refreshed.
     pub(crate) fn expire_hints(&mut self, now: Duration) {
         self.hints.expire(now, |draft| self.database.is_held(draft));
+    }
+
+    /// Returns true if the hints of a gateway are up to date: it is active, has a broker, and can be
+    /// reached without a suspect link.
+    pub(crate) fn is_live(&self, gateway: &GatewayId, routes: &Routes) -> bool {
+        self.route_to_active(gateway, routes).is_some_and(|route| !route.is_suspect())
+    }
+
+    /// Returns the route to a gateway, if the gateway is active and has a broker.
+    pub(crate) fn route_to_active<'a>(
+        &self,
+        gateway: &GatewayId,
+        routes: &'a Routes,
+    ) -> Option<&'a Route> {
+        let (_, topology) = self.database.topology(gateway)?;
+        let route = routes.peek(&self.region)?.gateway(gateway)?;
+        (topology.state == GatewayState::Active && topology.broker).then_some(route)
+    }
+
+    /// Returns the siblings whose hints are up to date.
+    pub(crate) fn live_siblings<'a>(
+        &'a self,
+        routes: &'a Routes,
+    ) -> impl Iterator<Item = (&'a GatewayId, &'a GatewayHints)> {
+        let all = self.hints.of_region(&self.region);
+        all.filter(|(gateway, _)| **gateway != self.me && self.is_live(gateway, routes))
     }
 
     /// Sends a newer advert to the peers, except for those that wait for it.

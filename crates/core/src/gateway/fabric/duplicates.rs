@@ -4,13 +4,104 @@
 use antiphon_wire::{Collective, Identity};
 
 use crate::{
-    Alarm, Control, Gateway, GatewayId, IdentityHash, NodeQuery, QUERIED_NODES_MAX, QueriedNode,
-    RegionId,
-    fabric::hints::{Proof, Suspect},
+    Action, Alarm, Config, Control, Gateway, GatewayId, IdentityHash, NodeQuery, Now,
+    QUERIED_NODES_MAX, QueriedNode, RegionId,
+    fabric::hints::{DuplicateIdentity, HintStore, Proof, Suspect},
+    gateway::{
+        alarms::Alarms,
+        fabric::{adverts::Adverts, hints::Hinting},
+    },
 };
 
 /// Number of identities that are compared in one step. A step takes about a tenth of a millisecond.
 const STEP: usize = 1024;
+
+impl Hinting {
+    /// Looks for a new node of our region in the filters of other regions.
+    pub(crate) fn look_for_duplicates_of(
+        &mut self,
+        collective: Option<&Collective>,
+        name: &str,
+        store: &HintStore,
+        config: &Config,
+        now: Now,
+    ) {
+        let identity = IdentityHash::of(name);
+        let meant = |other: &Collective| collective.is_none_or(|collective| collective == other);
+        for (region, gateway, hints) in store.all() {
+            if *region == config.region {
+                continue;
+            }
+            for (collective, index) in
+                hints.collectives().filter(|(collective, _)| meant(collective))
+            {
+                if config.export.contains(collective) && index.may_hold(identity) {
+                    let suspect = Suspect { gateway, collective, identity, name };
+                    self.duplicates.on_match(suspect, now.mono);
+                }
+            }
+        }
+    }
+
+    /// Compares the next identities of our region with the filters of another gateway.
+    fn compare_some(&mut self, adverts: &Adverts, config: &Config, now: Now) {
+        let known = |gateway: &GatewayId| adverts.database.topology(gateway).is_some();
+        self.duplicates.forget(adverts.database.changes(), known);
+        let collectives = || self.local.collectives().map(|(collective, _)| collective);
+        let again = config.hints.poll;
+        let Some(step) = self.duplicates.next_step(collectives(), now.mono, again) else {
+            return;
+        };
+        let region = adverts.database.topology(&step.gateway).map(|(region, _)| region);
+        let hints = region.and_then(|region| adverts.hints.of_gateway(region, &step.gateway));
+        let index = hints.and_then(|hints| hints.get(&step.collective));
+        let known = self.local.get(&step.collective);
+        let Some((index, known)) = index.zip(known) else {
+            return self.duplicates.go_on(step, None, collectives(), now.mono);
+        };
+        let (some, next) = known.some_from(step.from, STEP);
+        for identity in some.into_iter().filter(|identity| index.may_hold(*identity)) {
+            let (gateway, collective) = (&step.gateway, &step.collective);
+            let suspect = Suspect { gateway, collective, identity, name: "" };
+            if !self.duplicates.is_denied(suspect) {
+                self.duplicates.on_match(suspect, now.mono);
+            }
+        }
+        self.duplicates.go_on(step, next, collectives(), now.mono);
+    }
+
+    /// Returns true if a sibling reads the brokers. This gateway then knows which nodes it has seen,
+    /// but not which of them have left since, so it leaves duplicates to that sibling.
+    fn is_unsure_of_nodes(&self, config: &Config) -> bool {
+        config.hints.monitors && !self.reads()
+    }
+
+    fn review_duplicates(&mut self, alarms: &mut Alarms, config: &Config, now: Now) -> Vec<Action> {
+        let (local, is_sure) = (&self.local, !self.is_unsure_of_nodes(config));
+        let ours = |collective: &Collective, identity| {
+            is_sure && local.get(collective).is_some_and(|known| known.holds(identity))
+        };
+        let over = self.duplicates.retain(|_, identity, duplicate| {
+            !duplicate.is_over(now.mono) && ours(&duplicate.collective, identity)
+        });
+        let mut actions = clear_alarms(alarms, over);
+        for (region, identity, duplicate) in self.duplicates.found_mut() {
+            let title = duplicate.title(identity, now.mono);
+            if let Some(title) = title.filter(|title| Some(title) != duplicate.raised.as_ref()) {
+                let alarm =
+                    |identity| Alarm::IdentityInTwoRegions { identity, region: region.clone() };
+                let before = duplicate.raised.replace(title.clone());
+                actions.extend(before.and_then(|before| alarms.clear(alarm(before))));
+                actions.extend(alarms.raise(alarm(title)));
+            }
+        }
+        let duplicates = &self.duplicates;
+        if !duplicates.nameless().is_empty() || !duplicates.unread().is_empty() {
+            self.hasten_reading(now);
+        }
+        actions
+    }
+}
 
 impl Gateway {
     /// Does the work that is due: compares filters, asks other regions, and raises and clears
@@ -19,10 +110,10 @@ impl Gateway {
         if !self.hints.duplicates.is_due(self.now.mono) {
             return;
         }
-        self.compare_some();
-        self.review_duplicates();
+        self.hints.compare_some(&self.adverts, &self.config, self.now);
+        self.actions.extend(self.hints.review_duplicates(&mut self.alarms, &self.config, self.now));
         let mut questions = self.hints.duplicates.take_questions(self.now.mono);
-        if self.is_unsure_of_nodes() {
+        if self.hints.is_unsure_of_nodes(&self.config) {
             // A question claims that we have the node, and the other region would ask us about it.
             questions.clear();
         }
@@ -36,53 +127,6 @@ impl Gateway {
             }
         }
         self.hints.duplicates.plan(self.now.mono);
-    }
-
-    /// Looks for a new node of our region in the filters of other regions.
-    pub(crate) fn look_for_duplicates_of(&mut self, collective: Option<&Collective>, name: &str) {
-        let identity = IdentityHash::of(name);
-        let meant = |other: &Collective| collective.is_none_or(|collective| collective == other);
-        for (region, gateway, hints) in self.adverts.hints.all() {
-            if *region == self.me.region {
-                continue;
-            }
-            for (collective, index) in
-                hints.collectives().filter(|(collective, _)| meant(collective))
-            {
-                if self.config.export.contains(collective) && index.may_hold(identity) {
-                    let suspect = Suspect { gateway, collective, identity, name };
-                    self.hints.duplicates.on_match(suspect, self.now.mono);
-                }
-            }
-        }
-    }
-
-    /// Compares the next identities of our region with the filters of another gateway.
-    fn compare_some(&mut self) {
-        let hinting = &mut self.hints;
-        let known = |gateway: &GatewayId| self.adverts.database.topology(gateway).is_some();
-        hinting.duplicates.forget(self.adverts.database.changes(), known);
-        let collectives = || hinting.local.collectives().map(|(collective, _)| collective);
-        let again = self.config.hints.poll;
-        let Some(step) = hinting.duplicates.next_step(collectives(), self.now.mono, again) else {
-            return;
-        };
-        let region = self.adverts.database.topology(&step.gateway).map(|(region, _)| region);
-        let hints = region.and_then(|region| self.adverts.hints.of_gateway(region, &step.gateway));
-        let index = hints.and_then(|hints| hints.get(&step.collective));
-        let known = hinting.local.get(&step.collective);
-        let Some((index, known)) = index.zip(known) else {
-            return hinting.duplicates.go_on(step, None, collectives(), self.now.mono);
-        };
-        let (some, next) = known.some_from(step.from, STEP);
-        for identity in some.into_iter().filter(|identity| index.may_hold(*identity)) {
-            let (gateway, collective) = (&step.gateway, &step.collective);
-            let suspect = Suspect { gateway, collective, identity, name: "" };
-            if !hinting.duplicates.is_denied(suspect) {
-                hinting.duplicates.on_match(suspect, self.now.mono);
-            }
-        }
-        hinting.duplicates.go_on(step, next, collectives(), self.now.mono);
     }
 
     pub(crate) fn node_query(
@@ -141,7 +185,7 @@ impl Gateway {
                 || duplicate.collective != answer.collective
                 || !denied(identity)
         });
-        self.clear_duplicate_alarms(over);
+        self.actions.extend(clear_alarms(&mut self.alarms, over));
         self.record_duplicates(&answer);
         let Some((region, _)) = self.adverts.database.topology(&answer.from) else { return };
         for node in answer.nodes.iter().filter(|node| node.held) {
@@ -159,15 +203,9 @@ impl Gateway {
         self.relay(&to, limit, |limit| as_what(NodeQuery { limit, ..call }));
     }
 
-    /// Returns true if a sibling reads the brokers. This gateway then knows which nodes it has seen,
-    /// but not which of them have left since, so it leaves duplicates to that sibling.
-    fn is_unsure_of_nodes(&self) -> bool {
-        self.config.hints.monitors && !self.hints.reads()
-    }
-
     fn holds(&self, call: &NodeQuery, node: &QueriedNode) -> bool {
         let known = self.hints.local.get(&call.collective);
-        (!self.is_unsure_of_nodes() || self.is_sibling(&call.from))
+        (!self.hints.is_unsure_of_nodes(&self.config) || self.is_sibling(&call.from))
             && known.is_some_and(|known| known.holds(node.identity))
     }
 
@@ -192,50 +230,11 @@ impl Gateway {
             }
         }
     }
+}
 
-    fn review_duplicates(&mut self) {
-        let (local, is_sure) = (&self.hints.local, !self.is_unsure_of_nodes());
-        let ours = |collective: &Collective, identity| {
-            is_sure && local.get(collective).is_some_and(|known| known.holds(identity))
-        };
-        let over = self.hints.duplicates.retain(|_, identity, duplicate| {
-            !duplicate.is_over(self.now.mono) && ours(&duplicate.collective, identity)
-        });
-        self.clear_duplicate_alarms(over);
-        let mut changes = Vec::new();
-        for (region, identity, duplicate) in self.hints.duplicates.found_mut() {
-            let title = duplicate.title(identity, self.now.mono);
-            if title.is_some() && title != duplicate.raised {
-                let before = std::mem::replace(&mut duplicate.raised, title.clone());
-                changes.push((region.clone(), before, title));
-            }
-        }
-        for (region, before, after) in changes {
-            if let Some(identity) = before {
-                let region = region.clone();
-                self.actions
-                    .extend(self.alarms.clear(Alarm::IdentityInTwoRegions { identity, region }));
-            }
-            if let Some(identity) = after {
-                self.actions
-                    .extend(self.alarms.raise(Alarm::IdentityInTwoRegions { identity, region }));
-            }
-        }
-        let duplicates = &self.hints.duplicates;
-        if !duplicates.nameless().is_empty() || !duplicates.unread().is_empty() {
-            self.hasten_reading();
-        }
-    }
-
-    fn clear_duplicate_alarms(
-        &mut self,
-        over: Vec<(RegionId, crate::fabric::hints::DuplicateIdentity)>,
-    ) {
-        for (region, duplicate) in over {
-            if let Some(identity) = duplicate.raised {
-                self.actions
-                    .extend(self.alarms.clear(Alarm::IdentityInTwoRegions { identity, region }));
-            }
-        }
-    }
+fn clear_alarms(alarms: &mut Alarms, over: Vec<(RegionId, DuplicateIdentity)>) -> Vec<Action> {
+    let cleared = over.into_iter().filter_map(|(region, duplicate)| {
+        alarms.clear(Alarm::IdentityInTwoRegions { identity: duplicate.raised?, region })
+    });
+    cleared.collect()
 }

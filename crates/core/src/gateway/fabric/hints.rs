@@ -6,8 +6,8 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use antiphon_wire::{Agent, Collective, Identity, lifecycle_identity};
 
 use crate::{
-    Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, GatewayState, Hints,
-    HintsPart, IdentityHash, InterestRead, Now, Route,
+    Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, Hints, IdentityHash,
+    InterestRead, Now,
     fabric::hints::{
         DuplicateFinder, GatewayHints, HintStore, Layout, Local, NodeCounts, Settling,
     },
@@ -149,263 +149,219 @@ impl Hinting {
         }
         Err(soonest)
     }
-}
 
-impl Gateway {
-    /// Does the work that is due: forgets old hints, reads the brokers, builds filters and
-    /// advertises them.
-    pub(crate) fn update_hints(&mut self) {
-        self.adverts.expire_hints(self.now.mono);
-        if self.hints.local.expire(self.now.mono, !self.hints.reads) {
-            self.hints.touch(self.now);
-        }
-        self.read_interest();
-        self.hints.complete =
-            self.local.broker.is_up() && self.hints.local.is_complete(self.now.mono);
-        if self.hints.due <= self.now.mono {
-            self.advertise_hints();
-        }
-    }
-
-    pub(crate) fn on_broker_for_hints(&mut self, up: bool) {
-        self.hints.reading = None;
-        self.hints.next_read = (up && self.config.hints.monitors).then_some(self.now.mono);
+    pub(crate) fn on_broker(&mut self, up: bool, config: &Config, now: Now) {
+        self.reading = None;
+        self.next_read = (up & config.hints.monitors).then_some(now.mono);
         if up {
-            self.hints.settling.on_connected(self.now.mono);
+            self.settling.on_connected(now.mono);
         } else {
             // Startup events are missed from here on.
-            self.hints.local.doubt();
+            self.local.doubt();
         }
-        self.hints.touch(self.now);
+        self.touch(now);
     }
 
     /// Reads the brokers again if the collectives or the settings for hints have changed.
-    pub(crate) fn reconfigure_hints(&mut self, before: &Config) {
-        let Config { export, hints, .. } = &self.config;
+    pub(crate) fn reconfigure(&mut self, before: &Config, config: &Config, now: Now) {
+        let Config { export, hints, .. } = config;
         if (export, hints) == (&before.export, &before.hints) {
             return;
         }
-        self.hints.local.reconfigure(export, &hints.identities, hints.poll);
-        self.hints.settling.set_poll(hints.poll);
-        self.hints.outdated = self.hints.reading.is_some();
-        self.hints.next_read = self.hints.next_read.map(|_| self.now.mono);
-        self.hints.dirty = (0..self.hints.layout.len()).collect();
-        self.hints.touch(self.now);
+        self.local.reconfigure(export, &hints.identities, hints.poll);
+        self.settling.set_poll(hints.poll);
+        self.outdated = self.reading.is_some();
+        self.next_read = self.next_read.map(|_| now.mono);
+        self.dirty = (0..self.layout.len()).collect();
+        self.touch(now);
     }
 
-    fn read_interest(&mut self) {
-        if self.hints.reading.is_some_and(|began| began.mono + READING_MAX <= self.now.mono) {
-            self.hints.reading = None;
-            self.hints.next_read = Some(self.now.mono);
+    /// Forgets the nodes that were seen long ago, and reads the brokers if that is due.
+    fn read(
+        &mut self,
+        has_to_read: impl Fn() -> bool,
+        config: &Config,
+        now: Now,
+    ) -> Option<Action> {
+        if self.local.expire(now.mono, !self.reads) {
+            self.touch(now);
         }
-        if self.hints.next_read.is_none_or(|due| self.now.mono < due) {
-            return;
+        if self.reading.is_some_and(|began| began.mono + READING_MAX <= now.mono) {
+            self.reading = None;
+            self.next_read = Some(now.mono);
         }
-        self.hints.reads = self.has_to_read();
-        if !self.hints.reads {
-            self.hints.next_read = Some(self.now.mono + DUTY_CHECK);
-            return;
+        if self.next_read.is_none_or(|due| now.mono < due) {
+            return None;
         }
-        self.hints.next_read = None;
-        self.hints.reading = Some(self.now);
-        let names = self.hints.duplicates.nameless();
-        self.actions.push(Action::ReadInterest { collectives: self.config.export.clone(), names });
+        self.reads = has_to_read();
+        if !self.reads {
+            self.next_read = Some(now.mono + DUTY_CHECK);
+            return None;
+        }
+        self.next_read = None;
+        self.reading = Some(now);
+        let names = self.duplicates.nameless();
+        Some(Action::ReadInterest { collectives: config.export.clone(), names })
     }
 
-    /// Returns true if this gateway has to read the brokers. One gateway reads for its region: the
-    /// first by name that can.
-    fn has_to_read(&self) -> bool {
-        let earlier = |(gateway, hints): (&GatewayId, &GatewayHints)| {
-            hints.monitors && *gateway < self.me.gateway && self.is_live(gateway)
-        };
-        self.state.takes_frames() && !self.adverts.hints.of_region(self.region()).any(earlier)
+    fn review_complete(&mut self, has_broker: bool, now: Duration) {
+        self.complete = has_broker && self.local.is_complete(now);
     }
 
-    /// Returns true if the hints of a gateway are up to date: it is active, has a broker, and can be
-    /// reached without a suspect link.
-    pub(crate) fn is_live(&self, gateway: &GatewayId) -> bool {
-        self.route_to_active(gateway).is_some_and(|route| !route.is_suspect())
+    fn is_due(&self, now: Duration) -> bool {
+        self.due <= now
     }
 
-    /// Returns the route to a gateway, if the gateway is active and has a broker.
-    pub(crate) fn route_to_active(&self, gateway: &GatewayId) -> Option<&Route> {
-        let (_, topology) = self.adverts.database.topology(gateway)?;
-        let route = self.fabric.routes.peek(&self.me.region)?.gateway(gateway)?;
-        (topology.state == GatewayState::Active && topology.broker).then_some(route)
-    }
-
-    pub(crate) fn on_interest_read(&mut self, reading: InterestRead) {
-        let Some(began) = self.hints.reading.take() else { return };
-        if std::mem::take(&mut self.hints.outdated) {
+    pub(crate) fn on_interest_read(&mut self, reading: InterestRead, config: &Config, now: Now) {
+        let Some(began) = self.reading.take() else { return };
+        if std::mem::take(&mut self.outdated) {
             // The reading would prove that a new collective has no nodes here.
-            self.hints.next_read = Some(self.now.mono);
+            self.next_read = Some(now.mono);
             return;
         }
-        let (is_complete, counts) = (reading.complete, self.hints.local.counts());
+        let (is_complete, counts) = (reading.complete, self.local.counts());
         for name in &reading.names {
-            self.hints.duplicates.on_name(IdentityHash::of(name), name, self.now.mono);
+            self.duplicates.on_name(IdentityHash::of(name), name, now.mono);
         }
-        self.hints.duplicates.on_own_nodes(began.mono, self.now.mono);
-        self.hints.local.on_read(reading, began);
-        let Hinting { local, settling, .. } = &mut self.hints;
+        self.duplicates.on_own_nodes(began.mono, now.mono);
+        self.local.on_read(reading, began);
+        let Self { local, settling, .. } = self;
         if let Some(((before, seen), (after, _))) = counts.zip(local.counts()) {
-            settling.on_counted(NodeCounts { before, seen, after }, self.now.mono);
+            settling.on_counted(NodeCounts { before, seen, after }, now.mono);
         }
         settling.on_read(began.mono);
-        let poll = self.config.hints.poll;
+        let poll = config.hints.poll;
         let longest = if is_complete { poll } else { (poll / 4).max(RETRY_MIN) };
-        self.hints.next_read = Some(self.now.mono + settling.next_pause().min(longest));
-        self.hints.dirty = (0..self.hints.layout.len()).collect();
-        self.hints.touch(self.now);
-    }
-
-    /// Handles the startup event of a node, which our broker delivered.
-    pub(crate) fn on_startup(&mut self, payload: &[u8]) {
-        if let Some(identity) = lifecycle_identity(payload) {
-            self.on_node_seen(None, identity.as_str());
-        }
+        self.next_read = Some(now.mono + settling.next_pause().min(longest));
+        self.dirty = (0..self.layout.len()).collect();
+        self.touch(now);
     }
 
     /// Adds services to our hints before the next reading shows them.
-    pub(crate) fn on_services_found(&mut self, services: Vec<(Collective, Agent)>) {
+    pub(crate) fn on_services_found(&mut self, services: Vec<(Collective, Agent)>, now: Now) {
         for (collective, agent) in services {
-            if self.hints.reads && self.hints.local.on_service(&collective, agent, self.now.mono) {
-                self.hints.touch(self.now);
+            if self.reads && self.local.on_service(&collective, agent, now.mono) {
+                self.touch(now);
             }
         }
     }
 
     /// Notes that a node was seen on our broker, in this collective or in an unknown one.
-    pub(crate) fn on_node_seen(&mut self, collective: Option<&Collective>, name: &str) {
+    pub(crate) fn on_node_seen(
+        &mut self,
+        collective: Option<&Collective>,
+        name: &str,
+        store: &HintStore,
+        config: &Config,
+        now: Now,
+    ) {
         let identity = IdentityHash::of(name);
-        if !self.hints.duplicates.is_empty() {
-            self.hints.duplicates.on_name(identity, name, self.now.mono);
+        if !self.duplicates.is_empty() {
+            self.duplicates.on_name(identity, name, now.mono);
         }
-        if self.hints.local.knows(collective, identity)
+        if self.local.knows(collective, identity)
             || Identity::try_from(name).is_err()
-            || !self.hints.local.on_seen(collective, identity, self.now.mono)
+            || !self.local.on_seen(collective, identity, now.mono)
         {
             return;
         }
-        let layout = &self.hints.layout;
+        let layout = &self.layout;
         let meant =
-            self.config.export.iter().filter_map(|collective| layout.part_of(collective, identity));
-        self.hints.dirty.extend(meant);
-        self.hints.touch(self.now);
-        self.look_for_duplicates_of(collective, name);
+            config.export.iter().filter_map(|collective| layout.part_of(collective, identity));
+        self.dirty.extend(meant);
+        self.touch(now);
+        self.look_for_duplicates_of(collective, name, store, config, now);
         // A node that replies without having started has reconnected, and others may have too.
         if collective.is_some() {
-            self.on_outdated_reading();
+            self.on_outdated_reading(now);
         }
     }
 
     /// Handles a sign that the last reading no longer shows our region's nodes and services.
-    pub(crate) fn on_outdated_reading(&mut self) {
-        if self.hints.reads && self.hints.settling.may_hasten(self.now.mono) {
-            self.hasten_reading();
+    pub(crate) fn on_outdated_reading(&mut self, now: Now) {
+        if self.reads && self.settling.may_hasten(now.mono) {
+            self.hasten_reading(now);
         }
     }
 
     /// Brings the next reading forward.
-    pub(crate) fn hasten_reading(&mut self) {
-        let soon = self.now.mono + RETRY_MIN;
-        let due = self.hints.next_read.filter(|_| self.hints.reads);
-        if let Some(due) = due.filter(|due| *due > soon) {
-            self.hints.next_read = Some(due.min(soon));
+    pub(crate) fn hasten_reading(&mut self, now: Now) {
+        let soon = now.mono + RETRY_MIN;
+        if self.reads {
+            self.next_read = self.next_read.map(|due| due.min(soon));
         }
     }
 
-    /// Builds one filter, or advertises the summary.
-    fn advertise_hints(&mut self) {
-        if std::mem::take(&mut self.hints.stale) {
-            self.lay_out();
-        }
-        let refresh = self.config.periods.advert_refresh;
-        match self.hints.next_part(&self.adverts.hints, &self.me.gateway, self.now.mono) {
-            Ok(index) => {
-                self.hints.dirty.remove(&index);
-                self.hints.due = self.now.mono + PACE;
-                let part = self.build(index);
-                let advertised = self.adverts.hints.part(&self.me.gateway, index);
-                if advertised.is_none_or(|(advertised, _)| *advertised != part) {
-                    let content = AdvertContent::HintsPart(Arc::new(part));
-                    self.actions.push(self.adverts.originate(content, self.now));
-                }
-            }
-            Err(wait) => {
-                let advertised = self.hints.advertised.as_ref();
-                let hints = self.own_hints();
-                let due = advertised.map_or(self.now.mono, |(advertised, at)| {
-                    // A reading that has found no change is no news.
-                    if hints.undated() != advertised.undated() {
-                        *at + SPACING
-                    } else {
-                        self.now.mono + refresh
-                    }
-                });
-                let due = if due <= self.now.mono {
-                    let hints = Arc::new(hints);
-                    self.hints.advertised = Some((Arc::clone(&hints), self.now.mono));
-                    self.actions
-                        .push(self.adverts.originate(AdvertContent::Hints(hints), self.now));
-                    self.now.mono + refresh
-                } else {
-                    due
-                };
-                self.hints.due = wait.map_or(due, |wait| wait.min(due));
-            }
-        }
-    }
-
-    fn lay_out(&mut self) {
-        let advertised =
-            |collective: &Collective, identity| self.advertises_identity(collective, identity);
-        let layout = Layout::new(&self.hints.local, &advertised);
-        if layout != self.hints.layout {
-            self.hints.generation += 1;
-            self.hints.dirty = (0..layout.len()).collect();
-            self.hints.layout = layout;
-        }
-    }
-
-    fn build(&self, index: u16) -> HintsPart {
-        let advertised =
-            |collective: &Collective, identity| self.advertises_identity(collective, identity);
-        let Hinting { layout, generation, local, .. } = &self.hints;
-        layout.build(index, *generation, local, &advertised)
-    }
-
-    /// Returns true if this gateway has to advertise an identity. A gateway that has read the
-    /// brokers advertises all; the others advertise what none of their siblings does.
-    fn advertises_identity(&self, collective: &Collective, identity: IdentityHash) -> bool {
-        if self.hints.local.read_at() > Duration::ZERO {
-            return true;
-        }
-        let advertised = |(gateway, hints): (&GatewayId, &GatewayHints)| {
-            *gateway != self.me.gateway
-                && hints.get(collective).is_some_and(|index| index.may_hold(identity))
-                && self.is_live(gateway)
+    /// Builds one filter or the summary, and returns it if it has to be advertised.
+    fn next_advert(
+        &mut self,
+        store: &HintStore,
+        siblings: &[&GatewayHints],
+        config: &Config,
+        now: Duration,
+    ) -> Option<AdvertContent> {
+        // A gateway that has read the brokers advertises all identities, the others only those that
+        // no sibling advertises.
+        let has_read = self.local.read_at() > Duration::ZERO;
+        let is_ours = |collective: &Collective, identity| {
+            let mut indexes = siblings.iter().filter_map(|hints| hints.get(collective));
+            has_read || !indexes.any(|index| index.may_hold(identity))
         };
-        !self.adverts.hints.of_region(self.region()).any(advertised)
+        if std::mem::take(&mut self.stale) {
+            self.lay_out(Layout::new(&self.local, &is_ours));
+        }
+        match self.next_part(store, &config.gateway, now) {
+            Ok(index) => {
+                self.dirty.remove(&index);
+                self.due = now + PACE;
+                let part = self.layout.build(index, self.generation, &self.local, &is_ours);
+                let is_new = store.part(&config.gateway, index).is_none_or(|(old, _)| *old != part);
+                is_new.then(|| AdvertContent::HintsPart(Arc::new(part)))
+            }
+            Err(next_part) => {
+                let summary = Arc::new(self.summary(is_ours, config));
+                let refresh = now + config.periods.advert_refresh;
+                let due = self.advertised.as_ref().map_or(now, |(before, at)| {
+                    // A reading that has found no change is no news.
+                    if summary.undated() == before.undated() { refresh } else { *at + SPACING }
+                });
+                let next = if due <= now { refresh } else { due };
+                self.due = next_part.map_or(next, |next_part| next_part.min(next));
+                if now < due {
+                    return None;
+                }
+                self.advertised = Some((Arc::clone(&summary), now));
+                Some(AdvertContent::Hints(summary))
+            }
+        }
     }
 
-    fn own_hints(&self) -> Hints {
-        let Hinting { local, layout, generation, .. } = &self.hints;
-        let complete = self.hints.has_complete() && layout.is_whole();
+    fn lay_out(&mut self, layout: Layout) {
+        if layout != self.layout {
+            self.generation += 1;
+            self.dirty = (0..layout.len()).collect();
+            self.layout = layout;
+        }
+    }
+
+    fn summary(
+        &self,
+        is_ours: impl Fn(&Collective, IdentityHash) -> bool,
+        config: &Config,
+    ) -> Hints {
+        let Self { local, layout, generation, .. } = self;
+        let complete = self.has_complete() && layout.is_whole();
         let mut hints = Hints {
-            monitors: self.config.hints.monitors,
+            monitors: config.hints.monitors,
             generation: *generation,
             parts: layout.len(),
             ..Hints::default()
         };
         for (collective, known) in local.collectives() {
-            let fresh = known
-                .fresh()
-                .filter(|identity| self.advertises_identity(collective, *identity))
-                .count();
+            let fresh = known.fresh().filter(|identity| is_ours(collective, *identity)).count();
             let identities = (known.read().len() + fresh) as u64;
             // A host that only offers services has no identity.
-            let has_services = self.hints.reads && known.services.iter().next().is_some();
+            let has_services = self.reads && known.services.iter().next().is_some();
             if identities > 0 || complete || has_services {
                 let hints_of_collective = CollectiveHints {
                     complete,
@@ -418,5 +374,58 @@ impl Gateway {
             }
         }
         hints
+    }
+}
+
+impl Gateway {
+    /// Does the work that is due: forgets old hints, reads the brokers, builds filters and
+    /// advertises them.
+    pub(crate) fn update_hints(&mut self) {
+        self.adverts.expire_hints(self.now.mono);
+        let siblings = || self.adverts.live_siblings(&self.fabric.routes);
+        // One gateway reads the brokers for its region: the first by name that can.
+        let has_to_read = || {
+            self.state.takes_frames()
+                && !siblings().any(|(gateway, hints)| hints.monitors && *gateway < self.me.gateway)
+        };
+        self.actions.extend(self.hints.read(has_to_read, &self.config, self.now));
+        self.hints.review_complete(self.local.broker.is_up(), self.now.mono);
+        if self.hints.is_due(self.now.mono) {
+            let siblings: Vec<_> = siblings().map(|(_, hints)| hints).collect();
+            let content =
+                self.hints.next_advert(&self.adverts.hints, &siblings, &self.config, self.now.mono);
+            self.actions.extend(content.map(|content| self.adverts.originate(content, self.now)));
+        }
+    }
+
+    /// Handles the startup event of a node, which our broker delivered.
+    pub(crate) fn on_startup(&mut self, payload: &[u8]) {
+        if let Some(identity) = lifecycle_identity(payload) {
+            self.hints.on_node_seen(
+                None,
+                identity.as_str(),
+                &self.adverts.hints,
+                &self.config,
+                self.now,
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{at, config};
+
+    #[test]
+    fn brokers_are_read_only_by_the_gateway_on_duty() {
+        let mut config = config("eu", "eu-1");
+        config.hints.monitors = true;
+        let mut hinting = Hinting::new(&config, at(0).mono);
+        assert_eq!(hinting.read(|| true, &config, at(0)), None, "there is no broker");
+        hinting.on_broker(true, &config, at(0));
+        assert_eq!(hinting.read(|| false, &config, at(0)), None);
+        assert!(hinting.read(|| true, &config, at(DUTY_CHECK.as_secs())).is_some());
+        assert_eq!(hinting.read(|| true, &config, at(60)), None, "one reading at a time");
     }
 }

@@ -3,8 +3,7 @@
 use antiphon_wire::Collective;
 
 use crate::{
-    Candidate, Gateway, GatewayId, Hint, Holding, IdentityHash, RegionId, Rejection, Verdict,
-    fabric::hints::GatewayHints,
+    Candidate, Gateway, Hint, Holding, IdentityHash, RegionId, Rejection, Verdict,
     gateway::{message::decide::DecisionInput, region::lookups::Listing},
 };
 
@@ -41,7 +40,10 @@ impl Gateway {
             if index.may_hold(identity) {
                 return Hint { holding: Holding::Yes, ..hint };
             }
-            if index.complete && hint.holding == Holding::Unknown && self.is_live(gateway) {
+            if index.complete
+                && hint.holding == Holding::Unknown
+                && self.adverts.is_live(gateway, &self.fabric.routes)
+            {
                 hint.holding = Holding::No;
             }
         }
@@ -177,8 +179,8 @@ impl Gateway {
         agent: &str,
     ) -> bool {
         // A suspect link counts, because it may only be slow. Its cost lets any other region win.
-        let mut hosts = self.service_hosts(region, collective, agent);
-        hosts.any(|gateway| self.route_to_active(gateway).is_some())
+        let mut hosts = self.adverts.hints.service_hosts(region, collective, agent);
+        hosts.any(|gateway| self.adverts.route_to_active(gateway, &self.fabric.routes).is_some())
     }
 
     /// Returns true if a gateway of the region advertises the service, even if that gateway cannot
@@ -190,22 +192,8 @@ impl Gateway {
         agent: &str,
     ) -> bool {
         let former = self.adverts.hints.former(region).and_then(|hints| hints.get(collective));
-        self.service_hosts(region, collective, agent).next().is_some()
+        self.adverts.hints.service_hosts(region, collective, agent).next().is_some()
             || former.is_some_and(|index| index.hints.services.contains(agent))
-    }
-
-    /// Returns the gateways of a region that advertise the service.
-    fn service_hosts<'a>(
-        &'a self,
-        region: &RegionId,
-        collective: &'a Collective,
-        agent: &'a str,
-    ) -> impl Iterator<Item = &'a GatewayId> {
-        let gateways = self.adverts.hints.of_region(region);
-        let has = move |hints: &GatewayHints| {
-            hints.get(collective).is_some_and(|index| index.hints.services.contains(agent))
-        };
-        gateways.filter(move |(_, hints)| has(hints)).map(|(gateway, _)| gateway)
     }
 }
 

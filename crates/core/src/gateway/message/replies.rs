@@ -61,7 +61,13 @@ impl Gateway {
             return Ok(());
         };
         if let Some(sender) = transport.sender() {
-            self.on_node_seen(batch.read.collective.as_ref(), sender);
+            self.hints.on_node_seen(
+                batch.read.collective.as_ref(),
+                sender,
+                &self.adverts.hints,
+                &self.config,
+                self.now,
+            );
         }
         let room = BatchLimits::for_several(self.config.limits.frame_bytes_max);
         let before = batch.add(transport.without_federation(), room);

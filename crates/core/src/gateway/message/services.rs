@@ -194,7 +194,7 @@ impl Gateway {
 
     fn publish_or_decline(&mut self, queued: Queued, edited: Bytes, interest: Interest) {
         if matches!(interest, Interest::Absent | Interest::Left) {
-            self.on_outdated_reading();
+            self.hints.on_outdated_reading(self.now);
             self.drop_message(Undelivered::Frame(&queued.frame), DropReason::ServiceAbsent);
         } else if let Some(queued) = self.end_wait(queued, Some(&edited)) {
             self.publish_or_hold(queued, edited);

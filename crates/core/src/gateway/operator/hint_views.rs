@@ -27,26 +27,13 @@ impl Gateway {
             for (collective, index) in hints.collectives() {
                 let view =
                     views.entry((region, collective)).or_insert_with(|| empty(region, collective));
-                self.add(view, gateway, index);
+                let is_live = *gateway == self.me.gateway
+                    || self.adverts.is_live(gateway, &self.fabric.routes);
+                view.complete |= index.complete && is_live;
+                add(view, gateway, index);
             }
         }
         views.into_values().collect()
-    }
-
-    fn add(&self, view: &mut HintView, gateway: &GatewayId, index: &CollectiveIndex) {
-        let live = *gateway == self.me.gateway || self.is_live(gateway);
-        let hints = &index.hints;
-        view.complete |= index.complete && live;
-        view.identities = view.identities.max(hints.identities);
-        view.read = view.read.max(some(hints.read));
-        view.gateways.push(gateway.clone());
-        for (all, advertised) in
-            [(&mut view.agents, &hints.agents), (&mut view.services, &hints.services)]
-        {
-            all.extend(advertised.iter().map(str::to_owned));
-            all.sort_unstable();
-            all.dedup();
-        }
     }
 }
 
@@ -65,4 +52,19 @@ fn empty(region: &RegionId, collective: &Collective) -> HintView {
 
 fn some(read: Duration) -> Option<Duration> {
     (read > Duration::ZERO).then_some(read)
+}
+
+fn add(view: &mut HintView, gateway: &GatewayId, index: &CollectiveIndex) {
+    let hints = &index.hints;
+
+    view.identities = view.identities.max(hints.identities);
+    view.read = view.read.max(some(hints.read));
+    view.gateways.push(gateway.clone());
+    for (all, advertised) in
+        [(&mut view.agents, &hints.agents), (&mut view.services, &hints.services)]
+    {
+        all.extend(advertised.iter().map(str::to_owned));
+        all.sort_unstable();
+        all.dedup();
+    }
 }

@@ -279,7 +279,7 @@ impl Gateway {
         let is_denial = |alarm: &Alarm| matches!(alarm, Alarm::PermissionDenied { .. });
         self.actions.extend(self.alarms.clear_if(is_denial));
         self.actions.extend(self.local.broker.on_up(info, &self.config, self.now.mono));
-        self.on_broker_for_hints(true);
+        self.hints.on_broker(true, &self.config, self.now);
         self.local.beacons.hasten();
         self.local.joins.listen(self.now.mono);
     }
@@ -291,7 +291,7 @@ impl Gateway {
         let (plain, lost) = self.local.broker.on_down(self.now.mono);
         self.actions.extend(unsubscribe(self.local.queue_groups.on_broker_lost()));
         self.actions.extend(unsubscribe(plain));
-        self.on_broker_for_hints(false);
+        self.hints.on_broker(false, &self.config, self.now);
         self.conclude(lost, Outcome::InDoubt);
         self.traffic.replays.take_held().for_each(|queued| self.forward(queued));
         for WaitingFrame { queued, credit } in self.local.broker.waiting.take_all() {

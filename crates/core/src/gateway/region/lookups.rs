@@ -134,7 +134,8 @@ impl Gateway {
         let matching =
             self.adverts.hints.of_region(self.region()).filter_map(|(gateway, hints)| {
                 let index = hints.get(collective).filter(|index| index.may_hold(identity))?;
-                let answers = *gateway != self.me.gateway && self.is_live(gateway);
+                let answers = *gateway != self.me.gateway
+                    && self.adverts.is_live(gateway, &self.fabric.routes);
                 answers.then_some((index.hints.read, gateway))
             });
         // The sibling with the latest reading knows most.
