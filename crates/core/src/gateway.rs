@@ -169,7 +169,7 @@ impl Gateway {
             Event::LinkDown { link, reason } => self.on_link_down(link, reason),
             Event::Link(fact) => self.on_link(fact),
             Event::MemberSeen(member) => self.on_record(member),
-            Event::MemberGone { gateway } => self.on_record_gone(&gateway),
+            Event::MemberGone { gateway } => self.gossip.on_record_gone(&gateway, self.now.mono),
             Event::DialFailed { target, failure } => {
                 self.members.dialing.wake();
                 if failure == DialFailure::Ourselves {

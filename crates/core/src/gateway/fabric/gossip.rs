@@ -9,7 +9,10 @@ use crate::{
     Action, AddressSource, AdvertKind, Gateway, GatewayId, GatewayState, LinkId, Member, RegionId,
     Release, Topology,
     fabric::discovery::{Advertised, Discovery, GOSSIP_WAIT, MemberKey, Path, key_of},
-    gateway::{fabric::peer::Peer, task::Task},
+    gateway::{
+        fabric::{adverts::Adverts, peer::Peer},
+        task::Task,
+    },
 };
 
 /// The part of this gateway in gossip.
@@ -59,6 +62,35 @@ impl Gossip {
     pub(crate) fn forget(&mut self, gateway: &GatewayId, now: Duration) {
         self.discovery.forget(gateway, now);
     }
+
+    pub(crate) fn on_record_gone(&mut self, gateway: &GatewayId, now: Duration) {
+        self.discovery.forget_records(gateway, now);
+        self.members_due = Some(now);
+    }
+
+    /// Returns where the address of a gateway comes from, or `None` if no source reports it now.
+    pub(crate) fn address_source(
+        &self,
+        gateway: &GatewayId,
+        region: &RegionId,
+        now: Duration,
+    ) -> Option<AddressSource> {
+        self.discovery.source(&(gateway.clone(), region.clone()), now)
+    }
+}
+
+impl Adverts {
+    /// Returns true if a peer takes part in gossip. The topology of an earlier incarnation does not
+    /// count, because the configuration may have changed. After a corrected clock, the current one may
+    /// look earlier too.
+    fn gossips_with(&self, peer: &Peer) -> bool {
+        let gateway = &peer.hello.gateway;
+        let stamp = self.database.stamp(gateway, AdvertKind::Topology);
+        let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello.incarnation);
+        self.database.topology(gateway).is_some_and(|(_, topology)| topology.gossips())
+            && (is_new || peer.synchronised)
+            && self.sharing.is_link_without_spoke(peer)
+    }
 }
 
 impl Gateway {
@@ -67,11 +99,6 @@ impl Gateway {
         self.gossip.discovery.take_record(member, self.config.limits.gateways_max, now);
         self.offer_member(&key);
         self.gossip.members_due = self.gossip.discovery.next_deadline(now);
-    }
-
-    pub(crate) fn on_record_gone(&mut self, gateway: &GatewayId) {
-        self.gossip.discovery.forget_records(gateway, self.now.mono);
-        self.gossip.members_due = Some(self.now.mono);
     }
 
     pub(crate) fn update_partners(&mut self) {
@@ -128,15 +155,6 @@ impl Gateway {
         self.gossip.members_due = self.gossip.discovery.next_deadline(now);
     }
 
-    /// Returns where the address of a gateway comes from, or `None` if no source reports it now.
-    pub(crate) fn address_source(
-        &self,
-        gateway: &GatewayId,
-        region: &RegionId,
-    ) -> Option<AddressSource> {
-        self.gossip.discovery.source(&(gateway.clone(), region.clone()), self.now.mono)
-    }
-
     /// Enters a gateway as a member, if discovery has news about it.
     fn offer_member(&mut self, key: &MemberKey) {
         let (gateway, region) = key;
@@ -162,7 +180,8 @@ impl Gateway {
             && !is_waiting
             && !self.fabric.role.is_named_as_spoke(&self.peers, self.region());
         self.fabric.stale.ours |= std::mem::replace(&mut self.gossip.is_on, is_on) != is_on;
-        let partners = self.peers.iter().filter(|(_, peer)| is_on && self.gossips_with(peer));
+        let partners =
+            self.peers.iter().filter(|(_, peer)| is_on && self.adverts.gossips_with(peer));
         let partners: BTreeMap<_, _> = partners
             .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link.as_ref()?.id)))
             .collect();
@@ -170,17 +189,5 @@ impl Gateway {
             self.gossip.partners.clone_from(&partners);
             self.actions.push(Action::GossipWith { partners });
         }
-    }
-
-    /// Returns true if a peer takes part in gossip. The topology of an earlier incarnation does not
-    /// count, because the configuration may have changed. After a corrected clock, the current one may
-    /// look earlier too.
-    fn gossips_with(&self, peer: &Peer) -> bool {
-        let (database, gateway) = (&self.adverts.database, &peer.hello.gateway);
-        let stamp = database.stamp(gateway, AdvertKind::Topology);
-        let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello.incarnation);
-        database.topology(gateway).is_some_and(|(_, topology)| topology.gossips())
-            && (is_new || peer.synchronised)
-            && self.adverts.sharing.is_link_without_spoke(peer)
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     RegionId,
     fabric::{dialer::Dialer, roster::LOST_FOR},
     gateway::{fabric::names::NameUse, task::Task},
+    regions::RegionList,
 };
 
 /// The gateways that discovery reports or has reported, and when each of them is dialled.
@@ -96,6 +97,19 @@ impl Members {
         let lost = self.known.values().filter_map(|known| known.lost);
         self.due = lost.min().map(|since| since + LOST_FOR);
     }
+
+    /// Stops dialling the gateways that discovery does not report, if their region is listed without
+    /// them.
+    pub(crate) fn forget_unlisted(&mut self, list: &RegionList) {
+        let is_unlisted = |(name, known): &(&GatewayId, &Known)| {
+            let listed = list.member(&known.member.region);
+            !known.is_seen() && listed.is_some_and(|region| !region.gateways.contains_key(*name))
+        };
+        let unlisted = self.iter().filter(is_unlisted).map(|(name, _)| name.clone());
+        for gateway in unlisted.collect::<Vec<_>>() {
+            self.forget(&gateway);
+        }
+    }
 }
 
 impl Known {
@@ -138,7 +152,7 @@ impl Gateway {
 
     /// Dials the listed gateways that discovery does not report, at their listed addresses.
     pub(crate) fn enter_listed_members(&mut self) {
-        for member in self.listed_members() {
+        for member in listed_members(self.region_list()) {
             let known = self.members.get(&member.gateway);
             let has_room = self.members.known.len() < self.config.limits.gateways_max;
             let has_moved = |known: &Known| {
@@ -146,7 +160,7 @@ impl Gateway {
                     && known.member.region == member.region
                     && known.member.endpoint != member.endpoint
             };
-            if known.map_or(has_room, has_moved) && self.may_dial(&member) {
+            if known.map_or(has_room, has_moved) && may_dial(&self.config, &member) {
                 let gateway = member.gateway.clone();
                 self.on_member(member);
                 if let Some(known) = self.members.get_mut(&gateway) {
@@ -155,38 +169,6 @@ impl Gateway {
             }
         }
         self.members.review_due();
-    }
-
-    /// Stops dialling the gateways that discovery does not report, if their region is listed without
-    /// them.
-    pub(crate) fn forget_unlisted_members(&mut self) {
-        let is_unlisted = |(name, known): &(&GatewayId, &Known)| {
-            let listed = self.region_list().member(&known.member.region);
-            !known.is_seen() && listed.is_some_and(|region| !region.gateways.contains_key(*name))
-        };
-        let unlisted = self.members.iter().filter(is_unlisted).map(|(name, _)| name.clone());
-        for gateway in unlisted.collect::<Vec<_>>() {
-            self.members.forget(&gateway);
-        }
-    }
-
-    /// Returns the gateways for which the list has an address.
-    fn listed_members(&self) -> Vec<Member> {
-        let (list, mut members) = (self.region_list(), Vec::new());
-        for region in list.regions() {
-            for (gateway, listed) in list.member(region).into_iter().flat_map(|it| &it.gateways) {
-                members.extend(listed.address.clone().map(|endpoint| Member {
-                    gateway: gateway.clone(),
-                    region: region.clone(),
-                    incarnation: Incarnation(0),
-                    endpoint,
-                    reach: Reach::All,
-                    state: GatewayState::Starting,
-                    version: String::new(),
-                }));
-            }
-        }
-        members
     }
 
     /// Applies new seeds and a new list of regions to dial. Links that are up stay.
@@ -199,7 +181,7 @@ impl Gateway {
     }
 
     fn plan_dial(&mut self, member: &Member) {
-        if self.may_dial(member) && !leaves(member) {
+        if may_dial(&self.config, member) && !leaves(member) {
             let not_before = self.now.mono + self.dial_delay(&member.gateway, &member.region);
             self.members.dialer.add(&member.gateway, not_before);
         } else {
@@ -263,7 +245,7 @@ impl Gateway {
             // it has opened one.
             let opened = !member.reach.is_all() && known.down.is_some();
             !known.leaves()
-                && (self.may_dial(member) || opened)
+                && (may_dial(&self.config, member) || opened)
                 && !self.peers.contains(&member.gateway)
         })
     }
@@ -328,11 +310,6 @@ impl Gateway {
         let region = region.or_else(|| self.peers.get(gateway).map(|peer| &peer.hello.region));
         region == Some(self.region())
     }
-
-    fn may_dial(&self, member: &Member) -> bool {
-        let listed = self.config.peers.as_ref().is_none_or(|peers| peers.contains(&member.region));
-        member.region == *self.region() || (listed && member.reach.is_all())
-    }
 }
 
 /// Returns true if one of these gateways advertises the address, is in another region than `me`, and
@@ -346,4 +323,28 @@ fn is_closed(known: &BTreeMap<GatewayId, Known>, endpoint: &Endpoint, me: &Regio
 
 fn leaves(member: &Member) -> bool {
     matches!(member.state, GatewayState::Draining | GatewayState::Left)
+}
+
+/// Returns the gateways for which the list has an address.
+fn listed_members(list: &RegionList) -> Vec<Member> {
+    let mut members = Vec::new();
+    for region in list.regions() {
+        for (gateway, listed) in list.member(region).into_iter().flat_map(|it| &it.gateways) {
+            members.extend(listed.address.clone().map(|endpoint| Member {
+                gateway: gateway.clone(),
+                region: region.clone(),
+                incarnation: Incarnation(0),
+                endpoint,
+                reach: Reach::All,
+                state: GatewayState::Starting,
+                version: String::new(),
+            }));
+        }
+    }
+    members
+}
+
+fn may_dial(config: &Config, member: &Member) -> bool {
+    let listed = config.peers.as_ref().is_none_or(|peers| peers.contains(&member.region));
+    member.region == config.region || (listed && member.reach.is_all())
 }

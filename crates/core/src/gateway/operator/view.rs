@@ -278,7 +278,8 @@ impl Gateway {
             heard: self.heard(gateway).map(|at| now.mono.saturating_sub(at)),
             observes,
             is_member: known.is_some_and(Known::is_seen),
-            address_source: region.and_then(|region| self.address_source(gateway, region)),
+            address_source: region
+                .and_then(|region| self.gossip.address_source(gateway, region, self.now.mono)),
             route: table
                 .and_then(|table| table.gateway(gateway))
                 .filter(|route| !route.is_suspect())

@@ -227,7 +227,7 @@ impl Gateway {
             self.apply_membership();
         }
         self.bar_seeds();
-        self.forget_unlisted_members();
+        self.members.forget_unlisted(&self.rules.membership.list);
         self.enter_listed_members();
         self.reconfigure_dialing();
         // Adverts of a new region may have arrived before its entry, and have been rejected.
