@@ -330,9 +330,7 @@ impl Gateway {
 
     pub(crate) fn on_goodbye(&mut self, link: LinkId) {
         let Some((gateway, _)) = self.peers.of(link) else { return };
-        self.actions.push(close(link, "the peer has left the fabric"));
-        self.on_link_down(link, "the peer has left the fabric".to_owned());
-        self.forget_peer(&gateway);
+        self.end_session(&gateway, "the peer has left the fabric");
         if let Some(member) = self.members.get_mut(&gateway) {
             // Its last advert may arrive later, or never.
             member.member.state = GatewayState::Left;
@@ -404,6 +402,15 @@ impl Gateway {
         let is_its = |known: &Alarm| matches!(known, Alarm::PeerMisbehaves { gateway: its, .. } if *its == gateway);
         self.actions.extend(self.alarms.clear_if(|known| *known != alarm && is_its(known)));
         self.actions.extend(self.alarms.raise_transient(alarm, self.now.mono));
+    }
+
+    /// Closes the link with a peer, if it has one, and ends the session for good.
+    pub(crate) fn end_session(&mut self, gateway: &GatewayId, reason: &str) {
+        if let Some(link) = self.peers.get(gateway).and_then(|peer| Some(peer.link.as_ref()?.id)) {
+            self.actions.push(close(link, reason));
+            self.on_link_down(link, reason.to_owned());
+        }
+        self.forget_peer(gateway);
     }
 }
 

@@ -19,10 +19,8 @@
 use std::time::Duration;
 
 use crate::{
-    Alarm, Gateway, GatewayId, RegionId,
-    gateway::fabric::{links::close, peer::Peer},
-    model::expiring_map::ExpiringMap,
-    rules::share,
+    Alarm, Gateway, GatewayId, RegionId, gateway::fabric::peer::Peer,
+    model::expiring_map::ExpiringMap, rules::share,
 };
 
 /// Limit on the time for which a name stays reserved after the session with its gateway has ended.
@@ -136,7 +134,8 @@ impl Gateway {
         let advertised = self.adverts.database.region_of(gateway).and_then(other);
         let hinted = self.adverts.hints.region_of(gateway).and_then(other);
         if linked.is_some() {
-            self.expel(gateway);
+            self.end_session(gateway, NAME_TAKEN);
+            self.fabric.reserved_names.0.remove(gateway);
         }
         if advertised.is_some() {
             self.adverts.database.forget(gateway);
@@ -169,17 +168,6 @@ impl Gateway {
                     .raise_transient(Alarm::duplicate_gateway(gateway, region), self.now.mono),
             );
         }
-    }
-
-    /// Ends the link and the session with a gateway whose name belongs to another region.
-    fn expel(&mut self, gateway: &GatewayId) {
-        let link = self.peers.get(gateway).and_then(|peer| peer.link.as_ref());
-        if let Some(link) = link.map(|link| link.id) {
-            self.actions.push(close(link, NAME_TAKEN));
-            self.on_link_down(link, NAME_TAKEN.to_owned());
-        }
-        self.forget_peer(gateway);
-        self.fabric.reserved_names.0.remove(gateway);
     }
 }
 

@@ -15,12 +15,7 @@ use crate::{
     Spokes,
     fabric::dialer::Dialer,
     gateway::{
-        fabric::{
-            adverts::sharing::Sharing,
-            links::{close, send},
-            peer::Peer,
-            peers::Peers,
-        },
+        fabric::{adverts::sharing::Sharing, links::send, peer::Peer, peers::Peers},
         task::Task,
     },
     model::hash::fnv1a,
@@ -264,14 +259,8 @@ impl Gateway {
     /// Closes the links with other spokes, and awaits none of them back.
     fn end_sessions_with_other_spokes(&mut self) {
         let others = self.peers.iter().filter(|(_, peer)| self.is_apart(&peer.hello.region));
-        let ended =
-            others.map(|(gateway, peer)| (gateway.clone(), peer.link.as_ref().map(|it| it.id)));
-        for (gateway, link) in ended.collect::<Vec<_>>() {
-            if let Some(link) = link {
-                self.actions.push(close(link, BOTH_SPOKES));
-                self.on_link_down(link, BOTH_SPOKES.to_owned());
-            }
-            self.forget_peer(&gateway);
+        for gateway in others.map(|(gateway, _)| gateway.clone()).collect::<Vec<_>>() {
+            self.end_session(&gateway, BOTH_SPOKES);
         }
     }
 

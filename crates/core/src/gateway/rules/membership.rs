@@ -10,10 +10,7 @@ use std::{
 
 use crate::{
     Action, Config, Endpoint, Gateway, GatewayId, Hello, LinkId, RegionId,
-    gateway::{
-        fabric::{links::close, peer::Peer},
-        rules::disputes::Disputes,
-    },
+    gateway::{fabric::peer::Peer, rules::disputes::Disputes},
     regions::{EntryRefusal, Exclusion, RegionList, SignedEntry, Source, is_whole_list},
 };
 
@@ -255,15 +252,10 @@ impl Gateway {
     /// Ends all that this gateway has to do with excluded regions and gateways.
     fn apply_membership(&mut self) {
         let rejected = |(name, peer): (&GatewayId, &Peer)| {
-            let link = peer.link.as_ref().map(|link| link.id);
-            Some((name.clone(), link, self.list_rejection(&peer.hello)?))
+            Some((name.clone(), self.list_rejection(&peer.hello)?))
         };
-        for (gateway, link, reason) in self.peers.iter().filter_map(rejected).collect::<Vec<_>>() {
-            if let Some(link) = link {
-                self.actions.push(close(link, reason));
-                self.on_link_down(link, reason.to_owned());
-            }
-            self.forget_peer(&gateway);
+        for (gateway, reason) in self.peers.iter().filter_map(rejected).collect::<Vec<_>>() {
+            self.end_session(&gateway, reason);
         }
         self.forget_excluded();
         self.review_disputes();
