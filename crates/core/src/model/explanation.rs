@@ -197,6 +197,20 @@ impl CandidateView {
     pub fn arrival_refusal(&self) -> Option<DropReason> {
         self.arrival.as_ref()?.refused
     }
+
+    /// Returns the view of a region, without a hint, a path or an arrival.
+    pub(crate) fn new(region: &RegionId, rejection: Option<Rejection>, detail: String) -> Self {
+        let why = rejection.as_ref().map_or("", Rejection::label).to_owned();
+        Self {
+            region: region.clone(),
+            rejection,
+            why,
+            detail,
+            hint: None,
+            way: None,
+            arrival: None,
+        }
+    }
 }
 
 /// The decision of a region about a request that arrives there from another region.

@@ -304,23 +304,13 @@ impl Gateway {
             };
             let way = rejection.is_none().then(|| self.path_to(&entry_point, &sample, region));
             let arrives = way.is_some() && !ours && region == self.region();
-            CandidateView {
-                arrival: arrives.then(|| self.explain_arrival(asking, entering, &origin)),
-                region: region.clone(),
-                why: rejection.as_ref().map_or("", |rejection| rejection.label()).to_owned(),
-                detail: detail
-                    + &transit_note(&self.adverts.database, &origin, region, way.as_ref()),
-                hint,
-                way,
-                rejection,
-            }
+            let arrival = arrives.then(|| self.explain_arrival(asking, entering, &origin));
+            let detail =
+                detail + &transit_note(&self.adverts.database, &origin, region, way.as_ref());
+            CandidateView { hint, way, arrival, ..CandidateView::new(region, rejection, detail) }
         };
-        let candidates = &decision.candidates;
-        let views = candidates
-            .iter()
-            .map(|candidate| view(&candidate.region, &candidate.verdict))
-            .collect();
-        explanation.candidates = views;
+        let views = decision.candidates.iter().map(|it| view(&it.region, &it.verdict));
+        explanation.candidates = views.collect();
         decision.rejection().map_or(Ok(()), Err)
     }
 

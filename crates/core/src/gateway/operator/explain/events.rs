@@ -61,16 +61,8 @@ impl Gateway {
                 }
                 Some(rejection) => rejection.to_string(),
             };
-            CandidateView {
-                region: region.clone(),
-                why: rejection.as_ref().map_or("", Rejection::label).to_owned(),
-                detail: detail
-                    + &transit_note(&self.adverts.database, self.region(), region, way.as_ref()),
-                hint: None,
-                arrival: None,
-                way,
-                rejection,
-            }
+            let note = transit_note(&self.adverts.database, self.region(), region, way.as_ref());
+            CandidateView { way, ..CandidateView::new(region, rejection, detail + &note) }
         };
         explanation.candidates = regions.into_iter().map(view).collect();
         let rejections =
@@ -140,14 +132,7 @@ impl Gateway {
         } else {
             (Err(DropReason::NotAccepted), "it does not want such events".to_owned())
         };
-        CandidateView {
-            region: ours.clone(),
-            rejection: None,
-            why: String::new(),
-            detail: String::new(),
-            hint: None,
-            way: None,
-            arrival: Some(Arrival { refused: accepted.err(), detail }),
-        }
+        let arrival = Some(Arrival { refused: accepted.err(), detail });
+        CandidateView { arrival, ..CandidateView::new(ours, None, String::new()) }
     }
 }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     CandidateView, Check, CheckResult, Config, DropReason, ExplainError, ExplainQuery, Explanation,
-    Gateway, RegionId, Rejection, Target,
+    Gateway, RegionId, Target,
     gateway::message::{
         federated::{TargetCheck, TargetRejection},
         read::{IncomingFederated, IncomingRequest, addressed},
@@ -111,15 +111,7 @@ impl Gateway {
         };
         let detail =
             detail + &transit_note(&self.adverts.database, &explanation.from, region, way.as_ref());
-        vec![CandidateView {
-            region: region.clone(),
-            why: rejection.as_ref().map_or("", Rejection::label).to_owned(),
-            detail,
-            hint: None,
-            way,
-            rejection,
-            arrival: None,
-        }]
+        vec![CandidateView { way, ..CandidateView::new(region, rejection, detail) }]
     }
 }
 

@@ -81,12 +81,7 @@ impl Gateway {
         };
         let candidate = |region: RegionId| CandidateView {
             way: Some(self.path_to(&entry_point, &sample, &region)),
-            region,
-            rejection: None,
-            why: String::new(),
-            detail: detail.to_owned(),
-            hint: None,
-            arrival: None,
+            ..CandidateView::new(&region, None, detail.to_owned())
         };
         explanation.candidates = regions.into_iter().map(candidate).collect();
     }
