@@ -275,31 +275,15 @@ impl HintStore {
     pub(crate) fn part(&self, gateway: &GatewayId, index: u16) -> Option<(&HintsPart, Duration)> {
         let key = AdvertKey { gateway: gateway.clone(), kind: AdvertKind::HintsPart(index) };
         let entry = self.entries.get(&key)?;
-        match &entry.advert.draft.content {
-            AdvertContent::HintsPart(part) => Some((part, entry.refreshed)),
-            AdvertContent::Topology(_)
-            | AdvertContent::Offer(_)
-            | AdvertContent::Hints(_)
-            | AdvertContent::Orders(_)
-            | AdvertContent::SpokeLinks(_) => None,
-        }
+        let AdvertContent::HintsPart(part) = &entry.advert.draft.content else { return None };
+        Some((part, entry.refreshed))
     }
 
     /// Returns the number of parts that a gateway's summary names.
     fn parts_of(&self, gateway: &GatewayId) -> u16 {
         let content =
             self.entries.get(&summary_of(gateway)).map(|entry| &entry.advert.draft.content);
-        match content {
-            Some(AdvertContent::Hints(hints)) => hints.parts,
-            Some(
-                AdvertContent::HintsPart(_)
-                | AdvertContent::Topology(_)
-                | AdvertContent::Offer(_)
-                | AdvertContent::Orders(_)
-                | AdvertContent::SpokeLinks(_),
-            )
-            | None => 0,
-        }
+        if let Some(AdvertContent::Hints(hints)) = content { hints.parts } else { 0 }
     }
 
     /// Returns the hints of all gateways.
@@ -334,17 +318,9 @@ impl HintStore {
         let part = |index| {
             let key = AdvertKey { gateway: gateway.clone(), kind: AdvertKind::HintsPart(index) };
             let draft = &self.entries.get(&key)?.advert.draft;
-            match &draft.content {
-                AdvertContent::HintsPart(part) if draft.stamp.incarnation == incarnation => {
-                    (part.generation == hints.generation).then_some(&**part)
-                }
-                AdvertContent::HintsPart(_)
-                | AdvertContent::Topology(_)
-                | AdvertContent::Offer(_)
-                | AdvertContent::Hints(_)
-                | AdvertContent::Orders(_)
-                | AdvertContent::SpokeLinks(_) => None,
-            }
+            let AdvertContent::HintsPart(part) = &draft.content else { return None };
+            let is_current = draft.stamp.incarnation == incarnation;
+            (is_current && part.generation == hints.generation).then_some(&**part)
         };
         let parts: Vec<&HintsPart> =
             (0..hints.parts.min(HINT_PARTS_MAX)).filter_map(part).collect();

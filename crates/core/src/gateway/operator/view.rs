@@ -21,6 +21,11 @@ impl Gateway {
     pub fn snapshot(&self, now: Now) -> Snapshot {
         let dropped = self.traffic.drops.dropped.counts(now.mono);
         let local = self.traffic.drops.local.counts(now.mono);
+        let queues = self.traffic.queues.sizes();
+        let queues =
+            queues.map(|(priority, to, bytes)| QueueView { region: to.clone(), priority, bytes });
+        let examples = self.traffic.drops.examples.iter();
+        let examples = examples.map(|(at, it)| DropExample { at: at.unix, dropped: it.clone() });
         let tallies = self.traffic.account.tallies().iter().map(|(key, tally)| TallyView {
             key: key.clone(),
             tally: tally.clone(),
@@ -47,16 +52,7 @@ impl Gateway {
             regions,
             never_joined,
             spokes: self.adverts.sharing.spokes().clone(),
-            queues: self
-                .traffic
-                .queues
-                .sizes()
-                .map(|(priority, region, bytes)| QueueView {
-                    region: region.clone(),
-                    priority,
-                    bytes,
-                })
-                .collect(),
+            queues: queues.collect(),
             hints: self.hint_views(),
             interest: self.interest_view(),
             tallies,
@@ -73,16 +69,10 @@ impl Gateway {
             local: local
                 .map(|(reason, count, recent)| LocalView { reason: *reason, count, recent })
                 .collect(),
-            examples: self
-                .traffic
-                .drops
-                .examples
-                .iter()
-                .map(|(at, dropped)| DropExample { at: at.unix, dropped: dropped.clone() })
-                .collect(),
+            examples: examples.collect(),
             marked: self.traffic.drops.marked,
             foreign: self.traffic.drops.foreign,
-            siblings: self.local.beacons.siblings().map(|beacon| beacon.gateway.clone()).collect(),
+            siblings: self.local.beacons.siblings().map(|it| it.gateway.clone()).collect(),
             alarms: self.alarms.iter().map(|alarm| AlarmView { alarm: alarm.clone() }).collect(),
             table_version: self.fabric.routes.version(),
             policy: self.rules.policing.view(now),

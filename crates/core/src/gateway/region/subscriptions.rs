@@ -16,13 +16,6 @@ use crate::{
 /// answer earlier requests there. Few agents have a longer timeout.
 const FORMER_REPLIES: Duration = Duration::from_secs(600);
 
-/// A subscription for messages that this gateway handles.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct IntakeSubscription {
-    subject: String,
-    group: Option<String>,
-}
-
 impl LocalRegion {
     /// Returns true if our nodes answer requests of other regions on this subject.
     pub(crate) fn is_reply_subject(&self, subject: &str) -> bool {
@@ -65,7 +58,7 @@ impl LocalRegion {
     fn adjust(&mut self, intake: &Intake, config: &Config) -> Vec<Action> {
         let Some(mut current) = self.queue_groups.subjects_of(intake) else { return Vec::new() };
         let (mut next, mut actions) = (Vec::new(), Vec::new());
-        for IntakeSubscription { subject, group } in self.subscriptions(intake, config) {
+        for (subject, group) in self.subscriptions(intake, config) {
             next.push(current.remove(&subject).unwrap_or_else(|| {
                 let subscription = self.broker.new_subscription();
                 self.queue_groups.set_subject(subscription, subject.clone());
@@ -78,43 +71,29 @@ impl LocalRegion {
         actions
     }
 
-    /// Returns the subscriptions for one kind of messages.
-    fn subscriptions(&self, intake: &Intake, config: &Config) -> Vec<IntakeSubscription> {
-        let group = Some(format!("antiphon_{}", config.fabric));
-        let requests = |collective: &Collective, group: Option<String>| {
-            let subjects = ["broadcast.agent.*", "broadcast.service.*", "node.>"];
-            let subscription = |subject| IntakeSubscription {
-                subject: format!("{collective}.{subject}"),
-                group: group.clone(),
-            };
-            subjects.map(subscription).into()
+    /// Returns the subjects of one kind of messages, each with its queue group.
+    fn subscriptions(&self, intake: &Intake, config: &Config) -> Vec<(String, Option<String>)> {
+        let in_group = |subject: String| (subject, Some(format!("antiphon_{}", config.fabric)));
+        let requests = |collective: &Collective| {
+            ["broadcast.agent.*", "broadcast.service.*", "node.>"]
+                .map(|rest| format!("{collective}.{rest}"))
         };
         match intake {
-            Intake::Requests(collective) => requests(collective, group),
-            Intake::ObservedRequests(collective) => requests(collective, None),
+            Intake::Requests(collective) => requests(collective).map(in_group).into(),
+            Intake::ObservedRequests(collective) => {
+                requests(collective).map(|it| (it, None)).into()
+            }
             Intake::Events => {
                 let subjects = config.events.send.iter().flat_map(|kind| kind.subjects());
-                let subscription = |subject: &&str| IntakeSubscription {
-                    subject: (*subject).to_owned(),
-                    group: group.clone(),
-                };
-                subjects.map(subscription).collect()
+                subjects.map(|subject| in_group((*subject).to_owned())).collect()
             }
-            Intake::Replies => {
-                let subjects = self.reply_subjects.iter().cloned();
-                subjects
-                    .map(|subject| IntakeSubscription { subject, group: group.clone() })
-                    .collect()
-            }
+            Intake::Replies => self.reply_subjects.iter().cloned().map(in_group).collect(),
             Intake::FederatedRequests => {
-                let names = config.federation.keys();
                 // This is the group of Choria's own Federation Broker, which may run beside us for
                 // a while.
-                let subscription = |name| IntakeSubscription {
-                    subject: format!("choria.federation.{name}.federation"),
-                    group: Some(format!("{name}_federation")),
-                };
-                names.map(subscription).collect()
+                let group = |name| Some(format!("{name}_federation"));
+                let names = config.federation.keys();
+                names.map(|it| (format!("choria.federation.{it}.federation"), group(it))).collect()
             }
         }
     }

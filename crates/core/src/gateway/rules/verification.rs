@@ -271,12 +271,9 @@ impl Verification {
 
     /// Removes and returns the messages that have waited too long.
     fn expire(&mut self, now: Duration) -> Vec<HeldMessage> {
-        let late = self.flows.values().filter(|waiting| waiting.until <= now);
-        let late: Vec<TicketId> = late.map(|waiting| waiting.ticket).collect();
         let mut expired = Vec::new();
-        for ticket in late {
-            let Some(flow) = self.tickets.remove(&ticket) else { continue };
-            let Some(waiting) = self.flows.remove(&flow) else { continue };
+        for (_, waiting) in self.flows.extract_if(.., |_, waiting| waiting.until <= now) {
+            self.tickets.remove(&waiting.ticket);
             self.bytes -= waiting.bytes;
             expired.extend(waiting.held.into_iter().map(|(held, _)| held));
         }
