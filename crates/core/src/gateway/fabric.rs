@@ -51,7 +51,7 @@ impl Fabric {
             comparisons: Comparisons::default(),
             start: Start::new(now),
             reserved_names: ReservedNames::default(),
-            role: spokes::Role::new(),
+            role: spokes::Role::default(),
             routes: Routes::default(),
             damping: Damping::new(&config.limits, &config.periods),
             stale: StaleTopology::at_start(),

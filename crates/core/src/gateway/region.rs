@@ -46,13 +46,13 @@ pub(crate) struct LocalRegion {
 impl LocalRegion {
     pub(crate) fn new(config: &Config, now: Now) -> Self {
         Self {
-            broker: Broker::new(),
+            broker: Broker::default(),
             queue_groups: QueueGroups::default(),
-            joining: Task::new(),
+            joining: Task::default(),
             ready: false,
             beacons: Beacons::new(config, now.mono),
             joins: NewJoins::default(),
-            siblings: Siblings::new(),
+            siblings: Siblings::default(),
             services: Services::default(),
             lookups: Lookups::default(),
             reply_subjects: reply_subjects(config),

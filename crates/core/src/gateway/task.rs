@@ -14,12 +14,14 @@ pub(crate) struct Task {
     pub(crate) due: Option<Duration>,
 }
 
-impl Task {
+impl Default for Task {
     /// Returns a task whose work is needed at the first opportunity.
-    pub(crate) fn new() -> Self {
+    fn default() -> Self {
         Self { woken: true, due: None }
     }
+}
 
+impl Task {
     /// Notes that something the work depends on has changed.
     pub(crate) fn wake(&mut self) {
         self.woken = true;
@@ -44,7 +46,7 @@ mod tests {
 
     #[test]
     fn a_task_runs_when_woken_and_when_due() {
-        let mut task = Task::new();
+        let mut task = Task::default();
         assert!(task.begin(at(0).mono));
         assert!(!task.begin(at(0).mono));
         task.wake();

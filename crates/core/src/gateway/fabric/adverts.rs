@@ -84,7 +84,7 @@ impl Adverts {
             ),
             sharing: Sharing::new(config),
             stamps: Stamps::new(config.incarnation),
-            task: Task::new(),
+            task: Task::default(),
             refresh: periods.advert_refresh,
             advertised: BTreeMap::new(),
             exchanges: BTreeMap::new(),

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The part of this gateway in gossip.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Gossip {
     /// True if this gateway takes part.
     is_on: bool,
@@ -33,14 +33,7 @@ pub(crate) struct Gossip {
 
 impl Gossip {
     pub(crate) fn new(now: Duration) -> Self {
-        Self {
-            is_on: false,
-            seeds_until: now + GOSSIP_WAIT,
-            partners: BTreeMap::new(),
-            task: Task::new(),
-            discovery: Discovery::default(),
-            members_due: None,
-        }
+        Self { seeds_until: now + GOSSIP_WAIT, ..Self::default() }
     }
 
     pub(crate) fn is_on(&self) -> bool {

@@ -42,7 +42,7 @@ const QUESTION_TRIPS: u64 = 3;
 const TRAVEL_SECONDS_MAX: u64 = 4;
 
 /// The signs of life of one link.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Health {
     /// When each connection was last heard.
     control: Duration,
@@ -70,20 +70,7 @@ pub(crate) struct Health {
 
 impl Health {
     pub(crate) fn new(now: Duration) -> Self {
-        Self {
-            control: now,
-            data: now,
-            next_ping: now,
-            requested: None,
-            pings: VecDeque::new(),
-            pinged: [None; 2],
-            frames: 0,
-            is_shared: false,
-            segments: None,
-            silent: false,
-            unheard: false,
-            suspected: None,
-        }
+        Self { control: now, data: now, next_ping: now, ..Self::default() }
     }
 
     pub(crate) fn is_silent(&self) -> bool {

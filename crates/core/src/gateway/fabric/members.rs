@@ -42,7 +42,7 @@ pub(crate) struct Known {
 impl Members {
     pub(crate) fn new(config: &Config) -> Self {
         let (known, dialer) = (BTreeMap::new(), Dialer::new(config));
-        Self { known, due: None, dialer, dialing: Task::new() }
+        Self { known, due: None, dialer, dialing: Task::default() }
     }
 
     pub(crate) fn get(&self, gateway: &GatewayId) -> Option<&Known> {

@@ -30,7 +30,7 @@ const SPREAD_MAX: Duration = Duration::from_secs(5);
 pub(super) const BOTH_SPOKES: &str = "both regions are spokes";
 
 /// This gateway's role among hubs and spokes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Role {
     /// The last notice of each gateway of another region that has answered at a seed. Limit: seeds.
     seeds: BTreeMap<GatewayId, SpokeNotice>,
@@ -53,10 +53,6 @@ pub(crate) struct SpokeLink {
 }
 
 impl Role {
-    pub(crate) fn new() -> Self {
-        Self { seeds: BTreeMap::new(), spread: Duration::ZERO, task: Task::new() }
-    }
-
     /// Returns true if a seed or a peer names our region as a spoke, even if others do not.
     pub(crate) fn is_named_as_spoke(&self, peers: &Peers, ours: &RegionId) -> bool {
         let seeds = self.seeds.values().map(|notice| &notice.spokes);

@@ -30,7 +30,7 @@ const MARK_BYTES: usize = "NATS/1.0\r\n".len() + crate::MARK.len() + ": \r\n\r\n
 /// Limits: unconfirmed messages and bytes by [`crate::Limits`], which the messages of one frame may
 /// exceed; waiting frames by the credit that their senders hold and, for frames of this gateway, by
 /// the queue limit.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Broker {
     info: Option<BrokerInfo>,
     /// When the connection came up or was lost.
@@ -44,8 +44,8 @@ pub(crate) struct Broker {
     refusals: Refusals,
     /// The open barrier, and how many entries of `unconfirmed` it covers.
     barrier: Option<(BarrierId, usize)>,
-    next_barrier: u64,
-    next_subscription: u64,
+    last_barrier: u64,
+    last_subscription: u64,
     /// The subscription for beacons.
     beacons: Option<SubscriptionId>,
     /// The subscription for startup events.
@@ -83,24 +83,6 @@ pub(crate) struct Publication<'a> {
 }
 
 impl Broker {
-    pub(crate) fn new() -> Self {
-        Self {
-            info: None,
-            since: Duration::ZERO,
-            waiting: FairQueue::default(),
-            unconfirmed: VecDeque::new(),
-            unconfirmed_messages: 0,
-            unconfirmed_bytes: 0,
-            refusals: Refusals::default(),
-            barrier: None,
-            next_barrier: 1,
-            next_subscription: 1,
-            beacons: None,
-            startups: None,
-            marked: None,
-        }
-    }
-
     pub(crate) fn is_up(&self) -> bool {
         self.info.is_some()
     }
@@ -130,9 +112,8 @@ impl Broker {
     }
 
     pub(crate) fn new_subscription(&mut self) -> SubscriptionId {
-        let id = SubscriptionId(self.next_subscription);
-        self.next_subscription += 1;
-        id
+        self.last_subscription += 1;
+        SubscriptionId(self.last_subscription)
     }
 
     /// Returns the value of the mark: the region and the gateway where the message entered the
@@ -224,8 +205,8 @@ impl Broker {
         if self.barrier.is_some() || (self.unconfirmed.is_empty() && !is_wanted) {
             return None;
         }
-        let barrier = BarrierId(self.next_barrier);
-        self.next_barrier += 1;
+        self.last_barrier += 1;
+        let barrier = BarrierId(self.last_barrier);
         self.barrier = Some((barrier, self.unconfirmed.len()));
         Some(barrier)
     }
@@ -412,7 +393,7 @@ mod tests {
         let creator = &reply_frame("us", "eu", 0).end.creator;
         let publication =
             |unit| Publication { creator, unit: UnitId(unit), subject: "a", bytes: 10, node: None };
-        let mut broker = Broker::new();
+        let mut broker = Broker::default();
         assert_eq!(broker.open_barrier(false), None);
         broker.await_confirmation(publication(1));
         let barrier = broker.open_barrier(false).unwrap();

@@ -16,7 +16,7 @@ use crate::{Alarm, Gateway, GatewayId, gateway::task::Task};
 /// The times of our siblings' beacons, whatever their content.
 ///
 /// Limit: one entry for each of [`crate::Limits::gateways_max`] peers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Siblings {
     /// When each sibling was last heard, even if its beacon was old; or since when a beacon is
     /// expected.
@@ -28,10 +28,6 @@ pub(crate) struct Siblings {
 }
 
 impl Siblings {
-    pub(crate) fn new() -> Self {
-        Self { heard: BTreeMap::new(), missed: BTreeMap::new(), task: Task::new() }
-    }
-
     pub(crate) fn on_heard(&mut self, gateway: &GatewayId, now: Duration) {
         self.heard.insert(gateway.clone(), now);
         if self.missed.contains_key(gateway) {
@@ -102,7 +98,7 @@ mod tests {
     fn silent_sibling_raises_an_alarm_after_two_lifetimes() {
         let (sibling, expiry) = ("eu-2".parse::<GatewayId>().unwrap(), Duration::from_secs(10));
         let expected = [sibling.clone()].into();
-        let mut siblings = Siblings::new();
+        let mut siblings = Siblings::default();
         let alarms = [0, 1, 2].map(|n| siblings.review(&expected, expiry, expiry * n).len());
         assert_eq!(alarms, [0, 0, 1]);
         siblings.on_heard(&sibling, expiry * 3);

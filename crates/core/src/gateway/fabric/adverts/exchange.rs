@@ -41,7 +41,7 @@ const DIFFERENCES_MAX: u32 = 16;
 const BATCH_BYTES_MAX: usize = 8 << 10;
 
 /// The state of the exchange on one link. Limit: one entry for each advert that is kept.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Exchange {
     pub(super) link: LinkId,
     /// The adverts that the peer needs, and of which this gateway has no recent copy.
@@ -110,16 +110,7 @@ impl Exchange {
 impl Adverts {
     /// Begins the exchange over a new link, which replaces any earlier one with this peer.
     pub(crate) fn on_link_up(&mut self, peer: GatewayId, link: LinkId, now: Duration) {
-        let exchange = Exchange {
-            link,
-            owed: BTreeSet::new(),
-            awaited: BTreeSet::new(),
-            answer_by: None,
-            next_checksum: now + self.refresh,
-            not_before: Duration::ZERO,
-            difference: 0,
-            differences: 0,
-        };
+        let exchange = Exchange { link, next_checksum: now + self.refresh, ..Exchange::default() };
         self.exchanges.insert(peer, exchange);
     }
 
