@@ -93,14 +93,16 @@ pub(crate) struct Missing {
 impl Missing {
     /// Adds the regions and sources that are not listed yet.
     pub(crate) fn add(&mut self, mut other: Self) {
-        let is_new = |new: &MissingRegion| {
-            self.regions.iter().chain(&self.away).all(|known| known.region != new.region)
+        let lacks = |all: &[MissingRegion], new: &MissingRegion| {
+            all.iter().all(|it| it.region != new.region)
         };
-        other.regions.retain(is_new);
-        other.away.retain(is_new);
-        self.away.append(&mut other.away);
-        other.sources.retain(|new| !self.sources.contains(new));
+        other.regions.retain(|new| lacks(&self.regions, new));
         self.regions.append(&mut other.regions);
+        other.away.retain(|new| lacks(&self.away, new));
+        self.away.append(&mut other.away);
+        // A site that was away at first may be lost by now.
+        self.away.retain(|site| lacks(&self.regions, site));
+        other.sources.retain(|new| !self.sources.contains(new));
         self.sources.append(&mut other.sources);
     }
 

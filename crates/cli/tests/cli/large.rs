@@ -56,7 +56,14 @@ fn sites_that_are_away_change_no_result_of_a_check() {
         evidence.set_aside_absent();
         evidence.expect_regions = Some(49);
         evidence.expect_gateways = Some(98);
-        let unknown = check::run(&evidence).into_iter().filter(|it| it.outcome.unknown.is_some());
+        // Without any site, the checks that compare regions do not apply.
+        let is_alone = evidence
+            .asked
+            .iter()
+            .all(|it| it.report.core.region == evidence.asked[0].report.core.region);
+        let unknown = check::run(&evidence).into_iter().filter(|it| {
+            if is_alone { it.outcome.gap().is_some() } else { it.outcome.unknown.is_some() }
+        });
         (findings(&evidence), unknown.map(|answer| answer.check.code).collect::<BTreeSet<_>>())
     };
     let (findings, unknown) = results(Star::new(48, 0));

@@ -40,6 +40,8 @@ pub(crate) struct Expected {
     pub(crate) native: BTreeSet<RegionId>,
     pub(crate) hubs: BTreeSet<RegionId>,
     pub(crate) absence: Option<Absence>,
+    /// When this process saw the absence begin. Its date follows a clock that is corrected.
+    pub(crate) began: Option<crate::Now>,
     /// When an absent region is given up unless it is a member, on the monotonic clock.
     pub(crate) until: Duration,
     /// The time until which its last refused link counts, on the monotonic clock.
@@ -64,9 +66,11 @@ impl Roster {
         let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
         if let Some(known) = self.regions.get_mut(&region) {
             if known.absence.is_some() && rank(absence) > rank(known.absence) {
-                known.absence = absence;
+                (known.absence, known.began) = (absence, None);
             }
-        } else if let Some(new) = self.enter(&region) {
+        } else if self.forgotten.get(&region, now).is_none()
+            && let Some(new) = self.enter(&region)
+        {
             let until = now + Duration::from_secs(hours.saturating_mul(HOUR_SECS)).min(LOST_FOR);
             *new =
                 Expected { gateways, offer, native, hubs, absence, until, ..Expected::default() };

@@ -53,7 +53,7 @@ pub(super) fn run(Args { region, admin }: &Args) -> Result<Exit, Failure> {
         .await?;
         for it in &silent {
             message(format_args!(
-                "{} still expects it, so repeat this there: {}",
+                "{} still expects it, so repeat this when it can be reached: {}",
                 it.gateway, it.reason
             ));
         }

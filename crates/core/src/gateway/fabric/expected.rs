@@ -20,6 +20,8 @@ use crate::{
 const REFUSED_FOR: Duration = Duration::from_secs(300);
 /// Time within which the loss of all sites counts as one outage.
 const OUTAGE_SPAN: Duration = Duration::from_secs(60);
+/// Time after which a link shows that a site runs, even if none of its adverts has been accepted.
+const LINKED_AFTER: Duration = Duration::from_secs(10);
 /// Limit on the entries of each list that is kept for a region.
 const ENTRIES_MAX: usize = 4096;
 
@@ -204,7 +206,16 @@ impl Gateway {
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
         let mut regions = std::mem::take(&mut self.adverts.database.roster.regions);
-        regions.retain(|region, expected| self.review_region(region, expected, claims.get(region)));
+        let peers =
+            self.peers.values().filter(|it| it.is_adjacent() && !it.is_suspect() && !it.draining);
+        let linked: BTreeMap<_, _> =
+            peers.filter_map(|it| Some((&it.hello.region, it.link.as_ref()?.since))).collect();
+        regions.retain(|region, expected| {
+            let has_link =
+                linked.get(region).is_some_and(|since| *since + LINKED_AFTER <= self.now.mono);
+            let cause = has_link.then_some(AbsenceCause::Running);
+            self.review_region(region, expected, claims.get(region), cause)
+        });
         self.adverts.database.roster.outage = self.find_outage(&regions);
         let mut due = None;
         for (region, expected) in &mut regions {
@@ -213,6 +224,9 @@ impl Gateway {
             absence.is_away |= !left.is_zero();
             let ends = [self.now.mono.saturating_add(left), expected.until, expected.refused_until];
             due = ends.into_iter().filter(|end| *end > self.now.mono).chain(due).min();
+            // No route changes when such a link has lasted, or ends.
+            let is_linked = linked.contains_key(region);
+            due = due.into_iter().chain(is_linked.then(|| self.now.mono + LINKED_AFTER)).min();
         }
         self.adverts.database.roster.regions = regions;
         self.adverts.database.roster.due = due;
@@ -222,19 +236,27 @@ impl Gateway {
     }
 
     /// Updates the absence of a region, as the routes and its hubs show it. Returns false if the region
-    /// is no longer expected.
-    fn review_region(&self, region: &RegionId, it: &mut Expected, claim: Option<&Absence>) -> bool {
+    /// is no longer expected. `cause` is the one that its links show.
+    fn review_region(
+        &self,
+        region: &RegionId,
+        it: &mut Expected,
+        claim: Option<&Absence>,
+        cause: Option<AbsenceCause>,
+    ) -> bool {
         let route = self.fabric.routes.peek(self.region()).and_then(|table| table.region(region));
         if route.is_some_and(|route| !route.is_suspect()) {
             (it.absence, it.refused_until) = (None, Duration::ZERO);
             return true;
         }
-        let (before, cause) = (it.absence, self.cause_of_absence(region, it));
+        let (before, cause) =
+            (it.absence, cause.unwrap_or_else(|| self.cause_of_absence(region, it)));
         if before.is_none() {
-            it.until = self.now.mono + LOST_FOR;
+            (it.until, it.began) = (self.now.mono + LOST_FOR, Some(self.now));
         }
         let new = self.new_absence(cause);
-        let own = Absence { since: before.unwrap_or(new).since, ..new };
+        let began = it.began.map(|began| Duration::from_secs(self.now.date_of(began).as_secs()));
+        let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
         it.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
         let is_spoke = !it.hubs.is_empty();
         let has_just_stopped =

@@ -176,6 +176,30 @@ fn site_that_is_refused_or_has_no_broker_is_lost_at_once() {
 }
 
 #[test]
+fn site_whose_adverts_are_refused_is_lost_while_it_has_a_link() {
+    let mut net = star(hub);
+    stop(&mut net, "s1");
+    net.run(200);
+    net.start("s1", |config| config.incarnation = Incarnation(u64::MAX / 2));
+    net.link("hub", "s1");
+    net.run(25);
+    assert_eq!(state(&net, "hub", "s1"), "lost");
+    kill(&mut net, "s1");
+    net.run(15);
+    assert_eq!(state(&net, "hub", "s1"), "away");
+}
+
+#[test]
+fn site_that_stopped_while_the_clock_was_ahead_is_away_no_longer_than_allowed() {
+    let mut net = star(hub);
+    net.ahead.insert("hub", Duration::from_secs(20 * HOUR));
+    stop(&mut net, "s1");
+    net.ahead.clear();
+    net.run(10);
+    assert!(absence(&net, "s1").since <= net.clocks("hub").unix);
+}
+
+#[test]
 fn sites_that_are_all_lost_within_a_minute_are_not_away() {
     for (pause, expected) in [(30, "lost"), (90, "away")] {
         let mut net = star(hub);

@@ -29,7 +29,7 @@ fn separate_teams_changes_the_defaults_with_and_without_a_policy_file() {
         assert!(config.shows_only_involved);
         assert_eq!(
             config.answer.keys().collect::<Vec<_>>(),
-            ["audit", "node-changes", "nodes", "reload"]
+            ["audit", "forget", "node-changes", "nodes", "reload"]
         );
         let applied =
             config.policy.read_text(Path::new("other.toml"), "shut_out = ['us']").unwrap();
@@ -50,5 +50,5 @@ fn each_default_of_separate_teams_can_be_set_on_its_own() {
     assert_eq!(limits.answers, Some(Rate { per_second: 5, burst: 7 }));
     assert!(limits.events.is_some() && !nodes.allows(&config.region, "n1.us.example.net"));
     assert_eq!((&config.joinable, config.shows_only_involved), (&None, false));
-    assert_eq!(config.answer.keys().collect::<Vec<_>>(), ["audit", "reload"]);
+    assert_eq!(config.answer.keys().collect::<Vec<_>>(), ["audit", "forget", "reload"]);
 }
