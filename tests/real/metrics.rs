@@ -21,13 +21,13 @@ const OF_LISTS: &str = "antiphon_revocation_list_next_update_timestamp_seconds";
 pub(crate) const OF_COPIES: [&str; 2] =
     ["antiphon_bucket_lag_seconds", "antiphon_bucket_differing_keys"];
 
-/// The metric that exists only while a site is away. `real::sites` checks it.
-const OF_SITES: &str = "antiphon_region_away";
+/// The metrics that exist only where there are sites. `real::sites` checks them.
+const OF_SITES: [&str; 2] = ["antiphon_region_away", "antiphon_units_in_doubt_away"];
 
 /// Checks that a running region has every metric that an alert or a dashboard uses.
 pub(crate) async fn exist(fabric: &Fabric) {
     let mut there = BTreeSet::from(OF_COPIES.map(str::to_owned));
-    there.insert(OF_SITES.to_owned());
+    there.extend(OF_SITES.map(str::to_owned));
     for gateway in fabric.gateways().filter(|one| one.name().starts_with("eu-")) {
         let page = http::get(gateway.http(), "/metrics").await.unwrap().body;
         there.extend(names(&page));

@@ -103,6 +103,8 @@ async fn assert_no_alert(star: &Star, away: usize) {
             .filter(|it| it.contains("no-route") && it.contains("shop"));
         assert_eq!(down.chain(lost).collect::<Vec<_>>(), [""; 0], "{at}");
         assert_eq!(samples("antiphon_region_away{").count(), away, "{at}");
+        let has = |name| samples(name).next().is_some();
+        assert_eq!(has("antiphon_units_in_doubt_away{"), has("antiphon_units_in_doubt{"), "{at}");
     }
 }
 
