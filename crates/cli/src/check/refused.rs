@@ -116,7 +116,11 @@ impl Refusals<'_> {
         // No other check reports the silence after a ping that was denied.
         let ping = ping_subject(evidence);
         let is_silent = evidence.pairs.iter().any(|it| matches!(it.proof, Proof::Silence { .. }));
-        BY_RULE.contains(&reason) && !(is_silent && subjects.any(|subject| subject == ping))
+        // A halt explains the silence better than a denial, which may be minutes old.
+        let is_halted = refused(evidence, JUST_NOW)
+            .any(|(_, it)| it.reason == DropReason::Halted && it.subject == ping);
+        BY_RULE.contains(&reason)
+            && !(is_silent && !is_halted && subjects.any(|subject| subject == ping))
     }
 }
 
