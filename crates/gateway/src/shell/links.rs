@@ -134,11 +134,10 @@ impl Shell {
 
     /// Tries again to reach the gateways that only reach this one.
     pub(super) fn try_one_way_peers(&mut self) {
-        for (gateway, endpoint) in self
-            .state
-            .one_way
-            .due(self.clock.now().mono, |gateway| self.core.address_of_member(gateway))
-        {
+        let address = |gateway: &GatewayId| {
+            self.config.link.dial.get(gateway).or_else(|| self.core.address_of_member(gateway))
+        };
+        for (gateway, endpoint) in self.state.one_way.due(self.clock.now().mono, address) {
             let target =
                 DialTarget::Member { gateway: gateway.clone(), endpoint: endpoint.clone() };
             self.links.submit(LinkCommand::Try { gateway, endpoint, via: self.via(&target) });
