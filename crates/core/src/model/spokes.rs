@@ -39,7 +39,7 @@ pub struct SpokeNotice {
 /// The open links of a hub with the gateways of its spokes, and their costs.
 pub type SpokeLinks = BTreeMap<GatewayId, u32>;
 
-/// What a hub advertises about its spokes.
+/// A hub's advert about its spokes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpokeReport {
     /// Its links with them. Recordings of 0.2.0 have only these.

@@ -27,7 +27,7 @@ pub(super) struct Gateways {
     latest: watch::Sender<Latest>,
 }
 
-/// What a gateway knew about the latest request.
+/// A gateway's knowledge of the latest request.
 #[derive(Debug, Default)]
 struct Latest {
     /// The regions from which our rules keep the request.

@@ -128,8 +128,8 @@ fn require_trusted(
     )))
 }
 
-/// Fails if a change takes a CA or a host name from a member. A gateway of 0.2.0 cannot tell whom that
-/// would cut off.
+/// Fails if a change takes a CA or a host name from a member. A gateway of 0.2.0 cannot report the
+/// gateways that this would cut off.
 fn require_no_less_trust(
     gateway: &GatewayId,
     before: &RegionList,

@@ -1,4 +1,4 @@
-//! What the stored adverts report about gateways and regions.
+//! The contents of the stored adverts, by gateway and region.
 
 use std::time::Duration;
 
