@@ -70,14 +70,16 @@ impl SubmitArgs {
             }
             let gateway = &report.core.gateway;
             let before = source::of_gateway(&asked, &report.core).await?.file.list();
-            require_bystander(&report.core, &before, change)?;
+            let mut planned = before.clone();
+            planned.merge(change.entries.clone(), Source::Untrusted);
+            require_bystander(&report.core, &planned)?;
             if !self.force && change.entries.iter().any(SignedEntry::is_admission) {
                 let tried = asked.submit_regions(change, Purpose::Try).await?;
                 match &tried.distrusted {
                     Some(distrusted) => require_trusted(&report.core, distrusted)?,
-                    None => require_no_less_trust(gateway, &before, change)?,
+                    None => require_no_less_trust(gateway, &before, &planned)?,
                 }
-                require_way_back(&report.core, &before, change)?;
+                require_way_back(&report.core, &before, &planned)?;
             }
             let submitted = asked.submit_regions(change, Purpose::Apply).await?;
             if !submitted.refused.is_empty() {
@@ -133,10 +135,8 @@ fn require_trusted(
 fn require_no_less_trust(
     gateway: &GatewayId,
     before: &RegionList,
-    change: &ListFile,
+    after: &RegionList,
 ) -> Result<(), Failure> {
-    let mut after = before.clone();
-    after.merge(change.entries.clone(), Source::Untrusted);
     let is_narrowed = |region: &&RegionId| {
         before.member(region).zip(after.member(region)).is_some_and(|(old, new)| {
             let cas = files::issuing_cas(&new.ca);
@@ -157,10 +157,8 @@ fn require_no_less_trust(
 fn require_way_back(
     core: &Snapshot,
     before: &RegionList,
-    change: &ListFile,
+    after: &RegionList,
 ) -> Result<(), Failure> {
-    let mut after = before.clone();
-    after.merge(change.entries.clone(), Source::Untrusted);
     let both = |region: &RegionId| before.member(region).zip(after.member(region));
     let drops_ca = |(old, new): (&Description, &Description)| {
         let kept: BTreeSet<&str> = new.ca.split_whitespace().collect();
@@ -199,14 +197,8 @@ fn show_outdated_file(Report { core, daemon, .. }: &Report) {
 }
 
 /// Fails if a change shuts out the connected gateway, which could then confirm nothing.
-fn require_bystander(
-    core: &Snapshot,
-    before: &RegionList,
-    change: &ListFile,
-) -> Result<(), Failure> {
+fn require_bystander(core: &Snapshot, after: &RegionList) -> Result<(), Failure> {
     let Snapshot { gateway, region, .. } = core;
-    let mut after = before.clone();
-    after.merge(change.entries.clone(), Source::Untrusted);
     let advice = if after.is_removed(region) {
         "a gateway of another region"
     } else if after.revoked(region).gateways.contains(gateway) {
