@@ -6,7 +6,8 @@ use serde::Serialize;
 
 use crate::{
     document::{json, json_line, sorted, yaml},
-    screen::print,
+    screen::{Screen, print},
+    table::Table,
 };
 
 /// The output format of a command.
@@ -37,6 +38,14 @@ impl Format {
     /// Fails if standard output cannot be written. A closed pipe is not an error.
     pub fn show(self, document: &impl Serialize) -> io::Result<()> {
         print(&self.write(&sorted(document), 2))
+    }
+
+    /// Prints the tables for people, or the document for programs.
+    pub fn show_either(self, tables: &[Table], document: &impl Serialize) -> io::Result<()> {
+        match self {
+            Self::Table => Screen::detect().show_tables(tables),
+            Self::Json | Self::Yaml => self.show(document),
+        }
     }
 
     /// Writes a document as [`show`](Self::show) does, as a part of a stream: JSON on one line, and

@@ -83,6 +83,12 @@ impl Table {
         Self { empty: Some(empty.into()), ..self }
     }
 
+    /// Sets the rows.
+    #[must_use]
+    pub fn with_rows(self, rows: impl IntoIterator<Item = Vec<Cell>>) -> Self {
+        Self { rows: rows.into_iter().collect(), ..self }
+    }
+
     /// Limits each row to this number of lines, because texts from elsewhere can have any length.
     #[must_use]
     pub fn cut_after(self, lines: usize) -> Self {

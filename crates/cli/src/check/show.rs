@@ -102,9 +102,9 @@ impl Checked {
         if self.detail == Detail::Summary {
             return brief::table(self, screen);
         }
-        let mut table = Table::new(columns());
         let others = self.answers.iter().filter(|answer| answer.outcome.findings.is_empty());
-        table.rows = self.faults().into_iter().chain(others).flat_map(rows).collect();
+        let answers = self.faults().into_iter().chain(others);
+        let table = Table::new(columns()).with_rows(answers.flat_map(rows));
         format!("{}\n{}", render::table(&table, screen), self.summary())
     }
 
@@ -114,8 +114,7 @@ impl Checked {
         if self.detail == Detail::Summary {
             return brief::table(self, screen);
         }
-        let mut table = Table::new(columns());
-        table.rows = self.faults().into_iter().flat_map(rows).collect();
+        let table = Table::new(columns()).with_rows(self.faults().into_iter().flat_map(rows));
         brief::with_totals(self, table, screen)
     }
 

@@ -161,8 +161,6 @@ fn remove(contexts: &mut Contexts, name: &str) -> Result<String, ContextError> {
 
 fn rows(contexts: &Contexts) -> Table {
     let columns = ["CONTEXT", "IN USE", "GATEWAY", "CLIENT"].map(Column::words).into();
-    let mut table =
-        Table::new(columns).or_say("no contexts are saved; add one with antiphon context add");
     let path = |path: &Path| path.display().to_string();
     let row = |(name, context): (&String, &Context)| {
         let lab = context.lab.as_deref().map(|dir| format!("lab {}", path(dir)));
@@ -176,6 +174,8 @@ fn rows(contexts: &Contexts) -> Table {
             client.unwrap_or_else(|| "-".to_owned()).into(),
         ]
     };
-    table.rows = contexts.all.iter().map(row).collect();
-    table
+    let rows = contexts.all.iter().map(row);
+    Table::new(columns)
+        .or_say("no contexts are saved; add one with antiphon context add")
+        .with_rows(rows)
 }

@@ -13,7 +13,7 @@ use anyhow::anyhow;
 use crate::{
     Exit, Failure,
     identity::{InspectedFile, Rules, document, tables},
-    output::{Format, screen::Screen},
+    output::Format,
 };
 
 /// The subcommands of `antiphon identity`.
@@ -124,10 +124,7 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
 fn show(file: &std::path::Path, rules: &Rules, output: Format) -> Result<InspectedFile, Failure> {
     let now = Clock::system().now().unix;
     let inspected = InspectedFile::at(file, rules, now).map_err(Failure::usage)?;
-    match output {
-        Format::Table => Screen::detect().show_tables(&tables(&inspected))?,
-        Format::Json | Format::Yaml => output.show(&document(&inspected))?,
-    }
+    output.show_either(&tables(&inspected), &document(&inspected))?;
     Ok(inspected)
 }
 

@@ -15,7 +15,7 @@ use crate::{
     Exit, Failure,
     output::{
         Format, human,
-        screen::{Screen, print},
+        screen::print,
         table::{Cell, Column, Table, Tone},
     },
 };
@@ -101,21 +101,12 @@ fn down(lab: &DirOptions) -> Result<Exit, Failure> {
 
 fn status(lab: &DirOptions, output: Format) -> Result<Exit, Failure> {
     let status = cli::status(&lab.dir).map_err(Failure::usage)?;
-    match output {
-        Format::Table => Screen::detect().show_tables(&[rows(&status.rows)])?,
-        Format::Json | Format::Yaml => output.show(&status)?,
-    }
+    output.show_either(&[rows(&status.rows)], &status)?;
     Ok(if status.is_complete() { Exit::Good } else { Exit::Problem })
 }
 
 fn rows(parts: &[StatusRow]) -> Table {
-    let columns = vec![
-        Column::words("REGION"),
-        Column::words("KIND"),
-        Column::words("NAME"),
-        Column::words("PROCESSES"),
-    ];
-    let mut table = Table::new(columns).or_say("the lab is empty");
+    let columns = ["REGION", "KIND", "NAME", "PROCESSES"].map(Column::words).into();
     let row = |part: &StatusRow| {
         let processes = match part.pids.as_slice() {
             [] => Cell::from("down").tone(Tone::Problem),
@@ -123,6 +114,5 @@ fn rows(parts: &[StatusRow]) -> Table {
         };
         vec![part.region.as_str().into(), part.kind.into(), part.name.as_str().into(), processes]
     };
-    table.rows = parts.iter().map(row).collect();
-    table
+    Table::new(columns).or_say("the lab is empty").with_rows(parts.iter().map(row))
 }

@@ -71,14 +71,12 @@ fn gateways(report: &Report) -> impl Iterator<Item = (&MemberView, &str)> {
 
 fn rows(report: &Report) -> Table {
     let columns = ["GATEWAY", "REGION", "VERSION"].map(Column::words).into();
-    let mut table = Table::new(columns);
     let row = |(member, version): (&MemberView, &str)| {
         let tone = if version == OWN { Tone::Plain } else { Tone::Warning };
         let version = Cell::optional(Some(version).filter(|text| !text.is_empty())).tone(tone);
         vec![member.gateway.as_str().into(), member.region.as_str().into(), version]
     };
-    table.rows = gateways(report).map(row).collect();
-    table
+    Table::new(columns).with_rows(gateways(report).map(row))
 }
 
 /// The release of this program, and those of the gateways.

@@ -83,9 +83,8 @@ pub fn rows(entries: &[Entry]) -> Table {
         Column::words("SIGNATURE").if_wide(),
         Column::words("GATEWAY").if_wide(),
     ];
-    let mut table = Table::new(columns).or_say("no such event is in the audit logs");
-    table.rows = entries.iter().map(row).collect();
-    table
+    let rows = entries.iter().map(row);
+    Table::new(columns).or_say("no such event is in the audit logs").with_rows(rows)
 }
 
 /// The cells that differ between the kinds of events.

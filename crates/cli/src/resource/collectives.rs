@@ -75,13 +75,11 @@ pub fn rows(report: &Report) -> Table {
         Column::numbers("REPLIES").if_wide(),
         Column::words("AGENTS").if_wide().at_most(AGENTS_WIDTH),
     ];
-    let mut table = Table::new(columns).or_say("no collectives are known");
     let holdings = holdings(&report.core);
     let row = |((name, region), holding): (&(Name, &RegionId), &Holding<'_>)| {
         row((name, region), holding, report.at)
     };
-    table.rows = holdings.iter().map(row).collect();
-    table
+    Table::new(columns).or_say("no collectives are known").with_rows(holdings.iter().map(row))
 }
 
 fn holdings(snapshot: &Snapshot) -> Holdings<'_> {

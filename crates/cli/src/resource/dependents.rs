@@ -104,7 +104,6 @@ fn of_gateway<'a>(cas: &[AuthorityFacts], report: &'a Report) -> Vec<Dependent<'
 /// Returns one row for each certificate and setting.
 pub fn rows(document: &Document<'_>) -> Table {
     let columns = ["GATEWAY", "REGION", "WHAT", "TO DO"].map(Column::words).into();
-    let mut table = Table::new(columns).or_say("no gateway that answered uses this CA");
     let row = |Dependent { gateway, region, what, dependency }: &Dependent<'_>| {
         let to_do = match dependency {
             Dependency::Issued => Cell::from("renew it with the new CA").tone(Tone::Problem),
@@ -115,6 +114,6 @@ pub fn rows(document: &Document<'_>) -> Table {
         };
         vec![gateway.as_str().into(), region.as_str().into(), what.as_str().into(), to_do]
     };
-    table.rows = document.dependents.iter().map(row).collect();
-    table
+    let rows = document.dependents.iter().map(row);
+    Table::new(columns).or_say("no gateway that answered uses this CA").with_rows(rows)
 }

@@ -41,7 +41,6 @@ pub fn rows(snapshot: &Snapshot) -> Table {
         Column::numbers("OURS"),
         Column::words("MEANING"),
     ];
-    let mut table = Table::new(columns).or_say("nothing was dropped");
     let rows = counts(snapshot).into_iter().map(|((reason, to), count)| {
         let to = Cell::optional(to);
         vec![
@@ -53,8 +52,7 @@ pub fn rows(snapshot: &Snapshot) -> Table {
             meaning(reason).into(),
         ]
     });
-    table.rows = rows.collect();
-    table
+    Table::new(columns).or_say("nothing was dropped").with_rows(rows)
 }
 
 /// Returns the latest drops, newest first, at most `limit`.
@@ -68,10 +66,8 @@ pub fn example_rows(report: &Report, limit: usize) -> Table {
         Column::words("REQUEST").if_wide(),
         Column::numbers("SIZE").if_wide(),
     ];
-    let mut table = Table::new(columns);
     let latest = report.core.examples.iter().rev().take(limit);
-    table.rows = latest.map(|example| example_row(example, report.at)).collect();
-    table
+    Table::new(columns).with_rows(latest.map(|example| example_row(example, report.at)))
 }
 
 fn example_row(example: &DropExample, now: Duration) -> Vec<Cell> {

@@ -14,15 +14,9 @@ use crate::source::archive::Silent;
 
 /// Returns a row for each event, the oldest first.
 pub fn rows(answers: &[Answer<NodeChangesView>]) -> Table {
-    let columns = vec![
-        Column::words("TIME"),
-        Column::words("REGION"),
-        Column::words("NODE"),
-        Column::words("EVENT"),
-    ];
-    let mut table = Table::new(columns).or_say("no events in the last hour");
-    table.rows = by_time(answers).into_iter().map(|(region, event)| row(region, event)).collect();
-    table
+    let columns = ["TIME", "REGION", "NODE", "EVENT"].map(Column::words).into();
+    let rows = by_time(answers).into_iter().map(|(region, event)| row(region, event));
+    Table::new(columns).or_say("no events in the last hour").with_rows(rows)
 }
 
 /// New events of nodes in one region, from one of its gateways, the oldest first.

@@ -31,9 +31,8 @@ pub fn rows(report: &Report, held: &Held) -> Table {
         Column::words("ENDPOINT").if_wide(),
         Column::words("GOSSIP").if_wide(),
     ];
-    let mut table = Table::new(columns).or_say("no gateways are known");
-    table.rows = report.core.gateways.iter().map(|member| row(member, report, held)).collect();
-    table
+    let rows = report.core.gateways.iter().map(|member| row(member, report, held));
+    Table::new(columns).or_say("no gateways are known").with_rows(rows)
 }
 
 fn row(member: &MemberView, report: &Report, held: &Held) -> Vec<Cell> {

@@ -26,9 +26,8 @@ pub fn rows(report: &Report) -> Table {
         Column::numbers("LEFT"),
         Column::words("REASON").at_most(TEXT_WIDTH),
     ];
-    let mut table = Table::new(columns).or_say("nothing is halted, and no link is held down");
-    table.rows = standing(&report.core).map(|view| row(view, report)).collect();
-    table
+    let rows = standing(&report.core).map(|view| row(view, report));
+    Table::new(columns).or_say("nothing is halted, and no link is held down").with_rows(rows)
 }
 
 /// Returns the orders that are in force here or that our region does not follow. Orders that were

@@ -164,10 +164,10 @@ pub fn changes(trial: &PolicyTrial) -> Table {
         Column::words("NOW"),
         Column::words("THEN"),
     ];
-    let mut table =
-        Table::new(columns).or_say("nothing changes for the requests of the last minutes");
-    table.rows = trial.changes.iter().map(change_row).collect();
-    table
+    let rows = trial.changes.iter().map(change_row);
+    Table::new(columns)
+        .or_say("nothing changes for the requests of the last minutes")
+        .with_rows(rows)
 }
 
 fn change_row(change: &Change) -> Vec<Cell> {

@@ -104,7 +104,7 @@ pub fn document(list: &RegionList, refused: &BTreeSet<RegionId>) -> Document {
 
 impl Document {
     /// Returns a row for each region, and one for each operator.
-    pub(crate) fn overview(&self) -> [Table; 2] {
+    pub(crate) fn overview(&self) -> Vec<Table> {
         let mut regions = Table::new(vec![
             Column::words("REGION"),
             Column::words("STATE"),
@@ -121,7 +121,7 @@ impl Document {
             let row = |key: &String| [key, &required, &scope].map(|it| it.as_str().into()).into();
             keys.rows.extend(group.keys.iter().map(row));
         }
-        [regions, keys]
+        vec![regions, keys]
     }
 
     /// Returns a table for each entry.

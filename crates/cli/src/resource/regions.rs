@@ -23,12 +23,9 @@ pub fn rows(snapshot: &Snapshot) -> Table {
         Column::words("COLLECTIVES"),
         Column::words("NOTES"),
     ];
-    let mut table = Table::new(columns).or_say("no regions are known");
-    table.rows = snapshot.regions.iter().map(|region| row(region, snapshot)).collect();
-    table
-        .rows
-        .extend(snapshot.never_joined.iter().map(|it| absent_row(it.as_str(), "never joined")));
-    table
+    let known = snapshot.regions.iter().map(|region| row(region, snapshot));
+    let new = snapshot.never_joined.iter().map(|it| absent_row(it.as_str(), "never joined"));
+    Table::new(columns).or_say("no regions are known").with_rows(known.chain(new))
 }
 
 /// Returns the rows of our region and of those with a fault, and one row for all others that are reached.

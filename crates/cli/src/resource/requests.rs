@@ -40,9 +40,8 @@ pub fn rows(requests: &[Merged], now: Duration) -> Table {
         Column::words("SUBJECT").if_wide(),
         Column::words("CALLER AT NODES").if_wide(),
     ];
-    let mut table = Table::new(columns).or_say("no request is remembered");
-    table.rows = requests.iter().map(|request| row(request, now)).collect();
-    table
+    let rows = requests.iter().map(|request| row(request, now));
+    Table::new(columns).or_say("no request is remembered").with_rows(rows)
 }
 
 fn row(merged: &Merged, now: Duration) -> Vec<Cell> {
@@ -139,13 +138,11 @@ fn by_region(outcome: &Outcome) -> Table {
         Column::numbers("ANSWERS"),
         Column::words("PROBLEMS"),
     ];
-    let mut table = Table::new(columns).or_say("it went to no region");
     let row = |(region, part): (&antiphon_core::RegionId, &RegionOutcome)| {
         let answers = part.answers.map_or_else(|| "-".into(), Cell::from);
         let texts = part.problems.iter().map(ToString::to_string).collect();
         let problems = if part.is_away() { "away".into() } else { problems(texts, None) };
         vec![region.as_str().into(), human::list(part.words()).into(), answers, problems]
     };
-    table.rows = outcome.regions.iter().map(row).collect();
-    table
+    Table::new(columns).or_say("it went to no region").with_rows(outcome.regions.iter().map(row))
 }

@@ -24,9 +24,8 @@ pub fn rows(snapshot: &Snapshot) -> Table {
         Column::words("LAST GATEWAYS"),
         Column::numbers("WAITING"),
     ];
-    let mut table = Table::new(columns).or_say("no other region is known");
-    table.rows = others(snapshot).map(|region| region_row(region, snapshot)).collect();
-    table
+    let rows = others(snapshot).map(|region| region_row(region, snapshot));
+    Table::new(columns).or_say("no other region is known").with_rows(rows)
 }
 
 /// Returns one row for each gateway of a region.
@@ -40,9 +39,8 @@ pub fn rows_to(snapshot: &Snapshot, region: &RegionId) -> Table {
         Column::words("NEXT HOPS"),
         Column::words("BACKUP"),
     ];
-    let mut table = Table::new(columns).or_say("no other gateway of the region is known");
-    table.rows = members(snapshot, region).map(member_row).collect();
-    table
+    let rows = members(snapshot, region).map(member_row);
+    Table::new(columns).or_say("no other gateway of the region is known").with_rows(rows)
 }
 
 /// Returns one row for each possible next hop to a region, used or not.
@@ -55,14 +53,10 @@ pub fn rows_all(report: &Report, only: Option<&RegionId>) -> Table {
         Column::words("USE"),
         Column::words("WHY"),
     ];
-    let mut table = Table::new(columns).or_say("no other region is known");
     let wanted = ways(report, only);
     let row = |(region, way): (&RegionId, &PeerPath)| way_row(region, way);
-    table.rows = wanted
-        .flat_map(|paths| paths.ways.iter().map(|way| (&paths.region, way)))
-        .map(row)
-        .collect();
-    table
+    let rows = wanted.flat_map(|paths| paths.ways.iter().map(|way| (&paths.region, way))).map(row);
+    Table::new(columns).or_say("no other region is known").with_rows(rows)
 }
 
 fn ways<'a>(report: &'a Report, only: Option<&RegionId>) -> impl Iterator<Item = &'a RegionPaths> {

@@ -90,9 +90,7 @@ fn hops(trace: &Trace) -> Table {
         Column::numbers("BROKER"),
         Column::numbers("CLOCK"),
     ];
-    let mut table = Table::new(columns);
-    table.rows = trace.hops.iter().map(|hop| hop_row(hop, trace)).collect();
-    table
+    Table::new(columns).with_rows(trace.hops.iter().map(|hop| hop_row(hop, trace)))
 }
 
 fn hop_row(hop: &ProbeHop, trace: &Trace) -> Vec<Cell> {

@@ -28,7 +28,7 @@ pub fn tables(runs: &[Run]) -> Vec<Table> {
 }
 
 fn summary(runs: &[Run]) -> Table {
-    let mut table = Table::new(vec![
+    let columns = vec![
         Column::words("SCENARIO"),
         Column::numbers("SEED"),
         Column::words("VERDICT"),
@@ -42,9 +42,8 @@ fn summary(runs: &[Run]) -> Table {
         Column::numbers("IN DOUBT").if_wide(),
         Column::words("DROPS").if_wide().at_most(60),
         Column::words("ALARMS").if_wide().at_most(30),
-    ]);
-    table.rows = runs.iter().map(row).collect();
-    table
+    ];
+    Table::new(columns).with_rows(runs.iter().map(row))
 }
 
 fn row(run: &Run) -> Vec<Cell> {

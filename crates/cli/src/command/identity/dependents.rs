@@ -8,10 +8,7 @@ use antiphon_identity::TrustBundle;
 use crate::{
     Exit, Failure,
     command::runtime,
-    output::{
-        Format, human,
-        screen::{Screen, message},
-    },
+    output::{Format, human, screen::message},
     resource::dependents,
     source::{admin::AdminArgs, query_all},
 };
@@ -37,10 +34,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     let asking = async { query_all(&args.admin.connect().await?, args.timeout).await };
     let archive = runtime()?.block_on(asking)?;
     let found = dependents::document(&cas, &archive);
-    match args.output {
-        Format::Table => Screen::detect().show_tables(&[dependents::rows(&found)])?,
-        Format::Json | Format::Yaml => args.output.show(&found)?,
-    }
+    args.output.show_either(&[dependents::rows(&found)], &found)?;
     for silent in found.silent {
         message(format_args!("{} was not looked at: {}", silent.gateway, silent.reason));
     }

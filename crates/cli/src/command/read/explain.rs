@@ -16,10 +16,7 @@ use futures_util::future::join_all;
 use crate::command::{caller_id, runtime};
 use crate::{
     Exit, Failure,
-    output::{
-        Format,
-        screen::{Screen, message},
-    },
+    output::{Format, screen::message},
     resource::explain,
     simulation::snapshot::SimulatedFabric,
     source::{
@@ -113,12 +110,8 @@ pub fn run(args: &Args) -> Result<Exit, Failure> {
     };
     let supposed: Vec<String> =
         args.what_if.iter().map(|assumption| assumption.text.clone()).collect();
-    match args.output {
-        Format::Table => {
-            Screen::detect().show_tables(&explain::tables(&answer.content, &supposed))?
-        }
-        Format::Json | Format::Yaml => args.output.show(&explain::document(&answer, &supposed))?,
-    }
+    let tables = explain::tables(&answer.content, &supposed);
+    args.output.show_either(&tables, &explain::document(&answer, &supposed))?;
     Ok(if answer.content.is_deliverable() { Exit::Good } else { Exit::Problem })
 }
 

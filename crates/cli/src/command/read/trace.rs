@@ -12,10 +12,7 @@ use anyhow::anyhow;
 use crate::command::{client_source::ClientSource, runtime};
 use crate::{
     Exit, Failure,
-    output::{
-        CommandLine, Format, human,
-        screen::{Screen, message},
-    },
+    output::{CommandLine, Format, human, screen::message},
     resource::trace::{self, Delivery},
     source::{
         admin::{AdminArgs, AdminConnection},
@@ -57,12 +54,8 @@ pub struct Args {
 pub fn run(args: &Args) -> Result<Exit, Failure> {
     let (report, traces, delivery) = runtime()?.block_on(args.trace())?;
     let delivery = delivery.as_ref();
-    match args.output {
-        Format::Table => Screen::detect().show_tables(&trace::tables(&traces, delivery))?,
-        Format::Json | Format::Yaml => {
-            args.output.show(&trace::document((&report).into(), &traces, delivery))?
-        }
-    }
+    let document = trace::document((&report).into(), &traces, delivery);
+    args.output.show_either(&trace::tables(&traces, delivery), &document)?;
     let good = traces.iter().all(Trace::is_good) && delivery.is_none_or(Delivery::is_good);
     Ok(if good { Exit::Good } else { Exit::Problem })
 }

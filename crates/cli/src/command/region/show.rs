@@ -3,11 +3,7 @@
 use antiphon_core::RegionId;
 
 use super::{change::unknown_region, source::SourceArgs};
-use crate::{
-    Exit, Failure,
-    output::{Format, screen::Screen},
-    resource::region_list,
-};
+use crate::{Exit, Failure, output::Format, resource::region_list};
 
 /// The arguments of `antiphon region list`.
 #[derive(Clone, Debug, clap::Args)]
@@ -31,10 +27,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
             return Err(unknown_region(&list, region));
         }
     }
-    match (args.output, &args.region) {
-        (Format::Table, None) => Screen::detect().show_tables(&document.overview())?,
-        (Format::Table, Some(_)) => Screen::detect().show_tables(&document.details())?,
-        (Format::Json | Format::Yaml, _) => args.output.show(&document)?,
-    }
+    let tables = if args.region.is_some() { document.details() } else { document.overview() };
+    args.output.show_either(&tables, &document)?;
     Ok(Exit::Good)
 }

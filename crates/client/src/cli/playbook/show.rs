@@ -90,13 +90,13 @@ impl ListRunsArgs {
             console.print(&self.format.write(&sorted(&document), 2))?;
             return Ok(Verdict::Good);
         }
-        let mut table = Table::new(vec![
+        let columns = vec![
             Column::words("RUN"),
             Column::words("STARTED"),
             Column::numbers("DURATION"),
             Column::words("STATE"),
-        ]);
-        table.rows = reports.iter().map(cells).collect();
+        ];
+        let table = Table::new(columns).with_rows(reports.iter().map(cells));
         console.print(&render::table(&table, console.style.screen()))?;
         Ok(Verdict::Good)
     }
