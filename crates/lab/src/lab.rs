@@ -22,7 +22,7 @@ pub(crate) use start::join::add_region;
 
 use crate::manifest::Manifest;
 use crate::names;
-use crate::pki::{Pki, Tokens};
+use crate::pki::Pki;
 use crate::progress::Progress;
 use crate::relay::Relay;
 use crate::sockets::Sockets;
@@ -62,12 +62,6 @@ impl Lab {
     /// of the first region.
     pub fn pki(&self) -> &Pki {
         &self.keys.pki
-    }
-
-    /// Returns the issuer of v2 tokens. If each region has its own issuer, returns that of the
-    /// first region.
-    pub fn tokens(&self) -> &Tokens {
-        &self.keys.tokens
     }
 
     /// Returns the regions, in the order of their start.

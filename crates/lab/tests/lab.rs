@@ -198,7 +198,7 @@ async fn a_lab_in_the_background_outlives_its_start_and_goes_down_once() {
     assert!(text.contains("antiphon lab down --dir"), "{text}");
 
     let running = status(dir.path()).unwrap();
-    assert!(running.is_complete(), "{running}");
+    assert!(running.is_complete(), "{running:?}");
     let kinds: Vec<_> = running.rows.iter().map(|row| row.kind).collect();
     assert_eq!(kinds, ["broker", "broker", "gateway", "nodes"]);
     let again = up_with(&stand_in(), &small_up(dir.path()), None, Arc::new(())).await.unwrap_err();

@@ -1,6 +1,5 @@
 //! Shows which processes of a lab run.
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -100,20 +99,4 @@ fn rows(dir: &Path, name: &str, region: &RegionEntry, running: &[Running]) -> Ve
         rows.push(row("nodes", region.nodes.len().to_string(), &|used| used.starts_with(&nodes)));
     }
     rows
-}
-
-impl fmt::Display for Status {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:8}{:9}{:28}PROCESSES", "REGION", "KIND", "NAME")?;
-        for row in &self.rows {
-            write!(f, "\n{:8}{:9}{:28}", row.region, row.kind, row.name)?;
-            match row.pids.as_slice() {
-                [] => f.write_str("down")?,
-                pids => {
-                    f.write_str(&pids.iter().map(u32::to_string).collect::<Vec<_>>().join(" "))?
-                }
-            }
-        }
-        Ok(())
-    }
 }

@@ -1,6 +1,5 @@
 //! The settings of a lab.
 
-use std::fmt;
 use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -116,21 +115,5 @@ impl Options {
             }
         }
         Ok(())
-    }
-}
-
-impl fmt::Debug for Options {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Options")
-            .field("dir", &self.dir)
-            .field("program", &self.program)
-            .field("regions", &self.regions)
-            .field("gateways", &self.gateways)
-            .field("nodes", &self.nodes)
-            .field("v2_nodes", &self.v2_nodes)
-            .field("brokers", &self.brokers)
-            .field("own_cas", &self.own_cas)
-            .field("relayed", &self.relayed)
-            .finish_non_exhaustive()
     }
 }

@@ -1,6 +1,5 @@
 //! The processes of one region.
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,7 +9,7 @@ use super::keys::Keys;
 use crate::http;
 use crate::manifest::{GatewayEntry, RegionEntry};
 use crate::nats::{Cluster, Server};
-use crate::pki::{Pki, Tokens};
+use crate::pki::Pki;
 use crate::process::{Process, ProcessError};
 
 /// Longest time until a gateway is ready. Ten seconds are normal for a gateway that finds no other
@@ -58,11 +57,6 @@ impl Region {
     /// certificates.
     pub fn pki(&self) -> &Pki {
         &self.keys.pki
-    }
-
-    /// Returns the issuer of v2 tokens that this region's nodes accept, for issuing more tokens.
-    pub fn tokens(&self) -> &Tokens {
-        &self.keys.tokens
     }
 
     /// Returns the broker.
@@ -117,17 +111,6 @@ impl Region {
             // `lab.json` contains the process ids.
             process.release();
         }
-    }
-}
-
-impl fmt::Debug for Region {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Region")
-            .field("name", &self.name)
-            .field("broker", &self.broker)
-            .field("gateways", &self.gateways)
-            .field("nodes", &self.nodes)
-            .finish_non_exhaustive()
     }
 }
 
