@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::names;
-use crate::pki::{ORGANISATION, ServerCredentials, TlsFiles};
+use crate::pki::{ORGANISATION, TlsFiles, TokenFiles};
 
 /// The roles that nodes have in their facts, assigned in turn.
 const ROLES: [&str; 3] = ["web", "db", "cache"];
@@ -108,7 +108,7 @@ pub(crate) enum Protocol {
     /// Protocol v2, with tokens and the collective `choria`.
     V2 {
         /// The node's own token and seed.
-        credentials: ServerCredentials,
+        credentials: TokenFiles,
         /// The public key of the issuer of callers' tokens, as 64 hexadecimal digits.
         issuer: String,
     },
@@ -245,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_node_of_protocol_v2_has_a_token_and_knows_the_issuer() {
-        let credentials = ServerCredentials { token: "/t".into(), seed: "/s".into() };
+        let credentials = TokenFiles { token: "/t".into(), seed: "/s".into() };
         let (config, _) = written(&Protocol::V2 { credentials, issuer: "00ff".to_owned() });
         let expected = r#"
             collectives = ["choria"]

@@ -24,7 +24,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, 
 pub use error::PkiError;
 pub use key::KeyCache;
 pub use profile::Profile;
-pub use tokens::{ORGANISATION, ServerCredentials, Tokens, UserCredentials};
+pub use tokens::{ORGANISATION, TokenFiles, Tokens};
 
 /// Validity of certificates and tokens. A year is much longer than any lab runs, so no warnings
 /// about expiring certificates appear.

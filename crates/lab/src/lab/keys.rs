@@ -8,14 +8,14 @@ use super::Options;
 use super::files::Files;
 use crate::manifest::{ClientFiles, PkiFiles};
 use crate::names;
-use crate::pki::{KeyCache, Pki, PkiError, Profile, Tokens, UserCredentials};
+use crate::pki::{KeyCache, Pki, PkiError, Profile, TokenFiles, Tokens};
 use crate::progress::Progress;
 
 /// A CA and an issuer of tokens, and a user with credentials from both.
 pub(super) struct Keys {
     pub(super) pki: Pki,
     pub(super) tokens: Tokens,
-    user: UserCredentials,
+    user: TokenFiles,
     /// The keys for vouching, if each region has its own CA.
     pub(super) vouch: Option<VouchKeys>,
 }
@@ -25,7 +25,7 @@ pub(super) struct VouchKeys {
     /// The name of a privileged certificate, without file extension.
     pub(super) certificate: String,
     /// A token that allows signing for other callers.
-    pub(super) signer: UserCredentials,
+    pub(super) signer: TokenFiles,
     /// The token of the callers for whom the gateways sign.
     pub(super) callers: PathBuf,
 }
@@ -35,7 +35,7 @@ pub(super) struct VouchKeys {
 pub(super) struct Plan {
     pub(super) regions: Vec<String>,
     /// The user of the running lab that these regions join; `None` for a new lab.
-    pub(super) user: Option<UserCredentials>,
+    pub(super) user: Option<TokenFiles>,
     gateways: usize,
     nodes: usize,
     own_cas: bool,

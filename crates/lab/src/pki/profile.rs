@@ -25,29 +25,20 @@ impl Profile {
     /// address. The certificate is valid for both TLS roles, because the servers of a cluster connect to each
     /// other.
     pub fn broker(name: &str) -> Self {
-        Self {
-            name: name.to_owned(),
-            uri: None,
-            dns: vec!["localhost".to_owned()],
-            address: Some(loopback()),
-            usages: both(),
-            lifetime: None,
-            age: None,
-        }
+        Self { address: Some(loopback()), ..Self::server(name) }
     }
 
     /// Returns the profile of a gateway. Its URI contains fabric, region and gateway. The
     /// certificate is valid for both TLS roles, because gateways dial each other.
     pub fn gateway(fabric: &str, region: &str, gateway: &str) -> Self {
-        Self {
-            name: gateway.to_owned(),
-            uri: Some(format!("antiphon://{fabric}/{region}/{gateway}")),
-            dns: vec!["localhost".to_owned()],
-            address: None,
-            usages: both(),
-            lifetime: None,
-            age: None,
-        }
+        let uri = format!("antiphon://{fabric}/{region}/{gateway}");
+        Self { uri: Some(uri), ..Self::server(gateway) }
+    }
+
+    /// Returns the profile of a program on `localhost` that both accepts and opens connections.
+    fn server(name: &str) -> Self {
+        let usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        Self { dns: vec!["localhost".to_owned()], usages, ..Self::client(name) }
     }
 
     /// Returns the profile of a node or user. The name is used as common name and DNS name. The
@@ -97,8 +88,4 @@ impl Profile {
         params.use_authority_key_identifier_extension = true;
         Ok(params)
     }
-}
-
-fn both() -> Vec<ExtendedKeyUsagePurpose> {
-    vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth]
 }

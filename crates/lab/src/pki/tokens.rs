@@ -19,21 +19,12 @@ pub struct Tokens {
     issuer: Issuer,
 }
 
-/// A user's token and seed.
+/// The token and the seed of a user or a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UserCredentials {
+pub struct TokenFiles {
     /// The token, a JWT.
     pub token: PathBuf,
-    /// The seed of the user's key: 64 hex digits.
-    pub seed: PathBuf,
-}
-
-/// A node's token and seed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ServerCredentials {
-    /// The token, a JWT.
-    pub token: PathBuf,
-    /// The seed of the node's key: 64 hex digits.
+    /// The seed of the key: 64 hex digits.
     pub seed: PathBuf,
 }
 
@@ -71,14 +62,14 @@ impl Tokens {
 
     /// Creates `NAME.jwt` and `NAME.seed` for a user who may call all agents and signs their own
     /// requests. The caller id is `up=NAME`.
-    pub fn user(&self, name: &str) -> Result<UserCredentials, PkiError> {
+    pub fn user(&self, name: &str) -> Result<TokenFiles, PkiError> {
         let permissions = ClientPermissions { fleet_management: true, ..Default::default() };
         self.client(name, &["*"], &permissions)
     }
 
     /// Creates the same files for a user who may sign requests for other callers, but may not call
     /// any agent.
-    pub fn delegator(&self, name: &str) -> Result<UserCredentials, PkiError> {
+    pub fn delegator(&self, name: &str) -> Result<TokenFiles, PkiError> {
         let permissions =
             ClientPermissions { authentication_delegator: true, ..Default::default() };
         self.client(name, &[], &permissions)
@@ -89,9 +80,9 @@ impl Tokens {
         name: &str,
         agents: &[&str],
         permissions: &ClientPermissions,
-    ) -> Result<UserCredentials, PkiError> {
+    ) -> Result<TokenFiles, PkiError> {
         let caller_id = format!("up={name}");
-        let (token, seed) = self.make(name, |public_key, now| {
+        self.make(name, |public_key, now| {
             let token = ClientToken {
                 caller_id: &caller_id,
                 agents,
@@ -101,17 +92,12 @@ impl Tokens {
                 validity: VALIDITY,
             };
             self.issuer.client(&token, now)
-        })?;
-        Ok(UserCredentials { token, seed })
+        })
     }
 
     /// Creates `IDENTITY.jwt` and `IDENTITY.seed` for a node in these collectives.
-    pub fn server(
-        &self,
-        identity: &str,
-        collectives: &[&str],
-    ) -> Result<ServerCredentials, PkiError> {
-        let (token, seed) = self.make(identity, |public_key, now| {
+    pub fn server(&self, identity: &str, collectives: &[&str]) -> Result<TokenFiles, PkiError> {
+        self.make(identity, |public_key, now| {
             let token = ServerToken {
                 identity,
                 collectives,
@@ -121,15 +107,14 @@ impl Tokens {
                 validity: VALIDITY,
             };
             self.issuer.server(&token, now)
-        })?;
-        Ok(ServerCredentials { token, seed })
+        })
     }
 
     fn make(
         &self,
         name: &str,
         issue: impl Fn(PublicKey, UnixTime) -> Result<String, IssueError>,
-    ) -> Result<(PathBuf, PathBuf), PkiError> {
+    ) -> Result<TokenFiles, PkiError> {
         let own = Seed::generate()?;
         let text = issue(own.public(), UnixTime::now())
             .map_err(|source| PkiError::Token { name: name.to_owned(), source })?;
@@ -137,6 +122,6 @@ impl Tokens {
         let seed = self.folder.join(format!("{name}.seed"));
         write_secret(&seed, &own.reveal_hex())?;
         write(&token, &text)?;
-        Ok((token, seed))
+        Ok(TokenFiles { token, seed })
     }
 }

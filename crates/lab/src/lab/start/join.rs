@@ -11,7 +11,7 @@ use crate::lab::relays::{Place, Relays};
 use crate::lab::{Options, Region, UpError};
 use crate::manifest::Manifest;
 use crate::names;
-use crate::pki::UserCredentials;
+use crate::pki::TokenFiles;
 use crate::progress::Progress;
 
 /// Starts a region with the next free name, admits it to the lab in [`Options::dir`], and adds it to
@@ -42,7 +42,7 @@ pub(crate) async fn add_region(
     // An earlier region of this name has left the status files of its nodes.
     fs::remove_dir_all(files.nodes(&name)?).ok();
 
-    let user = UserCredentials { token: lab.client.token.clone(), seed: lab.client.seed.clone() };
+    let user = TokenFiles { token: lab.client.token.clone(), seed: lab.client.seed.clone() };
     let mut plan = Plan::of(&options);
     (plan.regions, plan.user) = (vec![name.clone()], Some(user));
     let keys = make_keys(&plan, &files, Arc::clone(&progress)).await?;
