@@ -7,8 +7,8 @@
 //! instead.
 
 pub mod cli;
+mod config_file;
 pub mod demo;
-mod gateway_config;
 pub mod http;
 mod lab;
 mod manifest;

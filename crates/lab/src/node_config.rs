@@ -1,15 +1,13 @@
 //! The configuration of a lab's node: a TOML file for `antiphon node run`, facts and classes.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use serde::Serialize;
 use serde_json::json;
 
-use crate::names;
 use crate::pki::{ORGANISATION, TlsFiles, TokenFiles};
+use crate::{config_file::table, names};
 
 /// The roles that nodes have in their facts, assigned in turn.
 const ROLES: [&str; 3] = ["web", "db", "cache"];
@@ -24,80 +22,6 @@ pub(crate) struct NodeFiles {
     classes: PathBuf,
     tasks: PathBuf,
     jobs: PathBuf,
-}
-
-/// The configuration file of a node. The fields have the names of its keys.
-#[derive(Serialize)]
-struct NodeConfig<'a> {
-    identity: &'a str,
-    collectives: [&'a str; 1],
-    main_collective: &'a str,
-    status_file: &'a Path,
-    facts_file: &'a Path,
-    classes_file: &'a Path,
-    /// True, so that a doubled request shows as a second answer.
-    run_copies: bool,
-    broker: Broker<'a>,
-    security: Security<'a>,
-    backends: Backends,
-    agents: Agents<'a>,
-    tasks: Tasks<'a>,
-    authorization: Authorization,
-}
-
-#[derive(Serialize)]
-struct Broker<'a> {
-    servers: &'a [String],
-    tls: &'a TlsFiles,
-}
-
-/// The table for the node's protocol.
-#[derive(Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Security<'a> {
-    V1(V1<'a>),
-    V2(V2<'a>),
-}
-
-#[derive(Serialize)]
-struct V1<'a> {
-    ca: &'a Path,
-}
-
-#[derive(Serialize)]
-struct V2<'a> {
-    token: &'a Path,
-    seed: &'a Path,
-    /// The issuers' public keys, by the organisation in their tokens.
-    issuers: BTreeMap<&'a str, &'a str>,
-}
-
-#[derive(Serialize)]
-struct Backends {
-    /// True if packages, services and Puppet are simulated, so that the lab does not change the
-    /// machine.
-    simulated: bool,
-}
-
-/// The settings of agents. Commands of callers are not simulated: they run as the user of the lab.
-#[derive(Serialize)]
-struct Agents<'a> {
-    shell: bool,
-    jobs: &'a Path,
-}
-
-/// The settings for Puppet tasks. Tasks are not simulated: the user has put them into the lab's
-/// modules.
-#[derive(Serialize)]
-struct Tasks<'a> {
-    modules: &'a Path,
-    spool: &'a Path,
-}
-
-#[derive(Serialize)]
-struct Authorization {
-    /// False: all callers with a certificate from the lab's CA may use all actions.
-    enabled: bool,
 }
 
 /// The protocol of a node, with its credentials.
@@ -125,16 +49,6 @@ pub(crate) struct Node<'a> {
     /// The folder with modules for Puppet tasks.
     pub(crate) modules: &'a Path,
     pub(crate) protocol: &'a Protocol,
-}
-
-impl Protocol {
-    /// Returns the collective of nodes with this protocol, which is Choria's default.
-    fn collective(&self) -> &'static str {
-        match self {
-            Self::V1 => names::COLLECTIVE_V1,
-            Self::V2 { .. } => names::COLLECTIVE_V2,
-        }
-    }
 }
 
 impl Node<'_> {
@@ -166,34 +80,34 @@ impl Node<'_> {
     }
 
     fn config(&self, files: &NodeFiles) -> String {
-        let collective = self.protocol.collective();
-        let config = NodeConfig {
-            identity: self.identity,
-            collectives: [collective],
-            main_collective: collective,
-            status_file: &files.status,
-            facts_file: &files.facts,
-            classes_file: &files.classes,
-            run_copies: true,
-            broker: Broker { servers: self.servers, tls: self.tls },
-            security: self.security(),
-            backends: Backends { simulated: true },
-            agents: Agents { shell: true, jobs: &files.jobs },
-            tasks: Tasks { modules: self.modules, spool: &files.tasks },
-            authorization: Authorization { enabled: false },
+        let (collective, security) = match self.protocol {
+            Protocol::V1 => (names::COLLECTIVE_V1, json!({ "v1": { "ca": self.tls.ca } })),
+            Protocol::V2 { credentials: TokenFiles { token, seed }, issuer } => {
+                let v2 =
+                    json!({ "token": token, "seed": seed, "issuers": { ORGANISATION: issuer } });
+                (names::COLLECTIVE_V2, json!({ "v2": v2 }))
+            }
         };
-        toml::to_string(&config).expect("texts, lists and tables can be written as TOML")
-    }
-
-    fn security(&self) -> Security<'_> {
-        match self.protocol {
-            Protocol::V1 => Security::V1(V1 { ca: &self.tls.ca }),
-            Protocol::V2 { credentials, issuer } => Security::V2(V2 {
-                token: &credentials.token,
-                seed: &credentials.seed,
-                issuers: [(ORGANISATION, issuer.as_str())].into(),
-            }),
-        }
+        let config = json!({
+            "identity": self.identity,
+            "collectives": [collective],
+            "main_collective": collective,
+            "status_file": files.status,
+            "facts_file": files.facts,
+            "classes_file": files.classes,
+            // A doubled request shows as a second answer.
+            "run_copies": true,
+            "broker": { "servers": self.servers, "tls": self.tls },
+            "security": security,
+            // Packages, services and Puppet are simulated, so that the lab does not change the
+            // machine. Commands of callers and Puppet tasks do run, as the user of the lab.
+            "backends": { "simulated": true },
+            "agents": { "shell": true, "jobs": files.jobs },
+            "tasks": { "modules": self.modules, "spool": files.tasks },
+            // All callers with a certificate from the lab's CA may use all actions.
+            "authorization": { "enabled": false },
+        });
+        table(&config).to_string()
     }
 }
 

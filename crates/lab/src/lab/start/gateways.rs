@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::Path;
+
+use serde_json::json;
+use toml::Table;
 
 use super::Start;
-use crate::gateway_config::{
-    Admin, Broker, Export, Federation, GatewayConfig, Http, Link, Transit,
-};
+use crate::config_file::{merge, table};
 use crate::lab::relays::{Place, Relays};
 use crate::lab::{Gateway, Region, Relayed, UpError};
 use crate::names;
@@ -54,27 +55,28 @@ impl Start<'_> {
             let Some(region) = regions.iter_mut().find(|region| region.name == place.region) else {
                 continue;
             };
-            let files = GatewayFiles {
-                config: self.files.region(&region.name)?.join(format!("{}.toml", place.gateway)),
-                socket: sockets::socket(self.files.dir(), &place.gateway)
-                    .map_err(|source| UpError::write(self.files.dir(), source))?,
-            };
+            let socket = sockets::socket(self.files.dir(), &place.gateway)
+                .map_err(|source| UpError::write(self.files.dir(), source))?;
             let http = ports::local(ports::free()?);
-            let config = GatewayConfig {
-                fabric: names::FABRIC,
-                region: &place.region,
-                gateway: &place.gateway,
-                broker: self.broker(region, &place.gateway, relays),
-                link: self.link(place, places, relays),
-                transit: Transit { allow: true },
-                export: Export { collectives: names::COLLECTIVES.map(str::to_owned).to_vec() },
-                federation: Federation { names: federation.clone() },
-                admin: Admin { listen: format!("unix:{}", files.socket.display()) },
-                http: Http { listen: http },
-                identity: self.identity(),
-                vouch: self.vouch(&place.region),
-            };
-            region.gateways.push(self.gateway(&config, files, place)?);
+            let mut config = table(&json!({
+                "fabric": names::FABRIC,
+                "region": place.region,
+                "gateway": place.gateway,
+                "broker": self.broker(region, &place.gateway, relays),
+                "link": self.link(place, places, relays),
+                "transit": { "allow": true },
+                "export": { "collectives": names::COLLECTIVES },
+                "federation": { "names": federation },
+                "admin": { "listen": format!("unix:{}", socket.display()) },
+                "http": { "listen": http },
+            }));
+            config.extend(self.trust(&place.region));
+            merge(&mut config, &self.options.gateway_settings);
+            let file = self.files.region(&region.name)?.join(format!("{}.toml", place.gateway));
+            fs::write(&file, config.to_string()).map_err(|source| UpError::write(&file, source))?;
+            let process = self.spawn_gateway(&file, place)?;
+            let (name, link) = (place.gateway.clone(), place.link);
+            region.gateways.push(Gateway { name, config: file, socket, http, link, process });
         }
         self.all_ready(regions).await
     }
@@ -94,60 +96,48 @@ impl Start<'_> {
         Ok(places)
     }
 
-    fn broker(&self, region: &Region, gateway: &str, relays: &Relays) -> Broker {
+    fn broker(&self, region: &Region, gateway: &str, relays: &Relays) -> Table {
         let relayed = relays.brokers(&region.name).iter();
         let relayed: Vec<_> =
             relayed.map(|relay| format!("nats://localhost:{}", relay.address().port())).collect();
-        Broker {
-            servers: if relayed.is_empty() { region.broker.urls() } else { relayed },
-            monitors: region.broker.monitors(),
-            tls: self.keys(&region.name).pki.files(gateway),
-        }
+        table(&json!({
+            "servers": if relayed.is_empty() { region.broker.urls() } else { relayed },
+            "monitors": region.broker.monitors(),
+            "tls": self.keys(&region.name).pki.files(gateway),
+        }))
     }
 
     /// Returns the link settings of a gateway. The first gateway of the first region is the seed
     /// for all gateways.
-    fn link(&self, place: &Place, places: &[Place], relays: &Relays) -> Link {
+    fn link(&self, place: &Place, places: &[Place], relays: &Relays) -> Table {
         let dial = relays.dial(&place.gateway);
         let seed = places.first().map(|seed| match dial.get(&seed.gateway) {
             Some(relay) => relay.clone(),
             None => localhost(seed.link),
         });
-        Link {
-            listen: place.link,
-            advertise: localhost(place.link),
-            seeds: seed.into_iter().collect(),
-            dial,
-            tls: self.keys(&place.region).pki.files(&place.gateway),
+        let mut link = table(&json!({
+            "listen": place.link,
+            "advertise": localhost(place.link),
+            "seeds": seed.as_slice(),
+            "tls": self.keys(&place.region).pki.files(&place.gateway),
+        }));
+        if !dial.is_empty() {
+            link.insert("dial".to_owned(), dial.into());
         }
+        link
     }
 
-    fn gateway(
-        &self,
-        config: &GatewayConfig<'_>,
-        files: GatewayFiles,
-        place: &Place,
-    ) -> Result<Gateway, UpError> {
-        fs::write(&files.config, config.text(&self.options.gateway_settings))
-            .map_err(|source| UpError::write(&files.config, source))?;
+    fn spawn_gateway(&self, config: &Path, place: &Place) -> Result<Process, UpError> {
         // An earlier gateway of this name may have left a list of regions with other keys.
-        fs::remove_file(files.config.with_extension("regions")).ok();
-        let arguments =
-            vec!["gateway".into(), "run".into(), "--config".into(), files.config.clone().into()];
-        let log = files.config.with_extension("log");
+        fs::remove_file(config.with_extension("regions")).ok();
+        let arguments = vec!["gateway".into(), "run".into(), "--config".into(), config.into()];
+        let log = config.with_extension("log");
         let name = format!("gateway {}", place.gateway);
         let mut process = Process::new(&name, &self.options.program, arguments, &log)
             .with_variable("STATE_DIRECTORY", self.files.region(&place.region)?)
             .with_lifetime(self.options.lifetime);
         process.start()?;
-        Ok(Gateway {
-            name: place.gateway.clone(),
-            config: files.config,
-            socket: files.socket,
-            http: config.http.listen,
-            link: place.link,
-            process,
-        })
+        Ok(process)
     }
 
     async fn all_ready(&self, regions: &mut [Region]) -> Result<(), UpError> {
@@ -158,12 +148,6 @@ impl Start<'_> {
         }
         Ok(())
     }
-}
-
-/// The paths of a gateway's files.
-struct GatewayFiles {
-    config: PathBuf,
-    socket: PathBuf,
 }
 
 fn localhost(address: SocketAddr) -> String {

@@ -2,50 +2,48 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
+use toml::Table;
+
 use super::Start;
-use crate::gateway_config::{Identity, Signer, Vouch, VouchedCallers};
+use crate::config_file::table;
 use crate::lab::keys::Keys;
 use crate::pki::ORGANISATION;
 
 impl Start<'_> {
-    /// Returns the CAs that issue the gateways' certificates, by region.
-    pub(super) fn identity(&self) -> Option<Identity> {
-        let cas = || self.keys.iter().map(|(region, keys)| (region.clone(), keys.pki.ca()));
-        self.options.own_cas.then(|| Identity { cas: cas().collect() })
-    }
-
-    /// Returns the settings for vouching. Each gateway vouches for the callers of all other
-    /// regions, with both protocols. The caller `alice.mcollective` of region `us` becomes
-    /// `alice.mcollective.us` here.
-    pub(super) fn vouch(&self, region: &str) -> Option<Vouch> {
-        let own = self.keys.get(region)?;
-        let keys = own.vouch.as_ref()?;
-        let certificate = own.pki.files(&keys.certificate);
+    /// Returns the CAs of all gateways and the settings for vouching, or nothing if the regions
+    /// share a CA. Each gateway vouches for the callers of all other regions, with both protocols.
+    /// The caller `alice.mcollective` of region `us` becomes `alice.mcollective.us` here.
+    pub(super) fn trust(&self, region: &str) -> Table {
+        let own = self.keys(region);
+        let Some(keys) = &own.vouch else { return Table::new() };
+        let cas: BTreeMap<_, _> = self.keys.iter().map(|(name, it)| (name, it.pki.ca())).collect();
         let others = self.keys.iter().filter(|(name, _)| *name != region);
         let callers = others.flat_map(|(name, theirs)| {
-            let with = |kind: &str| VouchedCallers {
-                from: vec![name.clone()],
-                callers: vec![format!("{kind}=*")],
-                names: format!("{kind}={{name}}.{name}"),
-                ca: None,
-                issuers: BTreeMap::new(),
-                token: None,
-            };
-            let certified = VouchedCallers { ca: Some(theirs.pki.ca()), ..with("choria") };
-            let issuers = [(ORGANISATION.to_owned(), theirs.tokens.public_key().to_string())];
-            let token = Some(keys.callers.clone());
-            [certified, VouchedCallers { issuers: issuers.into(), token, ..with("up") }]
+            let with_certificates = json!({
+                "from": [name],
+                "callers": ["choria=*"],
+                "as": format!("choria={{name}}.{name}"),
+                "ca": theirs.pki.ca(),
+            });
+            let with_tokens = json!({
+                "from": [name],
+                "callers": ["up=*"],
+                "as": format!("up={{name}}.{name}"),
+                "issuers": { ORGANISATION: theirs.tokens.public_key().to_string() },
+                "token": keys.callers,
+            });
+            [with_certificates, with_tokens]
         });
-        Some(Vouch {
-            certificate: certificate.certificate,
-            key: certificate.key,
-            signer: Signer {
-                token: keys.signer.token.clone(),
-                seed: keys.signer.seed.clone(),
-                issuer: own.tokens.public_key().to_string(),
-            },
-            callers: callers.collect(),
-        })
+        let files = own.pki.files(&keys.certificate);
+        let issuer = own.tokens.public_key().to_string();
+        let vouch = json!({
+            "certificate": files.certificate,
+            "key": files.key,
+            "signer": { "token": keys.signer.token, "seed": keys.signer.seed, "issuer": issuer },
+            "callers": callers.collect::<Vec<_>>(),
+        });
+        table(&json!({ "identity": { "cas": cas }, "vouch": vouch }))
     }
 
     /// Returns the keys that are valid in a region.
