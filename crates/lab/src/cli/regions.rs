@@ -49,7 +49,7 @@ pub async fn add(
         lifetime: Lifetime::Detachable,
         ..Options::new(&options.dir, &program)
     };
-    let (mut region, _) = tokio::select! {
+    let mut region = tokio::select! {
         added = Box::pin(add_region(options, progress)) => added?,
         () = wait::interrupted() => return Err(UpCommandError::Interrupted),
     };

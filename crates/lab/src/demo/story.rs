@@ -190,15 +190,15 @@ async fn reroute(stage: &Stage) -> Result<String, DemoError> {
 async fn join_and_remove(stage: &mut Stage) -> Result<(), DemoError> {
     let mut options = Options::new(stage.lab.dir(), &stage.program);
     (options.nodes, options.ready) = (NODES, stage.ready.take());
-    let (region, confirmed) = Box::pin(add_region(options, Arc::new(()))).await?;
+    let region = Box::pin(add_region(options, Arc::new(()))).await?;
     let name = region.name();
-    say(&format!("$ antiphon region add {name}.request\n  {confirmed}"));
+    say(&format!("$ antiphon region add {name}.request\n  confirmed by all gateways"));
     stage.regions += 1;
     show_ping(stage).await?;
     // Answers that are on their way would be dropped with the region.
     settled(stage).await?;
-    let confirmed = List::of(stage.lab.dir(), &stage.program).remove(name).await?;
-    say(&format!("$ antiphon region remove {name}\n  {confirmed}"));
+    List::of(stage.lab.dir(), &stage.program).remove(name).await?;
+    say(&format!("$ antiphon region remove {name}\n  confirmed by all gateways"));
     stage.regions -= 1;
     show_ping(stage).await
 }

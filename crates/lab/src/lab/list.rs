@@ -21,13 +21,6 @@ pub(crate) struct List<'a> {
     program: &'a Path,
 }
 
-/// The output of a command.
-struct Printed {
-    output: String,
-    /// The message on how many gateways have confirmed a change, if there is one.
-    conclusion: String,
-}
-
 impl<'a> List<'a> {
     /// Returns the list of the lab in `dir`, which must be an absolute path.
     pub(crate) fn of(dir: &'a Path, program: &'a Path) -> Self {
@@ -60,7 +53,7 @@ impl<'a> List<'a> {
     async fn create(&self, lab: &Manifest) -> Result<Value, UpError> {
         // An earlier lab may have left its key.
         fs::remove_file(self.dir.join(KEY)).ok();
-        let key = self.run(&["region", "key", KEY]).await?.output.trim().to_owned();
+        let key = self.run(&["region", "key", KEY]).await?.trim().to_owned();
         let mut requests = Vec::new();
         for (name, region) in &lab.regions {
             let ca = &region.pki.as_ref().unwrap_or(&lab.pki).ca;
@@ -70,7 +63,7 @@ impl<'a> List<'a> {
         let mut init = vec!["region", "init", "--key", KEY];
         init.extend(requests.iter().map(String::as_str));
         let file = self.dir.join(LIST);
-        write(&file, &self.run(&init).await?.output)?;
+        write(&file, &self.run(&init).await?)?;
         let file = file.display().to_string();
         Ok(Value::Table(toml::toml! {
             list = file
@@ -95,40 +88,38 @@ impl<'a> List<'a> {
         let mut request = vec!["region", "request"];
         request.extend(options.iter().map(String::as_str));
         let name = format!("{region}.request");
-        write(&self.dir.join(&name), &self.run(&request).await?.output)?;
+        write(&self.dir.join(&name), &self.run(&request).await?)?;
         Ok(name)
     }
 
-    /// Admits the region of a request. Returns the conclusion of the command.
-    pub(super) async fn add(&self, request: &str, at: &GatewayEntry) -> Result<String, UpError> {
+    /// Admits the region of a request.
+    pub(super) async fn add(&self, request: &str, at: &GatewayEntry) -> Result<(), UpError> {
         let added =
             self.run(&["region", "add", request, "--key", KEY, "--admin", &at.admin]).await?;
-        write(&self.dir.join(LIST), &added.output)?;
-        Ok(added.conclusion)
+        write(&self.dir.join(LIST), &added)
     }
 
-    /// Removes a region from the list, and leaves `lab.json` as it is. Returns the conclusion of
-    /// the command.
-    pub(super) async fn expel(&self, region: &str, at: &GatewayEntry) -> Result<String, UpError> {
+    /// Removes a region from the list, and leaves `lab.json` as it is.
+    pub(super) async fn expel(&self, region: &str, at: &GatewayEntry) -> Result<(), UpError> {
         let remove = ["region", "remove", region, "--key", KEY, "--admin", &at.admin];
-        Ok(self.run(&remove).await?.conclusion)
+        self.run(&remove).await.map(drop)
     }
 
-    /// Removes a region from the list and from `lab.json`. Its processes keep running. Returns the
-    /// conclusion of the command.
-    pub(crate) async fn remove(&self, region: &str) -> Result<String, UpError> {
+    /// Removes a region from the list and from `lab.json`. Its processes keep running.
+    pub(crate) async fn remove(&self, region: &str) -> Result<(), UpError> {
         let before = Manifest::read(self.dir)?;
         let refused = |reason| UpError::Region { name: region.to_owned(), reason };
         let mut after = before.clone();
         after.regions.remove(region).ok_or_else(|| refused("the lab has no such region"))?;
         let at = any_gateway(&after).ok_or_else(|| refused("no other region has a gateway"))?;
         self.introduce(&before).await?;
-        let conclusion = self.expel(region, at).await?;
-        after.write(self.dir).map_err(|source| UpError::write(self.dir, source))?;
-        Ok(conclusion)
+        self.expel(region, at).await?;
+        after.write(self.dir).map_err(|source| UpError::write(self.dir, source))
     }
 
-    async fn run(&self, arguments: &[&str]) -> Result<Printed, UpError> {
+    /// Runs `antiphon`, and returns its output. A change of the list succeeds only if all gateways
+    /// confirm it.
+    async fn run(&self, arguments: &[&str]) -> Result<String, UpError> {
         let typed = arguments.iter().fold(CommandLine::new("antiphon"), CommandLine::value);
         let failed = |reason| UpError::Command { command: typed.to_string(), reason };
         let mut command = tokio::process::Command::new(self.program);
@@ -136,15 +127,10 @@ impl<'a> List<'a> {
         // The lab's signers are recorded in its folder, and not among the user's fabrics.
         command.env("XDG_CONFIG_HOME", self.dir);
         let output = command.output().await.map_err(|error| failed(error.to_string()))?;
-        let messages = String::from_utf8_lossy(&output.stderr);
         if !output.status.success() {
-            return Err(failed(messages.trim().to_owned()));
+            return Err(failed(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
         }
-        let conclusion = messages.lines().find(|line| line.starts_with("confirmed"));
-        Ok(Printed {
-            output: String::from_utf8_lossy(&output.stdout).into_owned(),
-            conclusion: conclusion.unwrap_or_default().to_owned(),
-        })
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 }
 

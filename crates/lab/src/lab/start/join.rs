@@ -15,12 +15,11 @@ use crate::pki::TokenFiles;
 use crate::progress::Progress;
 
 /// Starts a region with the next free name, admits it to the lab in [`Options::dir`], and adds it to
-/// `lab.json`. It has its own CA if the other regions do. Returns the region, and the conclusion
-/// of `antiphon region add`.
+/// `lab.json`. It has its own CA if the other regions do.
 pub(crate) async fn add_region(
     mut options: Options,
     progress: Arc<dyn Progress>,
-) -> Result<(Region, String), UpError> {
+) -> Result<Region, UpError> {
     let lab = Manifest::read(&options.dir)?;
     let is_free = |name: &String| !lab.regions.contains_key(name);
     let name = (0..=lab.regions.len()).map(names::region).find(is_free);
@@ -52,15 +51,13 @@ pub(crate) async fn add_region(
     let link = |at: &Place| (at.gateway.clone(), format!("localhost:{}", at.link.port()));
     let ca = start.keys(&name).pki.ca();
     let request = list.request(&name, &ca, places.iter().map(link).collect()).await?;
-    let conclusion = list.add(&request, at).await?;
-    match start.join(regions, &places, lab.clone()).await {
-        Ok(region) => Ok((region, conclusion)),
-        Err(error) => {
-            // The name must be free for the next attempt. The first error is the one to report.
-            list.expel(&name, at).await.ok();
-            Err(error)
-        }
+    list.add(&request, at).await?;
+    let joined = start.join(regions, &places, lab.clone()).await;
+    if joined.is_err() {
+        // The name must be free for the next attempt. The first error is the one to report.
+        list.expel(&name, at).await.ok();
     }
+    joined
 }
 
 impl Start<'_> {
