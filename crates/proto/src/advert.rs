@@ -1,20 +1,15 @@
 //! Conversions of adverts.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt::Display,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use antiphon_core::{
     AdvertContent, AdvertDraft, Contact, GatewayId, Incarnation, Offer, OriginKey, Presence, Reach,
-    Stamp, Topology, policy::Carriers,
+    SpokeReport, Stamp, Topology, policy::Carriers,
 };
 
 use crate::{
     ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem, SPOKE_LINKS_MAX,
-    field::{list, micros, name, nested, state},
+    field::{each, list, micros, name, names, nested, state},
     hello::{endpoint, version},
     spokes::{decode_absence, encode_absence},
     v1,
@@ -73,12 +68,11 @@ impl TryFrom<v1::Advert> for AdvertDraft {
                     AdvertContent::Orders(nested("orders", orders)?)
                 }
                 v1::advert::Content::SpokeLinks(report) => {
-                    let absent = list("spoke_links.absent", report.absent, SPOKE_LINKS_MAX)?;
-                    AdvertContent::SpokeLinks(Arc::new(antiphon_core::SpokeReport {
-                        links: adjacencies(report.adjacencies, SPOKE_LINKS_MAX)
-                            .map_err(|error| error.within("spoke_links"))?,
-                        absent: absent.into_iter().map(decode_absence).collect::<Result<_, _>>()?,
-                    }))
+                    let absent =
+                        each("spoke_links.absent", report.absent, SPOKE_LINKS_MAX, decode_absence)?;
+                    let links = adjacencies(report.adjacencies, SPOKE_LINKS_MAX);
+                    let links = links.map_err(|error| error.within("spoke_links"))?;
+                    AdvertContent::SpokeLinks(Arc::new(SpokeReport { links, absent }))
                 }
             },
         })
@@ -126,7 +120,7 @@ impl TryFrom<v1::Presence> for Presence {
                 version: version("presence.version", presence.version)?,
             },
             reach: if presence.siblings_only { Reach::Siblings } else { Reach::All },
-            unrouted: set("presence.unrouted", &presence.unrouted, ADJACENCIES_MAX)?,
+            unrouted: names("presence.unrouted", &presence.unrouted, ADJACENCIES_MAX)?,
             gossips: presence.gossips,
         })
     }
@@ -146,8 +140,8 @@ impl TryFrom<v1::Carriers> for Carriers {
     type Error = FieldError;
 
     fn try_from(carriers: v1::Carriers) -> Result<Self, FieldError> {
-        let only = set("carriers.only", &carriers.only, ADJACENCIES_MAX)?;
-        let never = set("carriers.never", &carriers.never, ADJACENCIES_MAX)?;
+        let only = names("carriers.only", &carriers.only, ADJACENCIES_MAX)?;
+        let never = names("carriers.never", &carriers.never, ADJACENCIES_MAX)?;
         Ok(Self { only: carriers.is_listed.then_some(only), never })
     }
 }
@@ -163,8 +157,8 @@ impl TryFrom<v1::Topology> for Topology {
             transit_ruled: topology.transit_ruled,
             adjacencies: adjacencies(topology.adjacencies, ADJACENCIES_MAX)?,
             hub: topology.hub,
-            silent: set("silent", &topology.silent, ADJACENCIES_MAX)?,
-            native: set("native", &topology.native, ADJACENCIES_MAX)?,
+            silent: names("silent", &topology.silent, ADJACENCIES_MAX)?,
+            native: names("native", &topology.native, ADJACENCIES_MAX)?,
             grouped_replies: topology.grouped_replies,
             carriers: topology.carriers.unwrap_or_default().try_into()?,
             presence: topology.presence.map(TryInto::try_into).transpose()?,
@@ -195,11 +189,10 @@ impl TryFrom<v1::Offer> for Offer {
     type Error = FieldError;
 
     fn try_from(offer: v1::Offer) -> Result<Self, FieldError> {
-        let events = offer.events.map(TryInto::try_into).transpose();
         Ok(Self {
-            collectives: set("collectives", &offer.collectives, COLLECTIVES_MAX)?,
-            events: events.map_err(|error: FieldError| error.within("events"))?,
-            observed: set("observed", &offer.observed, COLLECTIVES_MAX)?,
+            collectives: names("collectives", &offer.collectives, COLLECTIVES_MAX)?,
+            events: offer.events.map(|events| nested("events", events)).transpose()?,
+            observed: names("observed", &offer.observed, COLLECTIVES_MAX)?,
             buckets: offer.buckets.map(TryInto::try_into).transpose()?,
         })
     }
@@ -221,16 +214,4 @@ fn adjacencies(
         }
     }
     Ok(adjacencies)
-}
-
-/// Parses a set of names. Duplicates are allowed.
-pub(crate) fn set<T>(field: &str, names: &[String], max: usize) -> Result<BTreeSet<T>, FieldError>
-where
-    T: Ord + for<'a> TryFrom<&'a str, Error: Display>,
-{
-    if names.len() > max {
-        let problem = Problem::TooMuch { count: names.len(), unit: "entries", max };
-        return Err(FieldError::new(field, problem));
-    }
-    names.iter().map(|text| name(field, text)).collect()
 }

@@ -4,8 +4,7 @@ use antiphon_core::{BUCKETS_MAX, BucketMessage, CopiedBuckets, NODE_EVENT_BYTES_
 
 use crate::{
     FieldError,
-    advert::set,
-    field::{bytes, list, name},
+    field::{bytes, each, name, names},
     v1,
 };
 
@@ -45,12 +44,12 @@ impl TryFrom<v1::CopiedBuckets> for CopiedBuckets {
 
     fn try_from(buckets: v1::CopiedBuckets) -> Result<Self, FieldError> {
         const FIELD: &str = "buckets.receive";
-        let receive = list(FIELD, buckets.receive, BUCKETS_MAX)?.into_iter();
+        let read = |bucket: v1::ReceivedBucket| {
+            Ok((name(FIELD, &bucket.name)?, name(FIELD, &bucket.from)?))
+        };
         Ok(Self {
-            send: set("buckets.send", &buckets.send, BUCKETS_MAX)?,
-            receive: receive
-                .map(|bucket| Ok((name(FIELD, &bucket.name)?, name(FIELD, &bucket.from)?)))
-                .collect::<Result<_, FieldError>>()?,
+            send: names("buckets.send", &buckets.send, BUCKETS_MAX)?,
+            receive: each(FIELD, buckets.receive, BUCKETS_MAX, read)?,
         })
     }
 }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 
 use crate::{
     DIGEST_MAX, FieldError,
-    field::{list, micros, name, nested},
+    field::{each, list, micros, name, nested},
     v1::{self, control_message::Body},
 };
 
@@ -112,71 +112,67 @@ impl TryFrom<v1::ControlMessage> for ControlIn {
 
     fn try_from(message: v1::ControlMessage) -> Result<Self, FieldError> {
         let Some(body) = message.body else { return Ok(Self::Unknown) };
-        Ok(match body {
-            Body::Ping(ping) => Self::Ping(ping.nonce),
-            Body::Pong(pong) => Self::Pong(pong.nonce),
-            Body::Gossip(gossip) => Self::Gossip(gossip),
+        let message = match body {
+            Body::Ping(ping) => return Ok(Self::Ping(ping.nonce)),
+            Body::Pong(pong) => return Ok(Self::Pong(pong.nonce)),
+            Body::Gossip(gossip) => return Ok(Self::Gossip(gossip)),
             // The link has already put the certificates back.
             Body::Adverts(v1::Adverts { sealed, answered, chains: _ }) => {
                 let sealed = list("adverts.sealed", sealed, ADVERTS_MAX)?;
                 // Adverts are kept for long. A copy does not keep the whole received message in
                 // memory.
                 let sealed = sealed.iter().map(|advert| Bytes::copy_from_slice(advert)).collect();
-                Self::Adverts { sealed, answered }
+                return Ok(Self::Adverts { sealed, answered });
             }
-            Body::Ack(ack) => Self::Message(Control::Ack(ack.into())),
-            Body::Open(open) => Self::Message(Control::Open(open.into())),
-            Body::Accept(accept) => Self::Message(Control::Accept(accept.into())),
-            Body::Digest(digest) => Self::Message(Control::Digest(digest_entries(digest)?)),
-            Body::Checksum(checksum) => Self::Message(Control::Checksum(checksum)),
+            Body::RegionList(message) => return nested("region_list", message),
+            Body::Orders(message) => return nested("orders", message),
+            Body::Hello(_) | Body::Welcome(_) | Body::Refusal(_) => return Ok(Self::Greeting),
+            Body::Ack(ack) => Control::Ack(ack.into()),
+            Body::Open(open) => Control::Open(open.into()),
+            Body::Accept(accept) => Control::Accept(accept.into()),
+            Body::Digest(digest) => Control::Digest(digest_entries(digest)?),
+            Body::Checksum(checksum) => Control::Checksum(checksum),
             Body::Renew(wanted) => {
-                let keys = digest_entries(wanted)?.into_iter().map(|(key, _)| key);
-                Self::Message(Control::Renew(keys.collect()))
+                Control::Renew(digest_entries(wanted)?.into_iter().map(|(key, _)| key).collect())
             }
-            Body::Pace(v1::Pace { ping_us, timeout_us }) => Self::Message(Control::Pace(Pace {
+            Body::Pace(v1::Pace { ping_us, timeout_us }) => Control::Pace(Pace {
                 ping: Duration::from_micros(ping_us),
                 timeout: Duration::from_micros(timeout_us),
-            })),
-            Body::Receipts(receipts) => {
-                Self::Message(Control::Receipts(nested("receipts", receipts)?))
-            }
-            Body::DrainRequest(v1::DrainRequest {}) => Self::Message(Control::DrainRequest),
+            }),
+            Body::Receipts(receipts) => Control::Receipts(nested("receipts", receipts)?),
+            Body::DrainRequest(v1::DrainRequest {}) => Control::DrainRequest,
             Body::LastFrame(v1::LastFrame { epoch, next }) => {
-                Self::Message(Control::LastFrame { epoch: Epoch(epoch), next })
+                Control::LastFrame { epoch: Epoch(epoch), next }
             }
-            Body::Spokes(notice) => Self::Message(Control::Spokes(notice.try_into()?)),
-            Body::Unheard(unheard) => Self::Message(Control::Unheard(unheard)),
-            Body::Expected(expected) => {
-                let regions = list("expected.regions", expected.regions, EXPECTED_MAX)?.into_iter();
-                let regions = regions.map(TryInto::try_into).collect::<Result<_, _>>()?;
-                Self::Message(Control::Expected(regions))
-            }
-            Body::Goodbye(v1::Goodbye {}) => Self::Message(Control::Goodbye),
-            Body::Undrain(v1::Undrain {}) => Self::Message(Control::Undrain),
-            Body::Registered(registered) => {
-                let nodes = list("registered.nodes", registered.nodes, RECEIPTS_MAX)?;
-                let nodes = nodes.into_iter().map(TryInto::try_into);
-                Self::Message(Control::Registered(nodes.collect::<Result<_, _>>()?))
-            }
+            Body::Spokes(notice) => Control::Spokes(notice.try_into()?),
+            Body::Unheard(unheard) => Control::Unheard(unheard),
+            Body::Expected(v1::ExpectedRegions { regions }) => Control::Expected(each(
+                "expected.regions",
+                regions,
+                EXPECTED_MAX,
+                TryInto::try_into,
+            )?),
+            Body::Goodbye(v1::Goodbye {}) => Control::Goodbye,
+            Body::Undrain(v1::Undrain {}) => Control::Undrain,
+            Body::Registered(v1::Registered { nodes }) => Control::Registered(each(
+                "registered.nodes",
+                nodes,
+                RECEIPTS_MAX,
+                TryInto::try_into,
+            )?),
             Body::Arrived(arrived) => {
                 let requests = list("arrived.requests", arrived.requests, RECEIPTS_MAX)?;
-                Self::Message(Control::Arrived(requests.into_iter().map(Into::into).collect()))
+                Control::Arrived(requests.into_iter().map(Into::into).collect())
             }
-            Body::ArrivedAck(v1::ArrivedAck {}) => Self::Message(Control::ArrivedAck),
-            Body::RegionList(message) => nested("region_list", message)?,
-            Body::Orders(message) => nested("orders", message)?,
-            Body::Probe(probe) => Self::Message(Control::Probe(Box::new(nested("probe", probe)?))),
-            Body::Question(question) => {
-                Self::Message(Control::Question(nested("question", question)?))
-            }
-            Body::Answer(answer) => Self::Message(Control::Answer(nested("answer", answer)?)),
-            Body::RollCall(query) => Self::Message(Control::NodeQuery(nested("roll_call", query)?)),
-            Body::RollAnswer(answer) => {
-                Self::Message(Control::NodeQueryAnswer(nested("roll_answer", answer)?))
-            }
-            Body::Relayed(relayed) => Self::Message(Control::Relayed(nested("relayed", relayed)?)),
-            Body::Hello(_) | Body::Welcome(_) | Body::Refusal(_) => Self::Greeting,
-        })
+            Body::ArrivedAck(v1::ArrivedAck {}) => Control::ArrivedAck,
+            Body::Probe(probe) => Control::Probe(Box::new(nested("probe", probe)?)),
+            Body::Question(question) => Control::Question(nested("question", question)?),
+            Body::Answer(answer) => Control::Answer(nested("answer", answer)?),
+            Body::RollCall(query) => Control::NodeQuery(nested("roll_call", query)?),
+            Body::RollAnswer(answer) => Control::NodeQueryAnswer(nested("roll_answer", answer)?),
+            Body::Relayed(relayed) => Control::Relayed(nested("relayed", relayed)?),
+        };
+        Ok(Self::Message(message))
     }
 }
 
@@ -229,21 +225,13 @@ impl From<v1::ArrivedRequest> for ArrivedRequest {
 }
 
 fn digest_entry(key: &AdvertKey, stamp: Stamp) -> v1::DigestEntry {
-    let kind = match key.kind {
-        AdvertKind::Topology => v1::AdvertKind::Topology,
-        AdvertKind::Offer => v1::AdvertKind::Offer,
-        AdvertKind::Hints => v1::AdvertKind::Hints,
-        AdvertKind::HintsPart(_) => v1::AdvertKind::HintsPart,
-        AdvertKind::Orders => v1::AdvertKind::Orders,
-        AdvertKind::SpokeLinks => v1::AdvertKind::SpokeLinks,
-    };
-    let part = match key.kind {
-        AdvertKind::HintsPart(part) => part.into(),
-        AdvertKind::Topology
-        | AdvertKind::Offer
-        | AdvertKind::Hints
-        | AdvertKind::Orders
-        | AdvertKind::SpokeLinks => 0,
+    let (kind, part) = match key.kind {
+        AdvertKind::Topology => (v1::AdvertKind::Topology, 0),
+        AdvertKind::Offer => (v1::AdvertKind::Offer, 0),
+        AdvertKind::Hints => (v1::AdvertKind::Hints, 0),
+        AdvertKind::HintsPart(part) => (v1::AdvertKind::HintsPart, part.into()),
+        AdvertKind::Orders => (v1::AdvertKind::Orders, 0),
+        AdvertKind::SpokeLinks => (v1::AdvertKind::SpokeLinks, 0),
     };
     v1::DigestEntry {
         gateway: key.gateway.to_string(),

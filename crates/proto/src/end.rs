@@ -9,7 +9,7 @@ use antiphon_core::{
 
 use crate::{
     FieldError, NAME_BYTES_MAX, Problem, REQUEST_ID_BYTES_MAX, SUBJECT_BYTES_MAX,
-    field::{list, micros, name, nested, optional_name, required, text},
+    field::{each, list, micros, name, nested, optional_name, required, text},
     v1,
 };
 
@@ -144,10 +144,8 @@ impl TryFrom<v1::Directed> for Target {
 
     fn try_from(directed: v1::Directed) -> Result<Self, FieldError> {
         const FIELD: &str = "directed.identities";
-        let identities = list(FIELD, directed.identities, IDENTITIES_MAX)?
-            .into_iter()
-            .map(|identity| text(FIELD, identity, NAME_BYTES_MAX))
-            .collect::<Result<Vec<_>, _>>()?;
+        let read = |identity| text(FIELD, identity, NAME_BYTES_MAX);
+        let identities: Vec<_> = each(FIELD, directed.identities, IDENTITIES_MAX, read)?;
         if identities.is_empty() {
             return Err(FieldError::new(FIELD, Problem::Missing));
         }

@@ -41,6 +41,26 @@ pub(crate) fn list<T>(field: &str, list: Vec<T>, max: usize) -> Result<Vec<T>, F
     Ok(list)
 }
 
+/// Checks the length of a list, and converts its entries.
+pub(crate) fn each<M, T, C: FromIterator<T>>(
+    field: &str,
+    entries: Vec<M>,
+    max: usize,
+    convert: impl FnMut(M) -> Result<T, FieldError>,
+) -> Result<C, FieldError> {
+    list(field, entries, max)?.into_iter().map(convert).collect()
+}
+
+/// Parses a list or a set of validated names. Duplicates are allowed.
+pub(crate) fn names<T, C>(field: &str, texts: &[String], max: usize) -> Result<C, FieldError>
+where
+    T: for<'a> TryFrom<&'a str, Error: Display>,
+    C: FromIterator<T>,
+{
+    at_most(field, texts.len(), "entries", max)?;
+    texts.iter().map(|text| name(field, text)).collect()
+}
+
 /// Returns the value of a required field.
 pub(crate) fn required<T>(field: &str, value: Option<T>) -> Result<T, FieldError> {
     value.ok_or_else(|| FieldError::new(field, Problem::Missing))

@@ -9,7 +9,7 @@ use prost::Message;
 
 use crate::{
     FieldError, OutgoingFrame, Problem, VISITED_MAX,
-    field::{list, micros, name, required, small_number},
+    field::{micros, names, nested, required, small_number},
     v1,
 };
 
@@ -36,11 +36,11 @@ pub fn decode_end(bytes: Bytes) -> Result<EndToEnd, FieldError> {
     let message = v1::EndToEnd::decode(bytes).map_err(|error| {
         FieldError::new("end", Problem::Undecodable { reason: error.to_string() })
     })?;
-    EndToEnd::try_from(message).map_err(|error| error.within("end"))
+    nested("end", message)
 }
 
 fn decode_frame(hop: Option<v1::HopHeader>, end: Bytes) -> Result<Frame, FieldError> {
-    let hop = Hop::try_from(required("hop", hop)?).map_err(|error| error.within("hop"))?;
+    let hop = nested("hop", required("hop", hop)?)?;
     Ok(Frame { hop, end: decode_end(end.clone())?, verbatim: Some(end), origin: None })
 }
 
@@ -59,10 +59,9 @@ impl TryFrom<v1::HopHeader> for Hop {
     type Error = FieldError;
 
     fn try_from(hop: v1::HopHeader) -> Result<Self, FieldError> {
-        let visited = list("visited", hop.visited, VISITED_MAX)?;
         Ok(Self {
             limit: small_number("limit", hop.limit)?,
-            visited: visited.iter().map(|text| name("visited", text)).collect::<Result<_, _>>()?,
+            visited: names("visited", &hop.visited, VISITED_MAX)?,
             age: Duration::from_micros(hop.age_us),
             sent: hop.sent_us.map(Duration::from_micros),
         })

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use crate::{
     FieldError, Problem,
-    field::{invalid, list, name, text},
+    field::{each, invalid, name, text},
     v1,
 };
 
@@ -93,10 +93,8 @@ impl TryFrom<v1::Hello> for Greeting {
     type Error = FieldError;
 
     fn try_from(message: v1::Hello) -> Result<Self, FieldError> {
-        let features: BTreeSet<String> = list("features", message.features, FEATURES_MAX)?
-            .into_iter()
-            .map(|word| text("features", word, VERSION_BYTES_MAX))
-            .collect::<Result<_, _>>()?;
+        let feature = |word| text("features", word, VERSION_BYTES_MAX);
+        let features = each("features", message.features, FEATURES_MAX, feature)?;
         Ok(Self {
             fabric: name("fabric", &message.fabric)?,
             hello: Hello {

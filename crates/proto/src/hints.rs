@@ -7,7 +7,7 @@ use antiphon_wire::{Agent, Collective};
 
 use crate::{
     COLLECTIVES_MAX, FieldError, Problem, SLICES_MAX,
-    field::{list, name},
+    field::{each, list, name, names},
     v1,
 };
 
@@ -44,8 +44,8 @@ impl TryFrom<v1::Hints> for Hints {
                 complete: message.complete,
                 identities: message.identities,
                 read: Duration::from_secs(message.read),
-                agents: names("collectives.agents", message.agents)?,
-                services: names("collectives.services", message.services)?,
+                agents: agents("collectives.agents", &message.agents)?,
+                services: agents("collectives.services", &message.services)?,
             };
             if collectives.insert(collective, converted).is_some() {
                 let problem = Problem::Twice { key: message.collective };
@@ -89,20 +89,17 @@ impl TryFrom<v1::HintsPart> for HintsPart {
                 filter: Filter::from_bytes(slice.filter),
             })
         };
-        let slices = list("slices", part.slices, SLICES_MAX)?;
         Ok(Self {
             index: below("index", part.index, HINT_PARTS_MAX)?,
             generation: part.generation,
-            slices: slices.into_iter().map(slice).collect::<Result<_, FieldError>>()?,
+            slices: each("slices", part.slices, SLICES_MAX, slice)?,
         })
     }
 }
 
-fn names(field: &str, names: Vec<String>) -> Result<NameList, FieldError> {
-    let names = list(field, names, NameList::MAX)?;
-    let names: Vec<Agent> =
-        names.iter().map(|text| name(field, text)).collect::<Result<_, FieldError>>()?;
-    Ok(NameList::new(&names))
+fn agents(field: &str, texts: &[String]) -> Result<NameList, FieldError> {
+    let agents: Vec<Agent> = names(field, texts, NameList::MAX)?;
+    Ok(NameList::new(&agents))
 }
 
 /// Checks that a number is at most `max`.

@@ -7,8 +7,7 @@ use antiphon_wire::EventKind;
 
 use crate::{
     ADJACENCIES_MAX, FieldError,
-    advert::set,
-    field::{list, name},
+    field::{list, name, names},
     v1,
 };
 
@@ -45,7 +44,7 @@ impl TryFrom<v1::WantedEvents> for WantedEvents {
         let kinds = list("kinds", wanted.kinds, KINDS_MAX)?;
         let kinds: BTreeSet<EventKind> =
             kinds.iter().filter_map(|kind| EventKind::from_label(kind)).collect();
-        Ok(Self { kinds, from: set("from", &wanted.from, ADJACENCIES_MAX)? })
+        Ok(Self { kinds, from: names("from", &wanted.from, ADJACENCIES_MAX)? })
     }
 }
 

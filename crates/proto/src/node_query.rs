@@ -4,7 +4,7 @@ use antiphon_core::{IdentityHash, NODE_NAME_BYTES_MAX, NodeQuery, QUERIED_NODES_
 
 use crate::{
     FieldError,
-    field::{list, name, small_number, text},
+    field::{each, name, small_number, text},
     v1,
 };
 
@@ -41,10 +41,7 @@ impl TryFrom<v1::RollCall> for NodeQuery {
             to: name("to", &message.to)?,
             limit: small_number("limit", message.limit)?,
             collective: name("collective", &message.collective)?,
-            nodes: list("nodes", message.nodes, QUERIED_NODES_MAX)?
-                .into_iter()
-                .map(node)
-                .collect::<Result<_, _>>()?,
+            nodes: each("nodes", message.nodes, QUERIED_NODES_MAX, node)?,
         })
     }
 }

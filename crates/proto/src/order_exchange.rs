@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::{
     ControlIn, FieldError, Statement, StatementBody,
-    field::{invalid, list, name, required},
+    field::{each, invalid, list, name, names, required},
     orders::stop,
     v1::{self, order_entry::Content, order_exchange::Body},
 };
@@ -61,9 +61,9 @@ impl TryFrom<v1::OrderExchange> for ControlIn {
                 let Some((key, _)) = read_key(required("entries.key", key)?)? else {
                     return Ok(Self::Unknown);
                 };
-                let entries = list("entries.entries", entries, ORDER_ENTRIES_MAX)?.into_iter();
-                let entries = entries.map(|entry| read_entry(&key, entry));
-                return Ok(Self::Orders { entries: entries.collect::<Result<_, _>>()?, key });
+                let read = |entry| read_entry(&key, entry);
+                let entries = each("entries.entries", entries, ORDER_ENTRIES_MAX, read)?;
+                return Ok(Self::Orders { key, entries });
             }
         };
         Ok(Self::Message(antiphon_core::Control::Orders(message)))
@@ -113,8 +113,6 @@ fn read_entry(key: &OrderKey, entry: v1::OrderEntry) -> Result<OrderEntry, Field
     if read.key() != *key {
         return Err(invalid("entry.content", &"does not match the key"));
     }
-    let suppliers = list("entry.suppliers", entry.suppliers, SUPPLIERS_MAX)?;
-    let suppliers = suppliers.iter().map(|region| name("entry.suppliers", region));
-    read.suppliers = suppliers.collect::<Result<_, _>>()?;
+    read.suppliers = names("entry.suppliers", &entry.suppliers, SUPPLIERS_MAX)?;
     Ok(read)
 }

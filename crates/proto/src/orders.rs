@@ -9,7 +9,7 @@ use antiphon_core::{
 
 use crate::{
     FieldError,
-    field::{invalid, list, micros, name, required, text},
+    field::{each, invalid, list, micros, name, required, text},
     v1::{self, order},
 };
 
@@ -89,9 +89,8 @@ fn ended(ends: v1::EndedOrders) -> Result<EndedOrders, FieldError> {
         let made = Duration::from_micros(id.made_us);
         Ok(OrderId { region: name("ends.orders.region", &id.region)?, made })
     };
-    let orders = list("ends.orders", ends.orders, ORDERS_NAMED_MAX)?.into_iter().map(id);
-    let kept = Duration::from_micros(ends.kept_us);
-    Ok(EndedOrders { orders: orders.collect::<Result<_, FieldError>>()?, kept })
+    let orders = each("ends.orders", ends.orders, ORDERS_NAMED_MAX, id)?;
+    Ok(EndedOrders { orders, kept: Duration::from_micros(ends.kept_us) })
 }
 
 pub(crate) fn stop(stop: order::Stop) -> Result<Stop, FieldError> {

@@ -2,16 +2,15 @@
 
 use std::time::Duration;
 
-use antiphon_core::{Creator, DropReason, PROBE_HOPS_MAX, Probe, ProbeEnd, ProbeHop};
+use antiphon_core::{Creator, PROBE_HOPS_MAX, Probe, ProbeEnd, ProbeHop};
 
 use crate::{
     FieldError,
-    field::{list, micros, name, nested, optional_name, required, small_number, text},
+    field::{each, micros, name, nested, optional_name, required, small_number},
+    hello::version,
+    receipts::reason,
     v1,
 };
-
-/// Length of the longest release name, in bytes.
-const VERSION_BYTES_MAX: usize = 64;
 
 impl From<&Probe> for v1::Probe {
     fn from(probe: &Probe) -> Self {
@@ -36,9 +35,8 @@ impl TryFrom<v1::Probe> for Probe {
     type Error = FieldError;
 
     fn try_from(probe: v1::Probe) -> Result<Self, FieldError> {
-        let creator = Creator::try_from(required("creator", probe.creator)?);
-        let Creator { region, gateway, incarnation } =
-            creator.map_err(|error| error.within("creator"))?;
+        let creator = required("creator", probe.creator)?;
+        let Creator { region, gateway, incarnation } = nested("creator", creator)?;
         Ok(Self {
             creator: gateway,
             incarnation,
@@ -48,10 +46,7 @@ impl TryFrom<v1::Probe> for Probe {
             flow: probe.flow,
             turn: small_number("turn", probe.turn)?,
             ended: end(&probe.ended),
-            hops: list("hops", probe.hops, PROBE_HOPS_MAX)?
-                .into_iter()
-                .map(|hop| nested("hops", hop))
-                .collect::<Result<_, _>>()?,
+            hops: each("hops", probe.hops, PROBE_HOPS_MAX, |hop| nested("hops", hop))?,
         })
     }
 }
@@ -81,7 +76,7 @@ impl TryFrom<v1::ProbeHop> for ProbeHop {
         Ok(Self {
             gateway: name("gateway", &hop.gateway)?,
             region: name("region", &hop.region)?,
-            version: text("version", hop.version, VERSION_BYTES_MAX)?,
+            version: version("version", hop.version)?,
             back: hop.back,
             at: Duration::from_micros(hop.at_us),
             stayed: Duration::from_micros(hop.stayed_us),
@@ -111,12 +106,14 @@ fn end(label: &str) -> Option<ProbeEnd> {
         "arrived" => ProbeEnd::Arrived,
         "turned" => ProbeEnd::Turned,
         "no-way" => ProbeEnd::NoWay,
-        other => ProbeEnd::Dropped(DropReason::from_label(other).unwrap_or(DropReason::Unknown)),
+        other => ProbeEnd::Dropped(reason(other)),
     })
 }
 
 #[cfg(test)]
 mod tests {
+    use antiphon_core::DropReason;
+
     use super::*;
 
     #[test]

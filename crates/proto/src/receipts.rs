@@ -4,7 +4,7 @@ use antiphon_core::{DropReason, Incarnation, Outcome, RECEIPTS_MAX, Receipt, Rec
 
 use crate::{
     FieldError, Problem,
-    field::{list, name, nested, optional_name, small_number},
+    field::{each, name, nested, optional_name, small_number},
     v1,
 };
 
@@ -29,10 +29,9 @@ impl TryFrom<v1::Receipts> for Receipts {
             incarnation: Incarnation(receipts.incarnation),
             limit: small_number("limit", receipts.limit)?,
             said_by: optional_name("said_by", &receipts.said_by)?,
-            receipts: list("receipts", receipts.receipts, RECEIPTS_MAX)?
-                .into_iter()
-                .map(|receipt| nested("receipts", receipt))
-                .collect::<Result<_, _>>()?,
+            receipts: each("receipts", receipts.receipts, RECEIPTS_MAX, |it| {
+                nested("receipts", it)
+            })?,
         })
     }
 }
@@ -72,7 +71,7 @@ impl TryFrom<v1::Receipt> for Receipt {
 
 /// Parses the reason for a drop. A reason that only newer gateways know becomes
 /// [`DropReason::Unknown`], because the unit was dropped in any case.
-fn reason(label: &str) -> DropReason {
+pub(crate) fn reason(label: &str) -> DropReason {
     DropReason::from_label(label).unwrap_or(DropReason::Unknown)
 }
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::{
     ControlIn, FieldError,
-    field::{invalid, list, name, text},
+    field::{each, invalid, name, names, text},
     v1::{self, region_list::Body},
 };
 
@@ -54,21 +54,15 @@ impl TryFrom<v1::RegionList> for ControlIn {
                 let read = |offered: v1::OfferedRegion| {
                     Ok((name("offer.regions.region", &offered.region)?, offered.checksum))
                 };
-                let regions = list("offer.regions", offer.regions, OFFERED_MAX)?.into_iter();
-                let regions = regions.map(read).collect::<Result<_, FieldError>>()?;
-                ListMessage::Offer { keys: regions, is_whole: offer.whole }
+                let keys = each("offer.regions", offer.regions, OFFERED_MAX, read)?;
+                ListMessage::Offer { keys, is_whole: offer.whole }
             }
             Some(Body::Want(want)) => {
-                let regions = list("want.regions", want.regions, WANTED_MAX)?;
-                let regions = regions.iter().map(|region| name("want.regions", region));
-                ListMessage::Want(regions.collect::<Result<_, _>>()?)
+                ListMessage::Want(names("want.regions", &want.regions, WANTED_MAX)?)
             }
             Some(Body::Entries(v1::ListEntries { region, entries })) => {
-                let entries = list("entries.entries", entries, ENTRIES_MAX)?.into_iter();
-                return Ok(Self::Entries {
-                    region: name("entries.region", &region)?,
-                    sealed: entries.map(TryInto::try_into).collect::<Result<_, _>>()?,
-                });
+                let sealed = each("entries.entries", entries, ENTRIES_MAX, TryInto::try_into)?;
+                return Ok(Self::Entries { region: name("entries.region", &region)?, sealed });
             }
         };
         Ok(Self::Message(Control::List(message)))
@@ -94,10 +88,9 @@ impl TryFrom<v1::ListEntry> for SealedEntry {
             let key = OperatorKey(array("entries.entries.signatures.key", &signed.key)?);
             Ok((key, Signature(array("entries.entries.signatures.signature", &signed.signature)?)))
         };
-        let signatures = list("entries.entries.signatures", entry.signatures, SIGNATURES_MAX)?;
         Ok(Self {
             text: text("entries.entries.text", entry.text, ENTRY_BYTES_MAX)?,
-            signatures: signatures.into_iter().map(read).collect::<Result<_, FieldError>>()?,
+            signatures: each("entries.entries.signatures", entry.signatures, SIGNATURES_MAX, read)?,
         })
     }
 }

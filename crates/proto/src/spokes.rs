@@ -8,8 +8,7 @@ use antiphon_core::{
 
 use crate::{
     COLLECTIVES_MAX, FieldError,
-    advert::set,
-    field::{micros, name, required},
+    field::{micros, name, names, required},
     v1,
 };
 
@@ -33,8 +32,8 @@ impl TryFrom<v1::SpokeNotice> for SpokeNotice {
     type Error = FieldError;
 
     fn try_from(notice: v1::SpokeNotice) -> Result<Self, FieldError> {
-        let regions = set("spokes.regions", &notice.regions, SPOKE_PATTERNS_MAX)?;
-        let except = set("spokes.except", &notice.except, SPOKE_PATTERNS_MAX)?;
+        let regions = names("spokes.regions", &notice.regions, SPOKE_PATTERNS_MAX)?;
+        let except = names("spokes.except", &notice.except, SPOKE_PATTERNS_MAX)?;
         let spread = Duration::from_micros(notice.spread_us);
         Ok(Self { spokes: Spokes { regions, except }, spread })
     }
@@ -74,14 +73,14 @@ impl TryFrom<v1::ExpectedRegion> for ExpectedRegion {
 
     fn try_from(it: v1::ExpectedRegion) -> Result<Self, FieldError> {
         let (region, absence) = decode_absence(required("expected.absence", it.absence)?)?;
-        let collectives = set("expected.collectives", &it.collectives, COLLECTIVES_MAX)?;
+        let collectives = names("expected.collectives", &it.collectives, COLLECTIVES_MAX)?;
         Ok(Self {
             region,
-            gateways: set("expected.gateways", &it.gateways, COLLECTIVES_MAX)?,
+            gateways: names("expected.gateways", &it.gateways, COLLECTIVES_MAX)?,
             offer: Offer { collectives, ..Offer::default() },
             native: [].into(),
             hours: 0,
-            hubs: set("expected.hubs", &it.hubs, COLLECTIVES_MAX)?,
+            hubs: names("expected.hubs", &it.hubs, COLLECTIVES_MAX)?,
             absence: Some(absence),
         })
     }
