@@ -62,11 +62,8 @@ impl Metrics {
         let mut page = Page::new(Named::of(&report.core), std::mem::take(&mut *shared));
         process(&mut page, report);
         broker(&mut page, report);
-        page.histogram(
-            "broker_barrier_seconds",
-            "Time until the broker has confirmed all earlier messages",
-            self.barrier.clone(),
-        );
+        let help = "Time until the broker has confirmed all earlier messages";
+        page.histogram("broker_barrier_seconds", help, self.barrier.clone());
         links(&mut page, report);
         traffic(&mut page, report);
         fabric(&mut page, report);
@@ -108,44 +105,25 @@ fn process(page: &mut Page, report: &Report) {
 fn broker(page: &mut Page, report: &Report) {
     let (view, counts) = (&report.core.broker, report.daemon.broker);
     page.single("broker_up", "1 while the broker connection is up", flag(view.up));
-    let unconfirmed = view.unconfirmed as f64;
-    page.single(
-        "broker_unconfirmed_messages",
-        "Published messages that the broker has not confirmed yet",
-        unconfirmed,
-    );
+    let help = "Published messages that the broker has not confirmed yet";
+    page.single("broker_unconfirmed_messages", help, view.unconfirmed as f64);
     let intake = counts.intake_bytes as f64;
     page.single("broker_intake_bytes", "Received bytes that are still being processed", intake);
-    for (name, help, count) in [
-        ("broker_received_messages", "Messages received from the broker", counts.received),
-        ("broker_received_bytes", "Bytes received from the broker", counts.received_bytes),
-        ("broker_published_messages", "Messages published on the broker", counts.published),
-        ("broker_published_bytes", "Bytes published on the broker", counts.published_bytes),
-        (
-            "broker_intake_stops",
-            "Times that reading stopped because too much was waiting",
-            counts.intake_stops,
-        ),
-        ("broker_connects", "Times that the broker connection came up", counts.connects),
-        (
-            "broker_connect_failures",
-            "Failed attempts to connect to the broker",
-            counts.connect_failures,
-        ),
-        (
-            "broker_lagged",
-            "Times that the broker disconnected the gateway for reading too slowly",
-            counts.lagged,
-        ),
-        ("broker_lost_messages", "Messages known to be lost by such disconnections", counts.lost),
-        (
-            "broker_overflows",
-            "Commands lost because the queue of the broker connection was full",
-            counts.overflows,
-        ),
-    ] {
-        page.total(name, help, count);
-    }
+    page.total("broker_received_messages", "Messages received from the broker", counts.received);
+    page.total("broker_received_bytes", "Bytes received from the broker", counts.received_bytes);
+    page.total("broker_published_messages", "Messages published on the broker", counts.published);
+    page.total("broker_published_bytes", "Bytes published on the broker", counts.published_bytes);
+    let help = "Times that reading stopped because too much was waiting";
+    page.total("broker_intake_stops", help, counts.intake_stops);
+    page.total("broker_connects", "Times that the broker connection came up", counts.connects);
+    let help = "Failed attempts to connect to the broker";
+    page.total("broker_connect_failures", help, counts.connect_failures);
+    let help = "Times that the broker disconnected the gateway for reading too slowly";
+    page.total("broker_lagged", help, counts.lagged);
+    let help = "Messages known to be lost by such disconnections";
+    page.total("broker_lost_messages", help, counts.lost);
+    let help = "Commands lost because the queue of the broker connection was full";
+    page.total("broker_overflows", help, counts.overflows);
 }
 
 fn links(page: &mut Page, report: &Report) {
@@ -156,62 +134,32 @@ fn links(page: &mut Page, report: &Report) {
             (link, [("gateway", link.gateway.to_string()), ("region", link.region.to_string())])
         })
     };
-    let gauge = |page: &mut Page, name, help, shared: Shared, value: fn(&LinkView) -> f64| {
+    let mut gauge = |name, help, shared: Shared, value: fn(&LinkView) -> f64| {
         let rows = links().map(|(link, labels)| Row::new(labels, value(link)));
         page.gauge_by_region(name, help, shared, rows);
     };
-    gauge(page, "link_up", "1 while the link is up", Min, |link| flag(link.state.is_up()));
-    gauge(
-        page,
-        "link_suspect",
-        "1 while the link is open, but one end does not hear the other",
-        Max,
-        |link| flag(link.suspect),
-    );
-    gauge(page, "link_cost", "Cost of the link in the adverts of this gateway", Max, |link| {
-        link.cost.into()
-    });
-    gauge(
-        page,
-        "link_credit_bytes",
-        "Bytes that may be sent before the peer grants more",
-        Min,
-        |link| link.credit as f64,
-    );
-    gauge(page, "link_queue_bytes", "Bytes that wait for the link", Max, |link| link.queued as f64);
-    gauge(
-        page,
-        "link_unacknowledged_bytes",
-        "Sent bytes that are not acknowledged yet",
-        Max,
-        |link| link.unacknowledged as f64,
-    );
-    gauge(
-        page,
-        "link_suppressed",
-        "1 while the link fails so often that it is only a last resort",
-        Max,
-        |link| flag(link.suppressed),
-    );
-    gauge(
-        page,
-        "link_held_down",
-        "1 while the link is out of use by order of an operator",
-        Max,
-        |link| flag(link.held_down),
-    );
+    gauge("link_up", "1 while the link is up", Min, |link| flag(link.state.is_up()));
+    let help = "1 while the link is open, but one end does not hear the other";
+    gauge("link_suspect", help, Max, |link| flag(link.suspect));
+    let help = "Cost of the link in the adverts of this gateway";
+    gauge("link_cost", help, Max, |link| link.cost.into());
+    let help = "Bytes that may be sent before the peer grants more";
+    gauge("link_credit_bytes", help, Min, |link| link.credit as f64);
+    gauge("link_queue_bytes", "Bytes that wait for the link", Max, |link| link.queued as f64);
+    let help = "Sent bytes that are not acknowledged yet";
+    gauge("link_unacknowledged_bytes", help, Max, |link| link.unacknowledged as f64);
+    let help = "1 while the link fails so often that it is only a last resort";
+    gauge("link_suppressed", help, Max, |link| flag(link.suppressed));
+    let help = "1 while the link is out of use by order of an operator";
+    gauge("link_held_down", help, Max, |link| flag(link.held_down));
     let trips = links()
         .filter_map(|(link, labels)| link.rtt.map(|rtt| Row::new(labels, rtt.as_secs_f64())));
     page.gauge_by_region("link_rtt_seconds", "Smoothed round-trip time of the link", Max, trips);
     let losses = links().filter_map(|(link, labels)| {
         Some(Row::new(labels, f64::from(link.line.loss_permille?) / 1000.0))
     });
-    page.gauge_by_region(
-        "link_loss_ratio",
-        "Share of the sent packets that TCP repeated in the last 30 s",
-        Max,
-        losses,
-    );
+    let help = "Share of the sent packets that TCP repeated in the last 30 s";
+    page.gauge_by_region("link_loss_ratio", help, Max, losses);
     let again = links().map(|(link, labels)| Row::new(labels, link.retransmissions));
     page.counter_by_region("link_retransmissions", "Frames sent again after a reconnection", again);
     let frames =
@@ -233,11 +181,8 @@ fn traffic(page: &mut Page, report: &Report) {
             directions(&labels, bytes_in, bytes_out)
         })
     });
-    page.counter_by_region(
-        "link_bytes",
-        "Bytes sent and received over the current connections, including TLS",
-        rows,
-    );
+    let help = "Bytes sent and received over the current connections, including TLS";
+    page.counter_by_region("link_bytes", help, rows);
 }
 
 fn fabric(page: &mut Page, report: &Report) {
@@ -269,12 +214,8 @@ fn fabric(page: &mut Page, report: &Report) {
         queues.into_iter().map(row).collect::<Vec<_>>()
     };
     let messages = waiting(|priority| priority == Priority::Message);
-    page.gauge_by_region(
-        "queue_bytes",
-        "Bytes of requests and replies that wait for the region",
-        Max,
-        messages,
-    );
+    let help = "Bytes of requests and replies that wait for the region";
+    page.gauge_by_region("queue_bytes", help, Max, messages);
     let events = waiting(|priority| priority != Priority::Message);
     let help = "Bytes of events and registration data that wait for the region";
     page.gauge_by_region("event_queue_bytes", help, Max, events);
@@ -287,11 +228,8 @@ fn nodes(page: &mut Page, report: &Report) {
         [("connected", nodes.connected), ("silent", nodes.silent), ("left", nodes.left)]
     });
     let rows = counts.map(|(state, count)| Row::new([("state", state.to_owned())], count as f64));
-    page.gauge(
-        "nodes",
-        "Nodes of this region, by state. Those that are gone are counted for 30 days",
-        rows,
-    );
+    let help = "Nodes of this region, by state. Those that are gone are counted for 30 days";
+    page.gauge("nodes", help, rows);
 }
 
 fn units(page: &mut Page, report: &Report, doubts: &mut BTreeMap<TallyKey, Doubt>) {
@@ -316,22 +254,16 @@ fn units(page: &mut Page, report: &Report, doubts: &mut BTreeMap<TallyKey, Doubt
     let created = tallies().map(|(view, labels)| Row::new(labels, view.tally.created));
     page.counter_by_region("units_created", "Messages routed to a region", created);
     let delivered = tallies().map(|(view, labels)| Row::new(labels, view.tally.delivered));
-    page.counter_by_region(
-        "units_delivered",
-        "Messages that were published in the region and confirmed",
-        delivered,
-    );
+    let help = "Messages that were published in the region and confirmed";
+    page.counter_by_region("units_delivered", help, delivered);
     let dropped = tallies().flat_map(|(view, labels)| {
         view.tally.reported_as_dropped().into_iter().map(move |(reason, count)| {
             let reason = [("reason", reason.label().to_owned())];
             Row::new(labels.clone().into_iter().chain(reason), count)
         })
     });
-    page.counter_by_region(
-        "units_dropped",
-        "Messages that were dropped on the way to the region",
-        dropped,
-    );
+    let help = "Messages that were dropped on the way to the region";
+    page.counter_by_region("units_dropped", help, dropped);
     let has_sites = report.core.regions.iter().any(|view| view.spoke);
     let excused = tallies().filter(|_| has_sites);
     let away = report.core.away();
@@ -345,12 +277,8 @@ fn units(page: &mut Page, report: &Report, doubts: &mut BTreeMap<TallyKey, Doubt
     page.gauge_by_region("units_in_doubt_away", help, Sum, excused);
     // A late receipt reduces the number of units in doubt, so this is not a counter.
     let doubt = tallies().map(|(view, labels)| Row::new(labels, view.tally.in_doubt as f64));
-    page.gauge_by_region(
-        "units_in_doubt",
-        "Messages whose outcome cannot be determined",
-        Sum,
-        doubt,
-    );
+    let help = "Messages whose outcome cannot be determined";
+    page.gauge_by_region("units_in_doubt", help, Sum, doubt);
     let pending = tallies().map(|(view, labels)| Row::new(labels, view.pending as f64));
     page.gauge_by_region("units_pending", "Messages whose outcome is not known yet", Sum, pending);
 }
@@ -378,11 +306,8 @@ fn drops(page: &mut Page, report: &Report) {
     page.counter("local_requests", help, rows);
     let ignored = [("marked", report.core.marked), ("foreign", report.core.foreign)];
     let ignored = ignored.map(|(why, count)| Row::new([("why", why.to_owned())], count));
-    page.counter(
-        "ignored",
-        "Messages that were not meant for this gateway; nothing is lost",
-        ignored,
-    );
+    let help = "Messages that were not meant for this gateway; nothing is lost";
+    page.counter("ignored", help, ignored);
 }
 
 fn gossip(page: &mut Page, report: &Report) {

@@ -29,11 +29,8 @@ pub(super) fn show(page: &mut Page, report: &Report) {
         .vouched
         .iter()
         .map(|(region, count)| Row::new([("origin", region.to_string())], *count));
-    page.counter_by_region(
-        "vouched_requests",
-        "Requests signed for callers of regions with another CA",
-        rows,
-    );
+    let help = "Requests signed for callers of regions with another CA";
+    page.counter_by_region("vouched_requests", help, rows);
     let refused = flag(daemon.policy.refused.is_some());
     page.single("policy_refused", "1 while the latest policy cannot be used", refused);
     let interest = &core.interest;

@@ -16,11 +16,8 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     page.gauge("bucket_keys", "Keys with a value in this region", gauge(|it| it.keys as f64));
     let help = "Keys that are not copied, or stay as they are";
     page.gauge("bucket_differing_keys", help, gauge(|it| it.differing as f64));
-    page.counter(
-        "bucket_writes",
-        "Values and removals written to the copy",
-        count(|it| it.written),
-    );
+    let help = "Values and removals written to the copy";
+    page.counter("bucket_writes", help, count(|it| it.written));
     let help = "Writes to the copy that no gateway has made";
     page.counter("bucket_local_writes", help, count(|it| it.local_writes));
 }

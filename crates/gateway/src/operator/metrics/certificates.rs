@@ -20,42 +20,24 @@ pub(super) fn show(page: &mut Page, report: &Report) {
     let help = "When the certificate in use expires, in seconds since 1970, by purpose";
     page.gauge(name, help, own(|certificate| certificate.not_after.as_secs_f64()));
     let help = "Length of the whole period of validity, by purpose";
-    page.gauge(
-        "certificate_lifetime_seconds",
-        help,
-        own(|certificate| certificate.life.as_secs_f64()),
-    );
+    page.gauge("certificate_lifetime_seconds", help, own(|it| it.life.as_secs_f64()));
     let help = "1 while the files contain something else that cannot be used";
     page.gauge("certificate_refused", help, own(|certificate| flag(certificate.refused.is_some())));
     let renewals = report.daemon.certificates.iter();
     let renewals = renewals.map(|certificate| Row::new(label(certificate), certificate.renewals));
     page.counter("certificate_renewals", "Renewed certificates that were taken into use", renewals);
+    let name = "peer_certificate_expiry_timestamp_seconds";
     let help = "When the certificate of the peer expires, in seconds since 1970";
-    page.gauge_by_region(
-        "peer_certificate_expiry_timestamp_seconds",
-        help,
-        Shared::Min,
-        peers(report),
-    );
+    page.gauge_by_region(name, help, Shared::Min, peers(report));
     let help = "When a CA in use expires, in seconds since 1970; needed is false for a CA that \
                 the gateway only trusts beside a newer one";
     page.gauge("ca_expiry_timestamp_seconds", help, cas(report));
     let help = "When a newer revocation list of the CA is due, in seconds since 1970";
     page.gauge("revocation_list_next_update_timestamp_seconds", help, revoked(report));
-    for (name, help, count) in [
-        (
-            "link_handovers",
-            "Links that were replaced to use a renewed certificate",
-            report.daemon.handovers,
-        ),
-        (
-            "broker_handovers",
-            "Broker connections that were replaced to use a renewed certificate",
-            report.daemon.broker.handovers,
-        ),
-    ] {
-        page.total(name, help, count);
-    }
+    let help = "Links that were replaced to use a renewed certificate";
+    page.total("link_handovers", help, report.daemon.handovers);
+    let help = "Broker connections that were replaced to use a renewed certificate";
+    page.total("broker_handovers", help, report.daemon.broker.handovers);
 }
 
 fn label(certificate: &OwnCertificate) -> [(&'static str, String); 1] {
