@@ -48,9 +48,9 @@ pub struct Driver {
     /// Cancelled when the user stops the run.
     stop: CancellationToken,
     is_stopping: bool,
+    /// The actions that the state machine has returned, and that have not begun.
+    actions: VecDeque<Action>,
 }
-
-type Actions = VecDeque<Action>;
 
 impl Driver {
     /// Takes over a run: a new one, or one that was interrupted. `inputs` contains all inputs,
@@ -85,6 +85,7 @@ impl Driver {
             clock: (at, Instant::now()),
             stop,
             is_stopping: false,
+            actions: VecDeque::new(),
         };
         Ok((driver, taken))
     }
@@ -110,29 +111,25 @@ impl Driver {
         first: impl IntoIterator<Item = Event>,
     ) -> Result<Outcome, DriveError> {
         self.libraries = client.config.libraries.clone();
-        let mut actions = Actions::new();
+        self.actions.clear();
         for event in first {
-            self.handle(event, &mut actions, watcher)?;
+            self.handle(event, watcher)?;
         }
         loop {
-            match actions.pop_front() {
+            match self.actions.pop_front() {
                 Some(Action::Done(outcome)) => {
                     self.journal.sync()?;
                     return Ok(outcome);
                 }
-                Some(Action::Ask(asked)) => {
-                    self.ask(&asked, client, &mut actions, watcher).await?;
-                }
+                Some(Action::Ask(asked)) => self.ask(&asked, client, watcher).await?,
                 Some(Action::Confirm { ask, question }) => {
-                    self.confirm(ask, &question, &mut actions, watcher).await?;
+                    self.confirm(ask, &question, watcher).await?;
                 }
-                Some(Action::Doubt { step, nodes }) => {
-                    self.doubt(step, &nodes, &mut actions, watcher).await?;
-                }
+                Some(Action::Doubt { step, nodes }) => self.doubt(step, &nodes, watcher).await?,
                 Some(Action::Tell(news)) => watcher.tell(self.now(), &news),
                 None => {
                     let event = self.wait(watcher).await;
-                    self.handle(event, &mut actions, watcher)?;
+                    self.handle(event, watcher)?;
                 }
             }
         }
@@ -152,16 +149,11 @@ impl Driver {
     }
 
     /// Writes an event to the journal without secrets, then passes it to the state machine.
-    fn handle(
-        &mut self,
-        event: Event,
-        actions: &mut Actions,
-        watcher: &mut dyn Watcher,
-    ) -> Result<(), DriveError> {
+    fn handle(&mut self, event: Event, watcher: &mut dyn Watcher) -> Result<(), DriveError> {
         let at = self.now();
         let event = self.run.without_secrets(event);
         self.journal.write(&Record::Event { at, event: event.clone() })?;
-        actions.extend(self.run.handle(event, at));
+        self.actions.extend(self.run.handle(event, at));
         watcher.show(&self.run);
         Ok(())
     }
@@ -188,7 +180,6 @@ impl Driver {
         &mut self,
         asked: &Asked,
         client: &mut Client,
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         // The request must be on the disk before it is sent.
@@ -201,15 +192,13 @@ impl Driver {
                 match ddl.and_then(|ddl| data(&ddl, action, inputs, &secret)) {
                     Ok(data) => {
                         let body = json!({"agent": agent, "action": action, "data": data});
-                        self.ask_nodes(asked, agent, &body, client, actions, watcher).await
+                        self.ask_nodes(asked, agent, &body, client, watcher).await
                     }
-                    Err(message) => self.refuse(asked, &message, actions, watcher),
+                    Err(message) => self.refuse(asked, &message, watcher),
                 }
             }
-            Request::Task { .. } => self.run_task(asked, client, actions, watcher).await,
-            Request::Command { .. } | Request::Webhook { .. } => {
-                self.act(asked, actions, watcher).await
-            }
+            Request::Task { .. } => self.run_task(asked, client, watcher).await,
+            Request::Command { .. } | Request::Webhook { .. } => self.act(asked, watcher).await,
         }
     }
 
@@ -223,13 +212,12 @@ impl Driver {
         &mut self,
         asked: &Asked,
         message: &str,
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         for node in &asked.nodes {
             let answer = Answer { status: 4, message: message.to_owned(), ..Answer::default() };
             let event = Event::Answered { ask: asked.id, node: node.clone(), answer };
-            self.handle(event, actions, watcher)?;
+            self.handle(event, watcher)?;
         }
         Ok(())
     }
@@ -240,7 +228,6 @@ impl Driver {
         agent: &str,
         body: &Value,
         client: &mut Client,
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         let main = client.config.main_collective.clone();
@@ -258,7 +245,7 @@ impl Driver {
         while self.run.open_ask() == Some(asked.id) {
             let event = self.listen(asked.id, &mut exchange, watcher).await?;
             if let Some(event) = event {
-                self.handle(event, actions, watcher)?;
+                self.handle(event, watcher)?;
             }
         }
         Ok(exchange.close().await?)
@@ -301,12 +288,7 @@ impl Driver {
     }
 
     /// Runs a program or calls a webhook.
-    async fn act(
-        &mut self,
-        asked: &Asked,
-        actions: &mut Actions,
-        watcher: &mut dyn Watcher,
-    ) -> Result<(), DriveError> {
+    async fn act(&mut self, asked: &Asked, watcher: &mut dyn Watcher) -> Result<(), DriveError> {
         let folder = self.begun.folder.clone();
         let acting = local::act(asked.to_send(), &folder, asked.timeout);
         tokio::pin!(acting);
@@ -317,10 +299,10 @@ impl Driver {
                 }
                 answer = &mut acting => {
                     let event = Event::Answered { ask: asked.id, node: HERE.into(), answer };
-                    return self.handle(event, actions, watcher);
+                    return self.handle(event, watcher);
                 }
             };
-            self.handle(event, actions, watcher)?;
+            self.handle(event, watcher)?;
         }
     }
 }

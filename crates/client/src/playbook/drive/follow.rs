@@ -5,7 +5,7 @@ use antiphon_wire::Identity;
 use tokio::sync::mpsc;
 use tokio::time::sleep_until;
 
-use super::{Actions, DriveError, Driver, Watcher, stopped};
+use super::{DriveError, Driver, Watcher, stopped};
 use crate::client::{Client, ExchangeError};
 use crate::playbook::collective::by_collective;
 use crate::playbook::task::{Ready, answer as task_answer, prepare, task_id};
@@ -21,7 +21,6 @@ impl Driver {
         &mut self,
         asked: &Asked,
         client: &mut Client,
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         let Request::Task { run_as, environment, .. } = asked.to_send() else { return Ok(()) };
@@ -32,7 +31,7 @@ impl Driver {
         let id = task_id(&self.begun.task_prefix, asked.id);
         let (Ready { task, inputs }, id) = match ready.and_then(|ready| Ok((ready, id?))) {
             Ok(ready) => ready,
-            Err(message) => return self.refuse(asked, &message, actions, watcher),
+            Err(message) => return self.refuse(asked, &message, watcher),
         };
         let main = client.config.main_collective.clone();
         let groups = by_collective(&asked.nodes, &self.begun.collectives, &main);
@@ -47,7 +46,7 @@ impl Driver {
                 collective,
                 timeout: Some(asked.timeout),
             };
-            self.follow_task(asked, &run, nodes, client, actions, watcher).await?;
+            self.follow_task(asked, &run, nodes, client, watcher).await?;
         }
         Ok(())
     }
@@ -58,7 +57,6 @@ impl Driver {
         run: &tasks::Run<'_>,
         nodes: &[Identity],
         client: &mut Client,
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         // The channel holds one outcome for each node, and some warnings.
@@ -79,54 +77,41 @@ impl Driver {
             tokio::select! {
                 biased;
                 Some(heard) = heard.recv() => match heard {
-                    Ok(outcome) => self.enter_task(asked.id, &outcome, actions, watcher)?,
+                    Ok(outcome) => self.enter(asked.id, &outcome.node, task_answer(&outcome), watcher)?,
                     Err(trouble) => self.warn(&trouble, watcher),
                 },
                 outcomes = &mut running => break outcomes?,
                 reason = stopped(&self.stop, &self.folder, self.is_stopping) => {
                     let event = self.stop(reason, watcher);
-                    self.handle(event, actions, watcher)?;
+                    self.handle(event, watcher)?;
                 }
                 () = sleep_until(until) => break Vec::new(),
             }
         };
         for outcome in &outcomes {
-            self.enter_task(asked.id, outcome, actions, watcher)?;
+            self.enter(asked.id, &outcome.node, task_answer(outcome), watcher)?;
         }
         // The timeout has passed. A running task cannot be stopped.
         for node in nodes {
             let message = "still running".to_owned();
             let answer = Answer { status: 5, message, ..Answer::default() };
-            let event = Event::Answered { ask: asked.id, node: node.as_str().into(), answer };
-            self.handle_if_open(asked.id, event, actions, watcher)?;
+            self.enter(asked.id, node, answer, watcher)?;
         }
         Ok(())
     }
 
-    fn enter_task(
-        &mut self,
-        ask: AskId,
-        outcome: &tasks::Outcome,
-        actions: &mut Actions,
-        watcher: &mut dyn Watcher,
-    ) -> Result<(), DriveError> {
-        let answer = task_answer(outcome);
-        let event = Event::Answered { ask, node: outcome.node.as_str().into(), answer };
-        self.handle_if_open(ask, event, actions, watcher)
-    }
-
     /// Handles an answer only while its request is open. Later answers are not written to the
     /// journal.
-    fn handle_if_open(
+    fn enter(
         &mut self,
         ask: AskId,
-        event: Event,
-        actions: &mut Actions,
+        node: &Identity,
+        answer: Answer,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
-        match self.run.open_ask() == Some(ask) {
-            true => self.handle(event, actions, watcher),
-            false => Ok(()),
+        if self.run.open_ask() != Some(ask) {
+            return Ok(());
         }
+        self.handle(Event::Answered { ask, node: node.as_str().into(), answer }, watcher)
     }
 }

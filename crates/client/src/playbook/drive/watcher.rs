@@ -5,7 +5,7 @@ use std::time::Duration;
 use antiphon_playbook::{AskId, Decision, Event, Name, News, Run};
 use tokio::sync::oneshot;
 
-use super::{Actions, DriveError, Driver, stopped};
+use super::{DriveError, Driver, stopped};
 use crate::playbook::describe::some_nodes;
 
 /// The maximum number of nodes to name in a question.
@@ -45,7 +45,6 @@ impl Driver {
         &mut self,
         ask: AskId,
         question: &str,
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         let Some(answer) = watcher.ask(&Question::GoOn(question.to_owned())) else {
@@ -60,14 +59,13 @@ impl Driver {
                 Event::Confirmed { ask, go_on: matches!(answer.as_str(), "y" | "yes") }
             }
         };
-        self.handle(event, actions, watcher)
+        self.handle(event, watcher)
     }
 
     pub(super) async fn doubt(
         &mut self,
         step: String,
         nodes: &[Name],
-        actions: &mut Actions,
         watcher: &mut dyn Watcher,
     ) -> Result<(), DriveError> {
         let nodes = some_nodes(nodes.iter().map(|node| &**node), NAMED);
@@ -81,6 +79,6 @@ impl Driver {
             _ => return Err(DriveError::Doubt { step, nodes }),
         };
         let event = Event::Resumed { published: true, decision: Some(decision) };
-        self.handle(event, actions, watcher)
+        self.handle(event, watcher)
     }
 }
