@@ -19,16 +19,25 @@ pub mod region;
 pub mod sim;
 pub mod version;
 
-use std::io;
+use std::{io, process::ExitCode};
 
 use tokio::runtime::{Builder, Runtime};
 use tracing_subscriber::EnvFilter;
+
+use crate::{Exit, Failure};
 
 /// The environment variable that sets the log filter.
 const LOG_FILTER_VARIABLE: &str = "ANTIPHON_LOG";
 
 pub(crate) fn runtime() -> io::Result<Runtime> {
     Builder::new_multi_thread().enable_all().build()
+}
+
+/// Runs an asynchronous command to its end.
+pub(crate) fn block_on(
+    command: impl Future<Output = Result<Exit, Failure>>,
+) -> Result<ExitCode, Failure> {
+    runtime()?.block_on(Box::pin(command)).map(Into::into)
 }
 
 /// Sends the logs of a long-running command to standard error. The filter comes from

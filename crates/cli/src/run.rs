@@ -6,12 +6,11 @@ use crate::{
     Failure,
     args::{self, Cli, Command},
     command::{
+        block_on,
         change::{drain, halt, link, log_level, observe, policy, undrain},
         choria::{self, Ask},
         completion, config, context, gateway, identity, lab, man, node,
-        read::{
-            self, archive, audit, check, events, explain, nodes, requests, top, topology, trace,
-        },
+        read::{self, archive, check, explain, requests, top, topology, trace},
         region,
         sim::{self, replay},
         version,
@@ -22,7 +21,7 @@ use crate::{
 
 /// Runs a command and returns its exit code.
 pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
-    let read = |resource, args| read::run(&resource, &args).map(Into::into);
+    let read = |resource, args| block_on(read::run(&resource, &args));
     let ask = |ask| choria::run(ask, &cli.allow_missing_regions);
     match cli.command {
         Command::Gateway(command) => gateway::run(command),
@@ -34,7 +33,7 @@ pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
         Command::Status { args, strict } => read(Resource::Status { strict }, args),
         Command::Regions(args) => read(Resource::Regions, args),
         Command::Gateways(args) => read(Resource::Gateways, args),
-        Command::Nodes(args) => nodes::run(&args).map(Into::into),
+        Command::Nodes(args) => block_on(args.run()),
         Command::Links(args) => read(Resource::Links, args),
         Command::Routes { args, region, all } => read(Resource::Routes { to: region, all }, args),
         Command::Collectives(args) => read(Resource::Collectives, args),
@@ -44,11 +43,11 @@ pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
         Command::Archive(args) => archive::run(&args).map(Into::into),
         Command::Explain(args) => explain::run(&args).map(Into::into),
         Command::Trace(args) => trace::run(&args).map(Into::into),
-        Command::Requests(args) => requests::run(&args).map(Into::into),
-        Command::Audit(args) => audit::run(&args).map(Into::into),
-        Command::Events(args) => events::run(&args).map(Into::into),
-        Command::Drain(args) => drain::run(&args).map(Into::into),
-        Command::Policy(command) => policy::run(command).map(Into::into),
+        Command::Requests(args) => block_on(requests::run(&args)),
+        Command::Audit(args) => block_on(args.run()),
+        Command::Events(args) => block_on(args.run()),
+        Command::Drain(args) => block_on(drain::run(&args)),
+        Command::Policy(command) => block_on(policy::run(command)),
         Command::Ping(args) => ask(Ask::Ping(args)),
         Command::Find(args) => ask(Ask::Find(args)),
         Command::Req(args) => ask(Ask::Req(args)),
@@ -56,12 +55,12 @@ pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
         Command::Playbook(command) => ask(Ask::Playbook(command)),
         Command::Tasks(command) => ask(Ask::Tasks(command)),
         Command::Sim(command) => sim::run(command),
-        Command::Undrain(args) => undrain::run(&args).map(Into::into),
-        Command::Halt(args) => halt::halt(&args).map(Into::into),
-        Command::Resume(args) => halt::resume(&args).map(Into::into),
-        Command::Observe(args) => observe::run(&args).map(Into::into),
-        Command::Link(command) => link::run(command).map(Into::into),
-        Command::LogLevel(args) => log_level::run(&args).map(Into::into),
+        Command::Undrain(args) => block_on(undrain::run(&args)),
+        Command::Halt(args) => block_on(halt::halt(&args)),
+        Command::Resume(args) => block_on(halt::resume(&args)),
+        Command::Observe(args) => block_on(observe::run(&args)),
+        Command::Link(command) => block_on(link::run(command)),
+        Command::LogLevel(args) => block_on(log_level::run(&args)),
         Command::Topology(args) => topology::run(&args).map(Into::into),
         Command::Top(args) => top::run(&args).map(Into::into),
         Command::Man(args) => man::run(&args, args::command()).map(Into::into),

@@ -5,7 +5,7 @@ use std::{path::PathBuf, process::ExitCode};
 use antiphon_gateway::RunPurpose;
 
 use super::change::reload;
-use crate::Failure;
+use crate::{Failure, command::block_on};
 
 /// The subcommands of `antiphon gateway`.
 #[derive(Debug, clap::Subcommand)]
@@ -30,6 +30,6 @@ pub fn run(command: Command) -> Result<ExitCode, Failure> {
             let purpose = if observe { RunPurpose::Observe } else { RunPurpose::Configured };
             Ok(antiphon_gateway::run(&config, purpose))
         }
-        Command::Reload(args) => reload::run(&args).map(Into::into),
+        Command::Reload(args) => block_on(reload::run(&args)),
     }
 }

@@ -18,7 +18,6 @@ use antiphon_admin::Report;
 use anyhow::anyhow;
 use serde_json::{Map, Value};
 
-use super::runtime;
 use crate::{
     Exit, Failure,
     output::{
@@ -99,15 +98,13 @@ impl ReportFormat {
 }
 
 /// Queries the gateway and shows the answer, once or repeatedly.
-pub fn run(resource: &Resource, args: &ReadArgs) -> Result<Exit, Failure> {
-    runtime()?.block_on(async {
-        match args.watch.period() {
-            None => once(resource, args, Lines::Indented).await,
-            Some(period) => {
-                watch::forever(period, args.output, || once(resource, args, Lines::One)).await
-            }
+pub async fn run(resource: &Resource, args: &ReadArgs) -> Result<Exit, Failure> {
+    match args.watch.period() {
+        None => once(resource, args, Lines::Indented).await,
+        Some(period) => {
+            watch::forever(period, args.output, || once(resource, args, Lines::One)).await
         }
-    })
+    }
 }
 
 /// The layout of JSON and YAML documents.

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-use crate::command::runtime;
 use crate::{
     Exit, Failure,
     output::{human, screen},
@@ -28,11 +27,7 @@ pub struct Args {
 }
 
 /// Makes the gateway leave the fabric without losing messages, and then exit.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(drain(args))
-}
-
-async fn drain(args: &Args) -> Result<Exit, Failure> {
+pub async fn run(args: &Args) -> Result<Exit, Failure> {
     let mut asked = args.admin.connect().await?;
     let grace = asked.drain(args.grace).await?;
     let address = asked.address().clone();

@@ -12,10 +12,7 @@ use antiphon_wire::Collective;
 use anyhow::anyhow;
 
 use super::{confirmations, effect};
-use crate::command::{
-    read::{self, ReadArgs},
-    runtime,
-};
+use crate::command::read::{self, ReadArgs};
 use crate::{
     Exit, Failure,
     output::{
@@ -141,25 +138,25 @@ impl What {
 /// Halts the requests of a collective, of a caller, or between two regions. The halt takes effect
 /// at once, in every region whose policy follows our halts. Without anything to halt, shows the
 /// current halts.
-pub fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
+pub async fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
     if let Some(List::List(args)) = &args.list {
-        return read::run(&Resource::Halts, args);
+        return Box::pin(read::run(&Resource::Halts, args)).await;
     }
     let (lasts, reason) = (args.terms.lasts(), &args.terms.reason);
     match args.what.stop()? {
         Some(stop) => {
             require_callers(&stop)?;
-            give(&args.admin, vec![order(stop, true, reason, lasts)], args.wait.wait)
+            give(&args.admin, vec![order(stop, true, reason, lasts)], args.wait.wait).await
         }
         None if lasts.is_some() || !reason.is_empty() => {
             let wanted = "nothing to halt: add --collective, --caller or --between";
             Err(Failure::usage(anyhow!(wanted)))
         }
-        None => runtime()?.block_on(async {
+        None => {
             let report = args.admin.connect().await?.report().await?;
             Screen::detect().show_tables(&Resource::Halts.tables(&report, &Held::new()))?;
             Ok(Exit::Good)
-        }),
+        }
     }
 }
 
@@ -173,24 +170,23 @@ fn require_callers(stop: &Stop) -> Result<(), Failure> {
 }
 
 /// Lifts halts.
-pub fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
+pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
+    let lift = |stop| order(stop, false, &args.reason, None);
     if let Some(stop) = args.what.stop()? {
-        return give(&args.admin, vec![order(stop, false, &args.reason, None)], args.wait.wait);
+        return give(&args.admin, vec![lift(stop)], args.wait.wait).await;
     }
     if !args.all {
         let wanted = "nothing to resume: add --collective, --caller, --between or --all";
         return Err(Failure::usage(anyhow!(wanted)));
     }
-    let asking = async { args.admin.connect().await?.report().await };
-    let orders = runtime()?.block_on(asking)?.core.orders;
+    let orders = args.admin.connect().await?.report().await?.core.orders;
     let halts = orders.into_iter().filter(|view| view.holds && view.order.stop.is_halt());
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop).collect();
-    let lifts: Vec<_> =
-        halted.into_iter().map(|stop| order(stop, false, &args.reason, None)).collect();
+    let lifts: Vec<_> = halted.into_iter().map(lift).collect();
     if lifts.is_empty() {
         message("nothing is halted");
     }
-    give(&args.admin, lifts, args.wait.wait)
+    give(&args.admin, lifts, args.wait.wait).await
 }
 
 pub(super) fn order(
@@ -204,40 +200,38 @@ pub(super) fn order(
 
 /// Sends an operator's orders to the gateway, one after the other, and prints the result of each. Then
 /// waits for the other gateways to confirm them, for `wait` at most.
-pub(super) fn give(
+pub(super) async fn give(
     admin: &AdminArgs,
     orders: Vec<OrderGiven>,
     wait: Duration,
 ) -> Result<Exit, Failure> {
-    runtime()?.block_on(async {
-        let mut asked = admin.connect().await?;
-        let (mut exit, mut in_force, mut giver) = (Exit::Good, Vec::new(), None);
-        for order in &orders {
-            let known = asked.order(order.clone()).await?;
-            match accepted(order, &known) {
-                Some(id) => {
-                    tell(&asked, order, &known);
-                    in_force.push((order.stop.clone(), id));
-                }
-                None => {
-                    let (address, stop) = (asked.address(), &order.stop);
-                    message(format_args!(
-                        "{address}: {stop}: the gateway has accepted the command, but it is not in \
-                         force: see antiphon halt list, and compare the clocks of the gateways"
-                    ));
-                    exit = Exit::Problem;
-                }
+    let mut asked = admin.connect().await?;
+    let (mut exit, mut in_force, mut giver) = (Exit::Good, Vec::new(), None);
+    for order in &orders {
+        let known = asked.order(order.clone()).await?;
+        match accepted(order, &known) {
+            Some(id) => {
+                tell(&asked, order, &known);
+                in_force.push((order.stop.clone(), id));
             }
-            giver = Some(Target { gateway: known.gateway, region: known.region });
+            None => {
+                let (address, stop) = (asked.address(), &order.stop);
+                message(format_args!(
+                    "{address}: {stop}: the gateway has accepted the command, but it is not in \
+                         force: see antiphon halt list, and compare the clocks of the gateways"
+                ));
+                exit = Exit::Problem;
+            }
         }
-        let confirming = async {
-            let giver = giver.filter(|_| !wait.is_zero() && !in_force.is_empty())?;
-            Some(confirmations::wait(&asked, giver, in_force, wait).await)
-        };
-        let ((), confirmed) = tokio::join!(tell_doubts(asked.clone(), &orders), confirming);
-        confirmed.into_iter().flatten().for_each(message);
-        Ok(exit)
-    })
+        giver = Some(Target { gateway: known.gateway, region: known.region });
+    }
+    let confirming = async {
+        let giver = giver.filter(|_| !wait.is_zero() && !in_force.is_empty())?;
+        Some(confirmations::wait(&asked, giver, in_force, wait).await)
+    };
+    let ((), confirmed) = tokio::join!(tell_doubts(asked.clone(), &orders), confirming);
+    confirmed.into_iter().flatten().for_each(message);
+    Ok(exit)
 }
 
 /// Returns the name of the order that the gateway has just accepted, unless that has no effect there.
@@ -278,10 +272,8 @@ fn tell(asked: &AdminConnection, given: &OrderGiven, known: &Answer<Vec<OrderVie
         }
         return;
     }
-    let (held, lifted) = match stop.is_halt() {
-        true => ("halted", "resumed"),
-        false => ("held down", "in use again"),
-    };
+    let (held, lifted) =
+        if stop.is_halt() { ("halted", "resumed") } else { ("held down", "in use again") };
     // The other end of a link names the same matter after our region.
     let theirs = Stop::Link { with: known.region.clone() };
     let is_same = |view: &OrderView| match stop.link() {

@@ -10,7 +10,7 @@ use super::{
     effect::unknown_region,
     halt::{Terms, give, order},
 };
-use crate::{Exit, Failure, command::runtime, source::admin::AdminArgs};
+use crate::{Exit, Failure, source::admin::AdminArgs};
 
 /// The subcommands of `antiphon link`.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -38,26 +38,23 @@ pub enum Command {
 }
 
 /// Runs the subcommand.
-pub fn run(command: Command) -> Result<Exit, Failure> {
+pub async fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Down { region, terms, admin } => {
-            require_known(&admin, &region)?;
+            require_known(&admin, &region).await?;
             let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts());
-            give(&admin, vec![order], Duration::ZERO)
+            give(&admin, vec![order], Duration::ZERO).await
         }
-        Command::Up { region, reason, admin } => give(
-            &admin,
-            vec![order(Stop::Link { with: region }, false, &reason, None)],
-            Duration::ZERO,
-        ),
+        Command::Up { region, reason, admin } => {
+            let order = order(Stop::Link { with: region }, false, &reason, None);
+            give(&admin, vec![order], Duration::ZERO).await
+        }
     }
 }
 
-fn require_known(admin: &AdminArgs, region: &RegionId) -> Result<(), Failure> {
-    runtime()?.block_on(async {
-        // An operator who may give orders may lack the right to read.
-        let report = admin.connect().await?.report().await.ok();
-        let unknown = report.and_then(|report| unknown_region(&report, region));
-        unknown.map_or(Ok(()), |text| Err(Failure::usage(anyhow!(text))))
-    })
+async fn require_known(admin: &AdminArgs, region: &RegionId) -> Result<(), Failure> {
+    // An operator who may give orders may lack the right to read.
+    let report = admin.connect().await?.report().await.ok();
+    let unknown = report.and_then(|report| unknown_region(&report, region));
+    unknown.map_or(Ok(()), |text| Err(Failure::usage(anyhow!(text))))
 }

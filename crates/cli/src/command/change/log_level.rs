@@ -1,6 +1,5 @@
 //! `antiphon log-level [FILTER]`.
 
-use crate::command::runtime;
 use crate::{
     Exit, Failure,
     output::screen::{message, print},
@@ -19,19 +18,13 @@ pub struct Args {
 
 /// Shows or changes the log filter of a gateway. After a restart, the configured filter applies
 /// again.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(async {
-        let mut asked = args.admin.connect().await?;
-        let (now, before) = asked.log(args.filter.clone()).await?;
-        match args.filter {
-            None => print(&format!("{now}\n"))?,
-            Some(_) => {
-                message(format_args!(
-                    "{}: log filter changed from {before} to {now}",
-                    asked.address()
-                ));
-            }
-        }
-        Ok(Exit::Good)
-    })
+pub async fn run(args: &Args) -> Result<Exit, Failure> {
+    let mut asked = args.admin.connect().await?;
+    let (now, before) = asked.log(args.filter.clone()).await?;
+    let address = asked.address();
+    match args.filter {
+        None => print(&format!("{now}\n"))?,
+        Some(_) => message(format_args!("{address}: log filter changed from {before} to {now}")),
+    }
+    Ok(Exit::Good)
 }

@@ -44,12 +44,12 @@ struct ChangeArgs {
 }
 
 /// Shows what was observed, or changes what the region's gateways forward.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
+pub async fn run(args: &Args) -> Result<Exit, Failure> {
     let (is_stop, args) = match &args.change {
-        None => return read::run(&Resource::Observe, &args.read),
+        None => return Box::pin(read::run(&Resource::Observe, &args.read)).await,
         Some(Change::Off(args)) => (false, args),
         Some(Change::On(args)) => (true, args),
     };
     let stop = Stop::Forwarding { collective: args.collective.clone() };
-    give(&args.admin, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO)
+    give(&args.admin, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO).await
 }

@@ -11,10 +11,7 @@ use antiphon_gateway::config;
 use antiphon_text::read_sound_text;
 use clap::Subcommand;
 
-use crate::command::{
-    read::{self, ReadArgs},
-    runtime,
-};
+use crate::command::read::{self, ReadArgs};
 use crate::{
     Exit, Failure,
     output::{
@@ -66,10 +63,10 @@ pub struct ApplyArgs {
 }
 
 /// Runs the subcommand.
-pub fn run(command: Command) -> Result<Exit, Failure> {
+pub async fn run(command: Command) -> Result<Exit, Failure> {
     match command {
-        Command::Show(args) => read::run(&Resource::Policy, &args),
-        Command::Apply(args) => apply(&args),
+        Command::Show(args) => Box::pin(read::run(&Resource::Policy, &args)).await,
+        Command::Apply(args) => apply(&args).await,
         Command::Check { file, replaces } => Ok(check(&file, replaces.as_deref())),
     }
 }
@@ -92,7 +89,7 @@ fn check(file: &Path, replaces: Option<&Path>) -> Exit {
     }
 }
 
-fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
+async fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
     let text = match &args.file {
         None => None,
         Some(file) => {
@@ -103,12 +100,9 @@ fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
         }
     };
     let purpose = if args.dry_run { Purpose::Try } else { Purpose::Apply };
-    let (outcome, places) = runtime()?.block_on(async {
-        let mut asked = args.admin.connect().await?;
-        let outcome = asked.apply_policy(text, purpose).await?;
-        let places = if outcome.applied { places(&mut asked).await } else { None };
-        Ok::<_, Failure>((outcome, places))
-    })?;
+    let mut asked = args.admin.connect().await?;
+    let outcome = asked.apply_policy(text, purpose).await?;
+    let places = if outcome.applied { places(&mut asked).await } else { None };
     match args.output {
         Format::Json | Format::Yaml => args.output.show(&policy::applied(&outcome))?,
         Format::Table if outcome.problems.is_empty() => {

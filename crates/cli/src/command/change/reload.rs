@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use antiphon_admin::{ReloadOutcome, ReloadQuery, UNKNOWN_TOPIC};
 
-use crate::command::runtime;
 use crate::{
     Exit, Failure,
     output::{
@@ -39,23 +38,21 @@ pub struct Args {
 }
 
 /// Reloads one gateway or those of a region. A gateway that fails does not stop the others.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(async {
-        let mut asked = args.admin.connect().await?;
-        let report = asked.report().await?;
-        let mut targets = if args.whole_region { siblings(&report) } else { Vec::new() };
-        // The connected gateway is the last, because its reload may end the operator's rights.
-        targets.push(Target::of(&report.core));
-        let query = ReloadQuery { dry_run: args.dry_run, force: args.force, by: who() };
-        let mut exit = Exit::Good;
-        for target in targets {
-            exit = exit.max(match asked.ask(&target, &query, TIMEOUT).await? {
-                Ok(outcome) => show(&target, &outcome, &query)?,
-                Err(reason) => unanswered(&target, &reason),
-            });
-        }
-        Ok(exit)
-    })
+pub async fn run(args: &Args) -> Result<Exit, Failure> {
+    let mut asked = args.admin.connect().await?;
+    let report = asked.report().await?;
+    let mut targets = if args.whole_region { siblings(&report) } else { Vec::new() };
+    // The connected gateway is the last, because its reload may end the operator's rights.
+    targets.push(Target::of(&report.core));
+    let query = ReloadQuery { dry_run: args.dry_run, force: args.force, by: who() };
+    let mut exit = Exit::Good;
+    for target in targets {
+        exit = exit.max(match asked.ask(&target, &query, TIMEOUT).await? {
+            Ok(outcome) => show(&target, &outcome, &query)?,
+            Err(reason) => unanswered(&target, &reason),
+        });
+    }
+    Ok(exit)
 }
 
 fn unanswered(Target { gateway, .. }: &Target, reason: &str) -> Exit {

@@ -1,6 +1,5 @@
 //! `antiphon undrain`.
 
-use crate::command::runtime;
 use crate::{Exit, Failure, output::screen, source::admin::AdminArgs};
 
 /// The arguments of `antiphon undrain`.
@@ -12,11 +11,9 @@ pub struct Args {
 
 /// Cancels a drain, so that the gateway takes messages again. This is possible until the gateway
 /// announces to its peers that it leaves.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(async {
-        let mut asked = args.admin.connect().await?;
-        asked.undrain().await?;
-        screen::message(format_args!("{}: takes messages again", asked.address()));
-        Ok(Exit::Good)
-    })
+pub async fn run(args: &Args) -> Result<Exit, Failure> {
+    let mut asked = args.admin.connect().await?;
+    asked.undrain().await?;
+    screen::message(format_args!("{}: takes messages again", asked.address()));
+    Ok(Exit::Good)
 }

@@ -27,7 +27,6 @@ use self::{
 use super::{ReportFormat, check_region};
 use crate::{
     Exit, Failure,
-    command::runtime,
     output::{CommandLine, human, screen::message, text::clean_line},
     resource::audit::{self, Entry, Unread},
     source::{absence, admin::AdminArgs, archive::Silent},
@@ -69,13 +68,9 @@ pub struct Args {
     admin: AdminArgs,
 }
 
-/// Shows events from the audit logs of all gateways, the newest first.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(args.show())
-}
-
 impl Args {
-    async fn show(&self) -> Result<Exit, Failure> {
+    /// Shows events from the audit logs of all gateways, the newest first.
+    pub async fn run(&self) -> Result<Exit, Failure> {
         let mut asked = self.admin.connect().await?;
         let report = asked.report().await?;
         check_region(&report, self.region.as_ref().map(RegionId::as_str))?;

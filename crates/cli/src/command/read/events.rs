@@ -10,7 +10,6 @@ use tokio::time::sleep;
 use super::{ReportFormat, check_region};
 use crate::{
     Exit, Failure,
-    command::runtime,
     output::{
         human, render,
         screen::{message, print},
@@ -44,13 +43,9 @@ pub struct Args {
     admin: AdminArgs,
 }
 
-/// Shows the events of the last hour, and then new ones until interrupted.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(args.follow())
-}
-
 impl Args {
-    async fn follow(&self) -> Result<Exit, Failure> {
+    /// Shows the events of the last hour, and then new ones until interrupted.
+    pub async fn run(&self) -> Result<Exit, Failure> {
         let mut gateway = self.admin.connect().await?;
         let mut changes = NodeChanges::new(self.region.clone(), self.node.clone());
         let mut reported = BTreeSet::new();
@@ -70,11 +65,8 @@ impl Args {
             has_header |= self.show(&answers, has_header)?;
             is_first = false;
             if self.no_follow {
-                return Ok(if silent.iter().all(|it| it.away) {
-                    Exit::Good
-                } else {
-                    Exit::Problem
-                });
+                let is_complete = silent.iter().all(|it| it.away);
+                return Ok(if is_complete { Exit::Good } else { Exit::Problem });
             }
             tokio::select! {
                 () = sleep(POLL) => {}

@@ -11,7 +11,6 @@ use crate::{
     command::{
         client_source::{self, ClientSource},
         pings::answering,
-        runtime,
     },
     output::{document::sorted, human, pick::PickArgs, screen::message},
     resource::nodes::{self, Shown},
@@ -48,13 +47,9 @@ pub struct Args {
     admin: AdminArgs,
 }
 
-/// Shows the nodes of all regions, or only the missing ones.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(Box::pin(args.show()))
-}
-
 impl Args {
-    async fn show(&self) -> Result<Exit, Failure> {
+    /// Shows the nodes of all regions, or only the missing ones.
+    pub async fn run(&self) -> Result<Exit, Failure> {
         let mut asked = self.admin.connect().await?;
         let report = asked.report().await?;
         check_region(&report, self.pick.region())?;

@@ -11,7 +11,6 @@ use anyhow::anyhow;
 use tokio::time::sleep;
 
 use super::ReportFormat;
-use crate::command::runtime;
 use crate::{
     Exit, Failure,
     output::{Format, human, render, screen::print},
@@ -51,14 +50,12 @@ pub struct Args {
 
 /// Shows the recent requests. Tables have one row for each request, merged from the records of all
 /// gateways. JSON has the records of the queried gateway.
-pub fn run(args: &Args) -> Result<Exit, Failure> {
-    runtime()?.block_on(async {
-        match args.output.of_document() {
-            _ if args.follow => args.follow().await,
-            Some(format) if !args.all_gateways => args.once(format).await,
-            Some(_) | None => all::show(args).await,
-        }
-    })
+pub async fn run(args: &Args) -> Result<Exit, Failure> {
+    match args.output.of_document() {
+        _ if args.follow => args.follow().await,
+        Some(format) if !args.all_gateways => args.once(format).await,
+        Some(_) | None => all::show(args).await,
+    }
 }
 
 impl Args {
