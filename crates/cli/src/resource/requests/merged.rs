@@ -84,53 +84,41 @@ fn add(known: &mut RequestView, other: &RequestView) {
     if known.observed.is_none() {
         known.observed.clone_from(&other.observed);
     }
-    add_rejected(&mut known.refused, &other.refused);
-    add_rejected(&mut known.local, &other.local);
-    for rejected in &other.kept_from {
-        let same = |known: &&mut RejectedRegion| {
-            known.region == rejected.region && known.why == rejected.why
-        };
-        match known.kept_from.iter_mut().find(same) {
-            Some(known) => add_count(&mut known.count, rejected.count),
-            None => known.kept_from.push(rejected.clone()),
-        }
-    }
-    add_ways(&mut known.sent, &other.sent);
-    add_ways(&mut known.answered, &other.answered);
-    for returned in &other.returned {
-        match by_region(&mut known.returned, &returned.region, |known| &known.region) {
-            Some(known) => add_returned(known, returned),
-            None => known.returned.push(returned.clone()),
-        }
-    }
-    for published in &other.published {
-        match by_region(&mut known.published, &published.region, |known| &known.region) {
-            Some(known) => add_published(known, published),
-            None => known.published.push(published.clone()),
-        }
-    }
-    for vouched in &other.vouched {
-        if by_region(&mut known.vouched, &vouched.region, |known| &known.region).is_none() {
-            known.vouched.push(vouched.clone());
+    add_all(&mut known.refused, &other.refused, |it| it.reason, add_rejected);
+    add_all(&mut known.local, &other.local, |it| it.reason, add_rejected);
+    let kept = |it: &RejectedRegion| (it.region.clone(), it.why.clone());
+    add_all(&mut known.kept_from, &other.kept_from, kept, |it, more| {
+        add_count(&mut it.count, more.count)
+    });
+    add_all(&mut known.sent, &other.sent, |it| it.region.clone(), add_units);
+    add_all(&mut known.answered, &other.answered, |it| it.region.clone(), add_units);
+    add_all(&mut known.returned, &other.returned, |it| it.region.clone(), add_returned);
+    add_all(&mut known.published, &other.published, |it| it.region.clone(), add_published);
+    add_all(&mut known.vouched, &other.vouched, |it| it.region.clone(), |_, _| {});
+}
+
+/// Adds each entry of `other` to the known one with the same key, or else to the list.
+fn add_all<T: Clone, K: PartialEq>(
+    known: &mut Vec<T>,
+    other: &[T],
+    key: fn(&T) -> K,
+    add: fn(&mut T, &T),
+) {
+    for entry in other {
+        match known.iter_mut().find(|known| key(known) == key(entry)) {
+            Some(known) => add(known, entry),
+            None => known.push(entry.clone()),
         }
     }
 }
 
-fn by_region<'a, T>(
-    list: &'a mut [T],
-    region: &RegionId,
-    of: fn(&T) -> &RegionId,
-) -> Option<&'a mut T> {
-    list.iter_mut().find(|entry| of(entry) == region)
+fn add_rejected(known: &mut RejectedMessages, other: &RejectedMessages) {
+    add_count(&mut known.count, other.count);
 }
 
-fn add_rejected(known: &mut Vec<RejectedMessages>, other: &[RejectedMessages]) {
-    for rejected in other {
-        match known.iter_mut().find(|known| known.reason == rejected.reason) {
-            Some(known) => add_count(&mut known.count, rejected.count),
-            None => known.push(rejected.clone()),
-        }
-    }
+fn add_units(known: &mut RegionUnits, other: &RegionUnits) {
+    add_tally(&mut known.tally, &other.tally);
+    add_count(&mut known.pending, other.pending);
 }
 
 fn add_published(known: &mut PublishedView, other: &PublishedView) {
@@ -146,18 +134,6 @@ fn add_returned(known: &mut ReturnedView, other: &ReturnedView) {
 fn add_dropped(known: &mut BTreeMap<DropReason, u64>, other: &BTreeMap<DropReason, u64>) {
     for (reason, count) in other {
         add_count(known.entry(*reason).or_default(), *count);
-    }
-}
-
-fn add_ways(known: &mut Vec<RegionUnits>, other: &[RegionUnits]) {
-    for sent in other {
-        match by_region(known, &sent.region, |known| &known.region) {
-            Some(known) => {
-                add_tally(&mut known.tally, &sent.tally);
-                add_count(&mut known.pending, sent.pending);
-            }
-            None => known.push(sent.clone()),
-        }
     }
 }
 
