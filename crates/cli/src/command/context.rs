@@ -12,7 +12,7 @@ use crate::{
     output::{
         CommandLine,
         screen::{Screen, message},
-        table::{Column, Table},
+        table::{Cell, Column, Table},
     },
 };
 
@@ -170,8 +170,8 @@ fn rows(contexts: &Contexts) -> Table {
         vec![
             name.as_str().into(),
             if in_use { "yes" } else { "-" }.into(),
-            gateway.unwrap_or_else(|| "-".to_owned()).into(),
-            client.unwrap_or_else(|| "-".to_owned()).into(),
+            Cell::optional(gateway),
+            Cell::optional(client),
         ]
     };
     let rows = contexts.all.iter().map(row);

@@ -48,19 +48,13 @@ fn check(files: &[PathBuf]) -> Result<Exit, Failure> {
     let mut exit = Exit::Good;
     for file in files {
         let Findings { errors, problems, notes } = antiphon_node::check(file);
-        let found = match (errors.is_empty(), problems.is_empty()) {
-            (true, true) => Exit::Good,
-            (true, false) => Exit::Problem,
-            (false, _) => Exit::Usage,
-        };
-        match found {
-            Exit::Good => screen::print(&format!("{}: valid\n", file.display()))?,
-            Exit::Warning | Exit::Problem | Exit::Unanswered | Exit::Usage => {
-                screen::print(&format!("{}\n", [errors, problems].concat().join("\n")))?
-            }
+        if errors.is_empty() && problems.is_empty() {
+            screen::print(&format!("{}: valid\n", file.display()))?;
+        } else {
+            exit = exit.max(if errors.is_empty() { Exit::Problem } else { Exit::Usage });
+            screen::print(&format!("{}\n", [errors, problems].concat().join("\n")))?;
         }
         notes.iter().for_each(|note| screen::message(format_args!("note: {note}")));
-        exit = exit.max(found);
     }
     Ok(exit)
 }

@@ -89,8 +89,5 @@ pub(super) async fn answering(
         }
     }
     client.close().await;
-    match failed {
-        Some(error) => Err(error),
-        None => Ok(answering),
-    }
+    failed.map_or(Ok(answering), Err)
 }

@@ -55,8 +55,8 @@ fn index(runs: &[Run]) -> String {
             section::verdict(outcome),
             outcome.requests,
             super::tables::share(outcome.complete, outcome.requests),
-            section::took(outcome.took.p50),
-            section::took(outcome.took.p99),
+            super::tables::took(outcome.took.p50),
+            super::tables::took(outcome.took.p99),
             Escaped(&super::tables::counts(&outcome.drops)),
         );
     }

@@ -120,7 +120,7 @@ fn regions(outcome: &Outcome) -> Table {
             share(asking.complete, asking.requests).into(),
         ];
         let Percentiles { p50, p90, p99, max } = asking.took;
-        row.extend([p50, p90, p99, max].map(|took| Cell::from(span_or_none(took))));
+        row.extend([p50, p90, p99, max].map(|time| Cell::from(took(time))));
         row.extend([requests.into(), replies.into()]);
         table.rows.push(row);
     }
@@ -174,7 +174,8 @@ fn time(outcome: &Outcome, took: Duration) -> String {
     if outcome.answers == 0 { "-".to_owned() } else { human::round_trip(took) }
 }
 
-fn span_or_none(took: Duration) -> String {
+/// Returns a duration, or a dash if nothing was measured.
+pub(super) fn took(took: Duration) -> String {
     if took.is_zero() { "-".to_owned() } else { human::round_trip(took) }
 }
 

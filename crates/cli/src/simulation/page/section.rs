@@ -1,6 +1,6 @@
 //! The section of one run on the page.
 
-use std::{fmt::Write as _, time::Duration};
+use std::fmt::Write as _;
 
 use antiphon_core::DropReason;
 use antiphon_sim::{ClientResults, Outcome, Percentiles};
@@ -9,7 +9,10 @@ use super::{picture::Escaped, seen::timeline, topology::map};
 use crate::{
     output::human,
     resource::drops::meaning,
-    simulation::{NOTHING_SENT, Run, tables::share},
+    simulation::{
+        NOTHING_SENT, Run,
+        tables::{share, took},
+    },
 };
 
 /// The greatest number of violations in the list. The number of further ones is shown.
@@ -57,11 +60,6 @@ pub(super) fn verdict(outcome: &Outcome) -> String {
         None => "<span class=\"verdict good\">good</span>".to_owned(),
         Some(first) => format!("<span class=\"verdict problem\">breaks {}</span>", first.invariant),
     }
-}
-
-/// Returns the duration, or a dash if it is zero.
-pub(super) fn took(took: Duration) -> String {
-    if took.is_zero() { "-".to_owned() } else { human::round_trip(took) }
 }
 
 fn facts(run: &Run) -> String {

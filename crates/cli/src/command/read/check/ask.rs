@@ -35,13 +35,9 @@ pub(super) async fn ask(admin: &AdminArgs) -> Result<(Evidence, admin::AdminConn
     let mut evidence = Evidence::default();
     match admin.lab() {
         None => {
-            let mut gateway = admin.connect().await?;
+            let (gateway, answer) = ask_address(admin, &admin.address()?).await?;
             let local = matches!(gateway.address(), Address::Unix(_));
-            let (begin, before) = (Instant::now(), unix());
-            let report = gateway.report().await?;
-            let took = begin.elapsed();
-            let here = Some(before + took / 2);
-            evidence.asked.push(GatewayAnswer { report, local, took: Some(took), here });
+            evidence.asked.push(GatewayAnswer { local, ..answer });
             others(&gateway, &mut evidence).await?;
             evidence.whole = true;
             evidence.set_aside_absent();
