@@ -151,9 +151,6 @@ impl Discovered {
     }
 
     fn add(&mut self, node: Identity) {
-        match self.seen.insert(node.clone()) {
-            true => self.nodes.push(node),
-            false => self.copies.push(node),
-        }
+        if self.seen.insert(node.clone()) { self.nodes.push(node) } else { self.copies.push(node) }
     }
 }

@@ -58,10 +58,7 @@ impl Text {
         };
         // Only very old editors end lines with a single carriage return, and they do so for every
         // line.
-        let content = match content.contains('\n') {
-            true => content,
-            false => content.replace('\r', "\n"),
-        };
+        let content = if content.contains('\n') { content } else { content.replace('\r', "\n") };
         let lines = (1..).zip(content.lines());
         let damaged = lines.filter(|(_, line)| {
             line.contains(char::REPLACEMENT_CHARACTER) && !line.trim_start().starts_with('#')

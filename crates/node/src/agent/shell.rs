@@ -151,10 +151,7 @@ fn list(question: &Question<'_>) -> Answer {
         Answer::ok(&json!({ "jobs": commands.iter().map(entry).collect::<Map<_, _>>() }))
     };
     let answer = jobs(usize::MAX);
-    match question.fits(&answer) {
-        true => answer,
-        false => jobs(SHORT_COMMAND),
-    }
+    if question.fits(&answer) { answer } else { jobs(SHORT_COMMAND) }
 }
 
 /// Returns the state of one command, and its output from the given offsets on.

@@ -189,10 +189,7 @@ pub(super) async fn find(
     let found = find_nodes(&prepared.playbook, &values, context, client, console).await;
     let mut found = found.map_err(|error| error.masked(&mask))?;
     add_facts(&prepared.playbook, &mut found, client, console).await?;
-    match client.stop.is_cancelled() {
-        true => Err(CommandError::Interrupted.into()),
-        false => Ok(found),
-    }
+    if client.stop.is_cancelled() { Err(CommandError::Interrupted.into()) } else { Ok(found) }
 }
 
 /// A run that this process is about to execute.

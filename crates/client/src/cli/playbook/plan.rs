@@ -164,16 +164,13 @@ impl PlanArgs {
         client.close().await;
         let planned = outline(&prepared.playbook, &begun?.setup)?;
         warn_of_missing_facts(&planned, console);
-        match self.format.is_document() {
-            true => {
-                let document =
-                    PlanDocument { playbook: &prepared.playbook.name, steps: &planned, missing };
-                console.print(&self.format.write(&sorted(&document), 2))?;
-            }
-            false => {
-                let named = if self.verbose { usize::MAX } else { NAMED };
-                console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
-            }
+        if self.format.is_document() {
+            let document =
+                PlanDocument { playbook: &prepared.playbook.name, steps: &planned, missing };
+            console.print(&self.format.write(&sorted(&document), 2))?;
+        } else {
+            let named = if self.verbose { usize::MAX } else { NAMED };
+            console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
         }
         Ok(Verdict::Good)
     }

@@ -204,10 +204,7 @@ impl SimulatePlaybookArgs {
             ..Setup::default()
         };
         let problems = check(playbook, &setup.values(playbook, Secrets::Plain), &libraries);
-        match problems.is_empty() {
-            true => Ok(setup),
-            false => Err(wrong(&self.file.file, problems)),
-        }
+        if problems.is_empty() { Ok(setup) } else { Err(wrong(&self.file.file, problems)) }
     }
 
     fn trouble(
