@@ -66,7 +66,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "allow it in the broker's permissions: docs/install.md#what-the-broker-must-allow",
         ),
-        test: Test::Running(may_subscribe),
+        test: Test::Running(|evidence| denied(evidence, "subscribe")),
     },
     Check {
         code: "BROK-005",
@@ -76,7 +76,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "allow it in the broker's permissions: docs/install.md#what-the-broker-must-allow",
         ),
-        test: Test::Running(may_publish),
+        test: Test::Running(|evidence| denied(evidence, "publish")),
     },
     Check {
         code: "BROK-006",
@@ -200,14 +200,6 @@ fn payloads(evidence: &Evidence) -> Outcome {
         ))
     });
     Outcome::of(findings, human::bytes(largest)).lacking(coverage::without_broker(evidence))
-}
-
-fn may_subscribe(evidence: &Evidence) -> Outcome {
-    denied(evidence, "subscribe")
-}
-
-fn may_publish(evidence: &Evidence) -> Outcome {
-    denied(evidence, "publish")
 }
 
 fn denied(evidence: &Evidence, wanted: &str) -> Outcome {

@@ -29,7 +29,7 @@ pub(super) const CHECKS: &[Check] = &[
                   sides: when the certificate expires, the gateway leaves the fabric. A gateway \
                   notices renewed files and uses them without a restart.",
         next: Advice::hint("renew it; antiphon status -o json names its file"),
-        test: Test::Running(soon),
+        test: Test::Running(|evidence| certificates(evidence, Severity::Warning)),
     },
     Check {
         code: "IDENT-002",
@@ -38,7 +38,7 @@ pub(super) const CHECKS: &[Check] = &[
                   twenty-fourth of its lifetime is left. Without a new one the gateway cannot set \
                   up any link.",
         next: Advice::hint("renew it now; antiphon status -o json names its file"),
-        test: Test::Running(at_once),
+        test: Test::Running(|evidence| certificates(evidence, Severity::Problem)),
     },
     Check {
         code: "IDENT-003",
@@ -87,7 +87,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "correct the certificate, or the list of regions; without a list, [link] tls.ca or [identity]",
         ),
-        test: Test::Running(refused_links),
+        test: Test::Running(|evidence| refusals(evidence, |place| place == "link")),
     },
     Check {
         code: "IDENT-007",
@@ -210,14 +210,6 @@ fn renewals(evidence: &Evidence) -> Outcome {
     Outcome::of(findings, format!("asked by {}", human::count(asking as u64, "gateway")))
 }
 
-fn soon(evidence: &Evidence) -> Outcome {
-    certificates(evidence, Severity::Warning)
-}
-
-fn at_once(evidence: &Evidence) -> Outcome {
-    certificates(evidence, Severity::Problem)
-}
-
 fn certificates(evidence: &Evidence, wanted: Severity) -> Outcome {
     let findings = evidence.faults().filter_map(|(report, fault)| {
         let Fault::CertificateExpires { of, left, .. } = fault else { return None };
@@ -243,10 +235,6 @@ fn its_end(report: &Report, of: Use, left: Duration) -> String {
         return format!("the certificate of {name}{purpose} expired at {end}");
     }
     format!("the certificate of {name}{purpose} expires in {}, at {end}", human::days(left))
-}
-
-fn refused_links(evidence: &Evidence) -> Outcome {
-    refusals(evidence, |place| place == "link")
 }
 
 fn refused_statements(evidence: &Evidence) -> Outcome {

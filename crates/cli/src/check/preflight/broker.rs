@@ -43,7 +43,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "allow it in the broker's permissions: docs/install.md#what-the-broker-must-allow",
         ),
-        test: Test::Preflight(may_subscribe),
+        test: Test::Preflight(|evidence| denied(evidence, "subscribe")),
     },
     Check {
         code: "PRE-016",
@@ -54,7 +54,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "allow it in the broker's permissions: docs/install.md#what-the-broker-must-allow",
         ),
-        test: Test::Preflight(may_publish),
+        test: Test::Preflight(|evidence| denied(evidence, "publish")),
     },
     Check {
         code: "PRE-017",
@@ -137,14 +137,6 @@ fn inside(evidence: &PreflightEvidence, look: impl FnOnce(&Preflight) -> Outcome
         Some(_) => look(tried),
         None => Outcome::unknown("no broker accepted the connection"),
     })
-}
-
-fn may_subscribe(evidence: &PreflightEvidence) -> Outcome {
-    denied(evidence, "subscribe")
-}
-
-fn may_publish(evidence: &PreflightEvidence) -> Outcome {
-    denied(evidence, "publish")
 }
 
 fn denied(evidence: &PreflightEvidence, operation: &str) -> Outcome {

@@ -20,7 +20,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "ss -ltnp shows which process listens; stop it, or change [link] listen",
         ),
-        test: Test::Preflight(link),
+        test: Test::Preflight(|evidence| place(evidence, "link.listen")),
     },
     Check {
         code: "PRE-008",
@@ -30,7 +30,7 @@ pub(super) const CHECKS: &[Check] = &[
         next: Advice::hint(
             "ss -ltnp shows which process listens; stop it, or change [http] listen",
         ),
-        test: Test::Preflight(http),
+        test: Test::Preflight(|evidence| place(evidence, "http.listen")),
     },
     Check {
         code: "PRE-009",
@@ -41,7 +41,7 @@ pub(super) const CHECKS: &[Check] = &[
             "stop the gateway that uses it; create its folder, owned by the user that runs the \
              gateway; or change [admin] listen",
         ),
-        test: Test::Preflight(admin),
+        test: Test::Preflight(|evidence| place(evidence, "admin.listen")),
     },
     Check {
         code: "PRE-010",
@@ -82,18 +82,6 @@ pub(super) const CHECKS: &[Check] = &[
         test: Test::Preflight(advertised),
     },
 ];
-
-fn link(evidence: &PreflightEvidence) -> Outcome {
-    place(evidence, "link.listen")
-}
-
-fn http(evidence: &PreflightEvidence) -> Outcome {
-    place(evidence, "http.listen")
-}
-
-fn admin(evidence: &PreflightEvidence) -> Outcome {
-    place(evidence, "admin.listen")
-}
 
 fn place(evidence: &PreflightEvidence, setting: &str) -> Outcome {
     when_good(evidence, |tried| {
