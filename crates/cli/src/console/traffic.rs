@@ -59,7 +59,7 @@ impl Counts {
 impl Traffic {
     /// Adds new reports. The difference from `before` is counted in the step of the reports' time.
     pub(super) fn take(&mut self, now: &View, before: Option<&View>) {
-        self.total = now.reports().map(counts).fold(BTreeMap::new(), add_up);
+        self.total = counts(now.reports());
         let step = Duration::from_secs(now.at().as_secs() / STEP.as_secs() * STEP.as_secs());
         if self.steps.back().is_none_or(|(last, _)| *last < step) {
             self.steps.push_back((step, BTreeMap::new()));
@@ -72,8 +72,8 @@ impl Traffic {
             let Some(earlier) = before.and_then(|view| view.same_incarnation(report)) else {
                 continue;
             };
-            let earlier = counts(earlier);
-            for (pair, now) in counts(report) {
+            let earlier = counts([earlier]);
+            for (pair, now) in counts([report]) {
                 let then = earlier.get(&pair).cloned().unwrap_or_default();
                 let [sent, lost] = newest.entry(pair).or_default();
                 add_count(sent, now.sent.saturating_sub(then.sent));
@@ -107,32 +107,19 @@ impl Traffic {
     }
 }
 
-fn counts(report: &Report) -> BTreeMap<Pair, Counts> {
+fn counts<'a>(reports: impl IntoIterator<Item = &'a Report>) -> BTreeMap<Pair, Counts> {
     let mut counts: BTreeMap<Pair, Counts> = BTreeMap::new();
-    for view in &report.core.tallies {
-        let pair = (report.core.region.clone(), view.key.to.clone());
-        let sum = counts.entry(pair).or_default();
-        add_count(&mut sum.sent, view.tally.created);
-        add_count(&mut sum.delivered, view.tally.delivered);
-        add_count(&mut sum.in_doubt, view.tally.in_doubt);
-        add_count(&mut sum.pending, view.pending);
-        for (reason, count) in &view.tally.dropped {
-            add_count(sum.dropped.entry(*reason).or_default(), *count);
+    for Report { core, .. } in reports {
+        for view in &core.tallies {
+            let sum = counts.entry((core.region.clone(), view.key.to.clone())).or_default();
+            add_count(&mut sum.sent, view.tally.created);
+            add_count(&mut sum.delivered, view.tally.delivered);
+            add_count(&mut sum.in_doubt, view.tally.in_doubt);
+            add_count(&mut sum.pending, view.pending);
+            for (reason, count) in &view.tally.dropped {
+                add_count(sum.dropped.entry(*reason).or_default(), *count);
+            }
         }
     }
     counts
-}
-
-fn add_up(mut sum: BTreeMap<Pair, Counts>, more: BTreeMap<Pair, Counts>) -> BTreeMap<Pair, Counts> {
-    for (pair, counts) in more {
-        let known = sum.entry(pair).or_default();
-        add_count(&mut known.sent, counts.sent);
-        add_count(&mut known.delivered, counts.delivered);
-        add_count(&mut known.in_doubt, counts.in_doubt);
-        add_count(&mut known.pending, counts.pending);
-        for (reason, count) in counts.dropped {
-            add_count(known.dropped.entry(reason).or_default(), count);
-        }
-    }
-    sum
 }
