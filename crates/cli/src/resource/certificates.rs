@@ -12,11 +12,11 @@ const CAS_SHOWN_MAX: usize = 8;
 /// Returns a line for each expiry date, the one of the link certificate first. Certificates with
 /// the same expiry date share a line.
 pub(super) fn lines(report: &Report) -> Vec<String> {
-    let mut ends = BTreeMap::<(Duration, &str), Vec<&str>>::new();
+    let mut ends = BTreeMap::<(Duration, &str), Vec<Use>>::new();
     for certificate in all(report) {
         ends.entry((certificate.not_after, &certificate.not_after_date))
             .or_default()
-            .push(name(certificate.of));
+            .push(certificate.of);
     }
     let certificate = &report.daemon.certificate;
     let link = (certificate.not_after, certificate.not_after_date.as_str());
@@ -28,11 +28,11 @@ pub(super) fn lines(report: &Report) -> Vec<String> {
 
 /// Returns the line for one expiry date. The uses are left out if only the link certificate expires
 /// then.
-fn line(report: &Report, (end, date): (Duration, &str), uses: &[&str]) -> String {
+fn line(report: &Report, (end, date): (Duration, &str), uses: &[Use]) -> String {
     let left = human::days(end.saturating_sub(report.at));
     let whose = match uses {
-        [] | ["links"] => String::new(),
-        uses => format!(" ({})", human::list(uses)),
+        [] | [Use::Link] => String::new(),
+        uses => format!(" ({})", human::list(uses.iter().copied().map(name))),
     };
     format!("{left} left, until {date}{whose}")
 }

@@ -144,15 +144,15 @@ fn sentence(observed: &[Observed<'_>]) -> String {
     let Some(longest) = spans.max() else {
         return "nothing yet: the gateway waits for its broker or for other gateways".to_owned();
     };
-    let sum =
-        |of: fn(&ObservedView) -> u64| grouped(observed.iter().map(|(view, _)| of(view)).total());
+    let sum = |of: fn(&ObservedView) -> u64| observed.iter().map(|(view, _)| of(view)).total();
     let span = span(longest);
     let by_policy = sum(|view| {
         let refused = view.refused.iter().filter(|(reason, _)| is_by_policy(**reason));
         refused.map(|(_, count)| count).total()
     });
     let (requests, elsewhere) = (sum(|view| view.requests), sum(|view| view.elsewhere));
-    let noun = if requests == "1" { "request" } else { "requests" };
+    let noun = if requests == 1 { "request" } else { "requests" };
+    let [requests, elsewhere, by_policy] = [requests, elsewhere, by_policy].map(grouped);
     format!(
         "in the last {span}: {requests} {noun}; {elsewhere} would have gone to other regions; your \
          policy would have refused {by_policy}"

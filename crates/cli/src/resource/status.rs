@@ -47,8 +47,8 @@ pub(crate) fn rows_with(report: &Report, detail: Detail) -> Table {
         ("state", state(core).into()),
         ("version", version(daemon).into()),
         ("broker", broker(&core.broker, daemon)),
-        ("links", links_line(core)),
-        ("regions", regions_line(core)),
+        ("links", links_up(core).line("up")),
+        ("regions", regions_reached(core).line("others reachable")),
         ("waiting", waiting(core, detail).into()),
     ];
     pairs.extend(absence::lines(core).into_iter().map(|line| ("absent", line.into())));
@@ -154,21 +154,14 @@ fn summary_row(report: &Report) -> Vec<Cell> {
         core.region.as_str().into(),
         core.state.label().into(),
         Cell::from(broker.0).tone(broker.1),
-        counted(links_line(core)),
-        counted(regions_line(core)),
+        links_up(core).short(),
+        regions_reached(core).short(),
         drops::recent(report).count.into(),
         verdict,
         Cell::measure(human::span(daemon.uptime), millis(daemon.uptime)),
         Cell::measure(human::days(left), millis(left)),
         daemon.version.as_str().into(),
     ]
-}
-
-/// Shortens `3 of 5 up` to `3/5`.
-fn counted(cell: Cell) -> Cell {
-    let mut words = cell.text.split(' ');
-    let (part, whole) = (words.next().unwrap_or_default(), words.nth(1).unwrap_or_default());
-    Cell { text: format!("{part}/{whole}"), ..cell }
 }
 
 fn state(core: &Snapshot) -> String {
@@ -199,23 +192,42 @@ fn broker(broker: &BrokerView, daemon: &Daemon) -> Cell {
     Cell::from(text).tone(Tone::Good)
 }
 
-fn links_line(core: &Snapshot) -> Cell {
+/// The working part of a whole, such as the links that are up.
+struct Share {
+    part: usize,
+    whole: usize,
+    is_problem: bool,
+}
+
+impl Share {
+    /// Returns the form for a line: `3 of 5 up`.
+    fn line(&self, what: &str) -> Cell {
+        self.cell(format!("{} of {} {what}", self.part, self.whole))
+    }
+
+    /// Returns the form for a table: `3/5`.
+    fn short(&self) -> Cell {
+        self.cell(format!("{}/{}", self.part, self.whole))
+    }
+
+    fn cell(&self, text: String) -> Cell {
+        Cell::from(text).tone(if self.is_problem { Tone::Problem } else { Tone::Plain })
+    }
+}
+
+fn links_up(core: &Snapshot) -> Share {
     let up = core.links.iter().filter(|link| link.state.is_up()).count();
     let away = core.away();
     let excused = core.links.iter().filter(|it| !it.state.is_up() && away.contains(&it.region));
-    part_of(up, core.links.len() - excused.count(), "up")
+    let whole = core.links.len() - excused.count();
+    Share { part: up, whole, is_problem: up < whole }
 }
 
-fn regions_line(core: &Snapshot) -> Cell {
+fn regions_reached(core: &Snapshot) -> Share {
     let others: Vec<_> = core.regions.iter().filter(|region| !region.ours).collect();
     let reached = others.iter().filter(|region| region.route.is_some()).count();
-    let cell = part_of(reached, others.len(), "others reachable");
-    if others.iter().any(|region| region.is_lost()) { cell } else { cell.tone(Tone::Plain) }
-}
-
-fn part_of(part: usize, whole: usize, what: &str) -> Cell {
-    let tone = if part < whole { Tone::Problem } else { Tone::Plain };
-    Cell::from(format!("{part} of {whole} {what}")).tone(tone)
+    let is_problem = reached < others.len() && others.iter().any(|region| region.is_lost());
+    Share { part: reached, whole: others.len(), is_problem }
 }
 
 fn waiting(core: &Snapshot, detail: Detail) -> String {

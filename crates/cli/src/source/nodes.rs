@@ -228,9 +228,9 @@ async fn of_region(
     let mut unread = None;
     for target in gateways {
         match of_gateway(asked, &target, wanted.clone(), patience).await {
-            Ok(nodes) => return Ok(nodes),
+            Ok(Some(nodes)) => return Ok(nodes),
             // Only the gateway that reads for its region knows the cause.
-            Err(why) if why == UNREAD => unread = unread.or(Some((target.gateway, why))),
+            Ok(None) => unread = unread.or(Some((target.gateway, UNREAD.to_owned()))),
             Err(why) => reason = reason.or(Some((target.gateway, why))),
         }
     }
@@ -238,12 +238,13 @@ async fn of_region(
     Err(UnknownNodes { region, reason: reason.unwrap_or_default(), away: false })
 }
 
+/// Returns the list of one gateway, or `None` if it has never tried to read its brokers.
 async fn of_gateway(
     asked: &AdminConnection,
     target: &Target,
     mut wanted: NodesQuery,
     patience: Duration,
-) -> Result<RegionNodes, String> {
+) -> Result<Option<RegionNodes>, String> {
     let mut pages = Pages::default();
     loop {
         let answer = asked.ask(target, &wanted, patience).await;
@@ -254,20 +255,20 @@ async fn of_gateway(
         };
         let (read, problem) = (page.read_secs, clean_line(&page.problem).into_owned());
         if read == 0 && problem.is_empty() {
-            return Err(UNREAD.to_owned());
+            return Ok(None);
         } else if read == 0 {
             return Err(format!("it cannot read all servers of its broker: {problem}"));
         }
         wanted.after = pages.add(page)?;
         if wanted.after.is_none() {
-            return Ok(RegionNodes {
+            return Ok(Some(RegionNodes {
                 region: target.region.clone(),
                 gateway: target.gateway.clone(),
                 read: Duration::from_secs(read),
                 problem,
                 nodes: pages.nodes,
                 silent: BTreeSet::new(),
-            });
+            }));
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::{
     drawing::Mark,
     output::{
         CommandLine, human,
-        summary::{Detail, names, shorten_lists},
+        summary::{Detail, names},
     },
     resource::requests::{self, Merged, Outcome, merge},
 };
@@ -84,11 +84,10 @@ fn row(merged: &Merged, fabric: &Fabric) -> Markup {
     let href = PageUrl::new("/requests").with("id", &request.request);
     let what = requests::what(request).unwrap_or_else(|| "unknown".to_owned());
     let (answers, problems) = (outcome.answers(), outcome.problems());
-    let (regions, all_problems) = (human::list(outcome.reached()), problems.join("; "));
     let (regions, problems) = if fabric.is_large() {
-        (shorten_lists(&regions), names(&problems))
+        (names(outcome.reached()).unwrap_or_default(), names(&problems))
     } else {
-        (regions, Some(all_problems).filter(|text| !text.is_empty()))
+        (human::list(outcome.reached()), Some(problems.join("; ")).filter(|text| !text.is_empty()))
     };
     html! {
         tr id={ "r-" (request.request) } {
