@@ -10,9 +10,8 @@ use crate::output::human;
 pub(super) const CHECKS: &[Check] = &[Check {
     code: "POLI-022",
     title: "Gateways of one region trust the same other regions",
-    meaning: "Gateways of one region have different [broker] joined or, in 0.2.0, [transit] trust. \
-              One of them exchanges messages with a region, and another does not, so that some \
-              requests get no answer.",
+    meaning: "Gateways of one region have different [broker] joined. One of them exchanges \
+              messages with a region, and another does not, so that some requests get no answer.",
     next: Advice::hint("use the same value at every gateway of the region, and reload them"),
     test: Test::Running(settings),
 }];

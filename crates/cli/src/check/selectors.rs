@@ -10,7 +10,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every rule of a policy can match",
         meaning: "A rule of a policy names a caller, an agent or something else that no request has. A \
               rule that denies such a name denies nothing. Gateways accept it if it is in their \
-              file at their start, because earlier releases did.",
+              file at their start.",
         next: Advice::hint("correct the name in the [policy] file, then antiphon policy apply"),
         test: Test::Running(unmatched),
     },
