@@ -39,13 +39,17 @@ pub(super) fn expiring(evidence: &Evidence) -> Outcome {
 
 /// Compares the CAs that gateways trust for links.
 pub(super) fn of_links(evidence: &Evidence) -> Outcome {
-    let holders = evidence
+    let holders: Vec<_> = evidence
         .reports()
         // With a list of regions, each gateway also trusts the CAs in its own file.
         .filter(|report| report.daemon.regions.is_none())
-        .map(|report| (report.core.gateway.as_str(), report.daemon.trust.link.as_slice()));
+        .map(|report| (report.core.gateway.as_str(), report.daemon.trust.link.as_slice()))
+        .collect();
+    if holders.is_empty() {
+        return Outcome::inapplicable("the list of regions has the CAs");
+    }
     let exempt = Exempt::new(evidence, |report| report.core.gateway.as_str(), Use::Link);
-    differing(holders.collect(), &exempt, |ca, gateways| {
+    differing(holders, &exempt, |ca, gateways| {
         format!(
             "the CA {ca} is missing in [link] tls.ca of {gateways}, but other gateways trust it"
         )

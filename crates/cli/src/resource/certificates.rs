@@ -69,13 +69,17 @@ pub(super) fn ca_lines(report: &Report) -> Vec<String> {
 
 /// Returns what a CA is used for, to follow "it": `is trusted in [link] tls.ca`.
 pub(crate) fn purposes(used: &CaInUse<'_>) -> String {
-    if used.issued.is_empty() {
-        return format!(
-            "is trusted in {}",
-            human::list(used.trusted_in.iter().copied().map(setting))
-        );
+    if !used.issued.is_empty() {
+        let issued = used.issued.iter().copied().map(name);
+        return format!("is a CA of the certificate for {}", human::list(issued));
     }
-    format!("is a CA of the certificate for {}", human::list(used.issued.iter().copied().map(name)))
+    // A CA that the list has for callers is certainly in the list, which is then named once.
+    let is_listed = used.trusted_in.contains(&CaSetting::ListedCallers);
+    let others = used.trusted_in.iter().copied().filter(|it| {
+        !(is_listed && matches!(it, CaSetting::ListedGateways | CaSetting::ListedCallers))
+    });
+    let list = is_listed.then(|| "the list of regions".to_owned());
+    format!("is trusted in {}", human::list(others.map(setting).chain(list)))
 }
 
 /// Returns the name of a setting in the configuration.
