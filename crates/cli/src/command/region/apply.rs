@@ -8,7 +8,7 @@ use std::{
 
 use antiphon_admin::{
     Purpose, Report,
-    regions::{Description, ListFile, ListedGateway, RegionList, RegionState, SignedEntry, Source},
+    regions::{Description, ListFile, RegionList, RegionState, SignedEntry, Source},
 };
 use antiphon_client::away_line;
 use antiphon_core::{GatewayId, OrderView, RegionId, Snapshot};
@@ -138,12 +138,8 @@ fn require_no_less_trust(
     after: &RegionList,
 ) -> Result<(), Failure> {
     let is_narrowed = |region: &&RegionId| {
-        before.member(region).zip(after.member(region)).is_some_and(|(old, new)| {
-            let cas = files::issuing_cas(&new.ca);
-            let is_kept = |name| new.host_names().any(|it| it == name);
-            !files::issuing_cas(&old.ca).iter().all(|ca| cas.contains(ca))
-                || !old.names.iter().all(|name| is_kept(name.as_str()))
-        })
+        let both = before.member(region).zip(after.member(region));
+        both.is_some_and(|both| drops_ca(both) || drops_name(both))
     };
     let Some(region) = before.regions().find(is_narrowed) else { return Ok(()) };
     Err(Failure::usage(anyhow!(
@@ -160,16 +156,6 @@ fn require_way_back(
     after: &RegionList,
 ) -> Result<(), Failure> {
     let both = |region: &RegionId| before.member(region).zip(after.member(region));
-    let drops_ca = |(old, new): (&Description, &Description)| {
-        let kept: BTreeSet<&str> = new.ca.split_whitespace().collect();
-        !old.ca.split_whitespace().all(|line| kept.contains(line))
-    };
-    let drops_name = |(old, new): (&Description, &Description)| {
-        let is_renamed = |(name, it): (&GatewayId, &ListedGateway)| {
-            new.gateways.get(name).is_some_and(|new| new.host != it.host)
-        };
-        !old.names.is_subset(&new.names) || old.gateways.iter().any(is_renamed)
-    };
     let hubs = core.regions.iter().filter(|it| it.ours || (core.spokes.is_empty() && !it.spoke));
     let hubs = hubs.filter(|hub| both(&hub.region).is_some_and(drops_ca));
     let changed = hubs.filter_map(|hub| Some(before.decider(&hub.region)?.entry.made)).max();
@@ -182,6 +168,23 @@ fn require_way_back(
         "nothing has changed, because this drops a CA or a name that may still be needed by {sites}; \
          wait for their return, or add --force"
     )))
+}
+
+/// Returns true if a region's new description lacks a CA, or has it only as the root of another.
+/// A CA that was renewed with its key is the same CA.
+fn drops_ca((old, new): (&Description, &Description)) -> bool {
+    [files::all_cas, files::issuing_cas].iter().any(|cas| {
+        let kept = cas(&new.ca);
+        !cas(&old.ca).iter().all(|ca| kept.contains(ca))
+    })
+}
+
+/// Returns true if a region's new description lacks a DNS name. The host of a gateway that is no
+/// longer listed does not count.
+fn drops_name((old, new): (&Description, &Description)) -> bool {
+    let staying = old.gateways.iter().filter(|(name, _)| new.gateways.contains_key(*name));
+    let mut names = staying.filter_map(|(_, gateway)| gateway.host.as_ref()).chain(&old.names);
+    names.any(|name| !new.host_names().any(|kept| kept == name))
 }
 
 /// Names the file with which a gateway that has lost its state would trust too much.
@@ -268,4 +271,46 @@ fn in_force(list: &RegionList, regions: &BTreeSet<RegionId>) -> Vec<SignedEntry>
         ids.extend(all.filter(|id| !status.unsigned.contains(id)));
     }
     list.entries().filter(|signed| ids.contains(&signed.id)).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_admin::regions::ListedGateway;
+    use antiphon_testkit::pki::Authority;
+
+    use super::*;
+
+    #[test]
+    fn a_ca_is_dropped_unless_its_key_still_issues() {
+        let (root, other) = (Authority::new("root"), Authority::new("other"));
+        let (renewed, below) = (root.renewed("root"), root.intermediate("below"));
+        let drops = |old: &[&Authority], new: &[&Authority]| {
+            let [old, new] = [old, new].map(|cas| Description {
+                ca: cas.iter().map(|ca| ca.pem()).collect(),
+                ..Description::default()
+            });
+            drops_ca((&old, &new))
+        };
+        assert!(!drops(&[&root], &[&other, &root]));
+        assert!(!drops(&[&root], &[&renewed]));
+        assert!(drops(&[&root, &other], &[&other]));
+        assert!(drops(&[&root], &[&root, &below]));
+        assert!(drops(&[&root, &below], &[&below]));
+    }
+
+    #[test]
+    fn a_name_is_dropped_unless_it_stays_as_a_host_or_a_further_name() {
+        let with = |host: &str, names: &[&str]| {
+            let gateway = ListedGateway { address: None, host: Some(host.to_owned()) };
+            Description {
+                gateways: BTreeMap::from([("eu-1".parse().unwrap(), gateway)]),
+                names: names.iter().map(ToString::to_string).collect(),
+                ..Description::default()
+            }
+        };
+        assert!(drops_name((&with("a", &[]), &with("b", &[]))));
+        assert!(drops_name((&with("a", &["b"]), &with("a", &[]))));
+        assert!(!drops_name((&with("a", &["b"]), &with("b", &["a"]))));
+        assert!(!drops_name((&with("a", &[]), &Description::default())));
+    }
 }

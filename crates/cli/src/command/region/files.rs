@@ -83,11 +83,18 @@ pub(in crate::command) fn is_issued_by(file: &Path, pem: &str) -> Result<bool, F
 
 /// Returns the fingerprints of the CAs in `pem`, without those that are only above others.
 pub(super) fn issuing_cas(pem: &str) -> Vec<Fingerprint> {
-    let Ok(bundle) = TrustBundle::from_pem(pem.as_bytes(), Path::new("")) else {
-        return Vec::new();
-    };
+    let Some(bundle) = bundle_of(pem) else { return Vec::new() };
     let roots = bundle.open_roots();
     bundle.authorities().filter(|ca| !roots.contains(ca.name)).map(|ca| ca.fingerprint).collect()
+}
+
+/// Returns the fingerprints of all CAs in `pem`.
+pub(super) fn all_cas(pem: &str) -> Vec<Fingerprint> {
+    bundle_of(pem).iter().flat_map(TrustBundle::authorities).map(|ca| ca.fingerprint).collect()
+}
+
+fn bundle_of(pem: &str) -> Option<TrustBundle> {
+    TrustBundle::from_pem(pem.as_bytes(), Path::new("")).ok()
 }
 
 /// Replaces a file atomically.
