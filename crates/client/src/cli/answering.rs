@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use antiphon_wire::{Collective, Identity};
 
-use super::CommandError;
+use super::{CommandError, progress::call_with_bar};
 use crate::client::Client;
 use crate::console::Console;
-use crate::rpc::{Progress, call};
 use crate::rpcutil::Rpcutil;
 
 /// Pings nodes. Returns those that answer, and the others. The answers also show the regions of the
@@ -22,12 +21,8 @@ pub(super) async fn answering(
         return Ok((nodes, Vec::new()));
     }
     let rpcutil = Rpcutil::new()?;
-    let mut warn = |progress: Progress<'_>| match progress {
-        Progress::Answer(_) => {}
-        Progress::Trouble(trouble) => console.warn(trouble),
-    };
     let ping = rpcutil.ping(client, collective, &nodes);
-    let replies = call(client, &ping, &mut warn).await?.replies;
+    let replies = call_with_bar(client, &ping, false, console).await?.replies;
     let answered: BTreeSet<_> = replies.iter().map(|reply| reply.sender.as_str()).collect();
     Ok(nodes.into_iter().partition(|node| answered.contains(node.as_str())))
 }

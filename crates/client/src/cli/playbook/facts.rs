@@ -4,11 +4,11 @@ use antiphon_playbook::Playbook;
 use serde_json::{Map, Value};
 
 use super::nodes::Found;
-use crate::cli::CommandError;
+use crate::cli::{CommandError, progress::call_with_bar};
 use crate::client::{Client, ExchangeError};
 use crate::console::Console;
 use crate::playbook::by_collective;
-use crate::rpc::{Call, Progress, call};
+use crate::rpc::Call;
 use crate::rpcutil::Rpcutil;
 
 /// The number of times that a node is asked for a fact. One message may be lost.
@@ -25,10 +25,6 @@ pub(super) async fn add_facts(
     let main = client.config.main_collective.clone();
     let groups = by_collective(found.fleet.regions.keys(), &found.collectives, &main);
     let groups = groups.map_err(ExchangeError::from)?;
-    let mut warn = |progress: Progress<'_>| match progress {
-        Progress::Answer(_) => {}
-        Progress::Trouble(trouble) => console.warn(trouble),
-    };
     for fact in playbook.rollout_facts().into_keys() {
         let data = Map::from_iter([("fact".to_owned(), Value::from(&*fact))]);
         for (collective, nodes) in &groups {
@@ -39,7 +35,7 @@ pub(super) async fn add_facts(
                 }
                 let ping = rpcutil.ping(client, collective, &open);
                 let request = Call { action: "get_fact", data: data.clone(), ..ping };
-                let results = call(client, &request, &mut warn).await?;
+                let results = call_with_bar(client, &request, false, console).await?;
                 for reply in &results.replies {
                     let value = reply.data.get("value").unwrap_or(&Value::Null);
                     found.fleet.add_fact(&fact, &reply.sender, value);

@@ -11,16 +11,16 @@ use serde_json::Map;
 
 use super::PlaybookError;
 use super::duplicates::answering_twice;
-use crate::cli::answering::answering;
 use crate::cli::reach::Reach;
 use crate::cli::{CommandError, DiscoveryArgs, FilterArgs};
+use crate::cli::{answering::answering, progress::call_with_bar};
 use crate::client::Client;
 use crate::console::Console;
 use crate::fabric::Missing;
 use crate::limit::{Limit, Pick};
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
 use crate::program::{Program, Variables};
-use crate::rpc::{Call, Progress, call};
+use crate::rpc::Call;
 use crate::rpcutil::Rpcutil;
 
 /// An agent that every node has.
@@ -243,12 +243,8 @@ async fn ask(
     }
     let rpcutil = Rpcutil::new().map_err(|error| crate::one_line(&error))?;
     let request = Call { action, data, ..rpcutil.ping(client, collective, nodes) };
-    let results = call(client, &request, &mut |progress| match progress {
-        Progress::Answer(_) => {}
-        Progress::Trouble(trouble) => console.warn(trouble),
-    })
-    .await
-    .map_err(|error| crate::one_line(&error))?;
+    let results = call_with_bar(client, &request, false, console).await;
+    let results = results.map_err(|error| crate::one_line(&error))?;
     let good = results.replies.into_iter().filter(|reply| reply.status.is_ok());
     Ok(good.map(|reply| (reply.sender, reply.data)).collect())
 }

@@ -1,17 +1,17 @@
 //! The progress bar of a task, and the report at its end.
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 
 use super::super::{CommandError, FormatArgs, Verdict};
-use crate::client::Client;
 use crate::console::Console;
 use crate::fabric::Missing;
 use crate::render::TaskRun;
 use crate::tasks::{Event, Outcome, State, TaskId};
+use crate::{cli::progress::new_bar, client::Client};
 
 /// A progress bar. It is hidden if it is not wanted, or if standard error is not a terminal.
 pub(super) struct Bar {
-    bar: Option<ProgressBar>,
+    bar: ProgressBar,
     nodes: usize,
     ended: usize,
     failed: usize,
@@ -20,16 +20,11 @@ pub(super) struct Bar {
 impl Bar {
     /// Creates a bar for `nodes`.
     pub(super) fn new(nodes: usize, wanted: bool, console: &Console) -> Self {
-        let bar = (wanted && console.progress).then(|| {
-            let template = "{pos} / {len}  {elapsed:>4} [{wide_bar}] {percent:>3}%  {msg}";
-            let style =
-                ProgressStyle::with_template(template).expect("the template is well formed");
-            let length = u64::try_from(nodes).unwrap_or(u64::MAX);
-            let bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr());
-            bar.set_style(style.progress_chars("=> "));
+        let template = "{pos} / {len}  {elapsed:>4} [{wide_bar}] {percent:>3}%  {msg}";
+        let bar = new_bar(template, nodes, wanted, console);
+        if !bar.is_hidden() {
             bar.enable_steady_tick(std::time::Duration::from_secs(1));
-            bar
-        });
+        }
         Self { bar, nodes, ended: 0, failed: 0 }
     }
 
@@ -37,39 +32,26 @@ impl Bar {
     pub(super) fn show(&mut self, event: &Event<'_>, console: &mut Console) {
         match event {
             Event::Prepared(nodes) if *nodes < self.nodes => {
-                self.say(format!("{nodes} nodes asked to download the files"));
+                self.bar.set_message(format!("{nodes} nodes asked to download the files"));
             }
-            Event::Prepared(_) => self.say("running".to_owned()),
+            Event::Prepared(_) => self.bar.set_message("running"),
             Event::Ended(outcome) => {
                 self.ended += 1;
                 self.failed += usize::from(outcome.state != State::Succeeded);
-                if let Some(bar) = &self.bar {
-                    bar.set_position(u64::try_from(self.ended).unwrap_or(u64::MAX));
-                }
+                self.bar.set_position(self.ended as u64);
                 match self.failed {
                     0 if self.ended < self.nodes => {}
-                    0 => self.say(String::new()),
-                    failed => self.say(format!("{failed} failed")),
+                    0 => self.bar.set_message(""),
+                    failed => self.bar.set_message(format!("{failed} failed")),
                 }
             }
-            Event::Trouble(trouble) => match &self.bar {
-                Some(bar) => bar.suspend(|| console.warn(trouble)),
-                None => console.warn(trouble),
-            },
+            Event::Trouble(trouble) => self.bar.suspend(|| console.warn(trouble)),
         }
     }
 
     /// Leaves the last state of the bar on the screen.
     pub(super) fn finish(&self) {
-        if let Some(bar) = &self.bar {
-            bar.abandon();
-        }
-    }
-
-    fn say(&self, text: String) {
-        if let Some(bar) = &self.bar {
-            bar.set_message(text);
-        }
+        self.bar.abandon();
     }
 }
 
