@@ -10,9 +10,9 @@ use std::time::Duration;
 use antiphon_https::{Bytes, Client, Request, Response, StatusCode, TimeLimit, Uri};
 use antiphon_identity::CredentialsError;
 use antiphon_wire::{Collective, Filter};
+use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use tokio::task::JoinSet;
 
 use self::selection::Selection;
 use super::Discovered;
@@ -143,15 +143,9 @@ async fn select(
     if servers.is_empty() {
         return Err(PuppetDbError::None);
     }
-    let mut questions = JoinSet::new();
-    for (index, server) in servers.into_iter().enumerate() {
-        let query = query.to_owned();
-        questions.spawn(async move { (index, server.ask(&query).await) });
-    }
-    let mut answers = questions.join_all().await;
-    answers.sort_by_key(|(index, _)| *index);
+    let answers = join_all(servers.iter().map(|server| server.ask(query))).await;
     let mut discovered = Discovered::default();
-    for ((_, answer), database) in answers.into_iter().zip(databases) {
+    for (answer, database) in answers.into_iter().zip(databases) {
         match answer {
             Ok(rows) => {
                 discovered

@@ -6,6 +6,7 @@ use antiphon_core::Endpoint;
 use antiphon_errors::with_sources;
 use antiphon_https::{Duplex, tcp};
 use antiphon_identity::tls::link_client_config;
+use futures_util::future::join_all;
 use rustls::pki_types::ServerName;
 use tokio::{io::AsyncReadExt as _, net::TcpListener, time::timeout};
 use tokio_rustls::TlsConnector;
@@ -86,17 +87,7 @@ async fn bind(setting: &'static str, address: SocketAddr) -> ListenResult {
 
 /// Resolves and dials all seeds at the same time.
 pub(super) async fn seeds(config: &Config) -> Vec<SeedResult> {
-    let mut greeting = tokio::task::JoinSet::new();
-    for (index, seed) in config.seeds.iter().cloned().enumerate() {
-        let config = config.clone();
-        greeting.spawn(async move { (index, test_seed(&config, seed).await) });
-    }
-    let mut tries: Vec<_> = Vec::new();
-    while let Some(greeted) = greeting.join_next().await {
-        tries.extend(greeted.ok());
-    }
-    tries.sort_by_key(|(index, _)| *index);
-    tries.into_iter().map(|(_, result)| result).collect()
+    join_all(config.seeds.iter().map(|seed| test_seed(config, seed.clone()))).await
 }
 
 async fn test_seed(config: &Config, seed: Endpoint) -> SeedResult {
