@@ -48,7 +48,7 @@ fn read(reader: &mut Reader, root: &yaml::Node) -> Option<Playbook> {
     let mut hook = |reader: &mut Reader, key: &'static str| {
         let place = step::Place { hook: true, ..main };
         let field = table.take(key);
-        field.map_or_else(none, |field| step::steps(reader, &field, place, key))
+        field.map_or_else(Steps::default, |field| step::steps(reader, &field, place, key))
     };
     let on_success = hook(reader, "on_success");
     reader.names.extend(["failed".to_owned(), "error".to_owned()]);
@@ -80,10 +80,6 @@ fn version(reader: &mut Reader, table: &mut Table<'_>) {
 fn names(inputs: &BTreeMap<String, Input>) -> std::collections::BTreeSet<String> {
     let inputs = inputs.keys().map(|name| format!("inputs.{name}"));
     inputs.chain(["run.id".to_owned(), "run.caller".to_owned()]).collect()
-}
-
-fn none() -> Steps {
-    Vec::new().into()
 }
 
 const NAME: &str =

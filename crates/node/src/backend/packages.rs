@@ -10,7 +10,7 @@ use super::jobs::{Jobs, NewJob, Started};
 use super::{ProgramError, Programs, apt, dnf};
 
 /// The state of a package. The fields are the outputs of Choria's `package` agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Package {
     /// Its name.
     pub(crate) name: String,
@@ -90,19 +90,7 @@ impl Package {
 
     /// Creates the state of a package that is not installed, but has left something behind.
     pub(crate) fn absent(name: &str, provider: &'static str) -> Self {
-        Self {
-            name: name.to_owned(),
-            ensure: "absent".to_owned(),
-            version: None,
-            release: None,
-            epoch: None,
-            arch: None,
-            provider,
-            status: None,
-            desired: None,
-            mark: None,
-            output: None,
-        }
+        Self { name: name.to_owned(), ensure: "absent".to_owned(), provider, ..Self::default() }
     }
 
     /// Returns true if the package is installed.

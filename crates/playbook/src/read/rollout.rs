@@ -3,11 +3,10 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
-    none,
     step::{Place, steps},
     table::{Field, Reader, Table},
 };
-use crate::{Confirm, Count, Grouping, Name, Rollout, Wanted, yaml::characters};
+use crate::{Confirm, Count, Grouping, Name, Rollout, Steps, Wanted, yaml::characters};
 
 const REST: &str = "rest";
 
@@ -25,7 +24,7 @@ pub(super) fn read(reader: &mut Reader, field: &Field<'_>) -> Option<Rollout> {
     let pause = table.take("pause").and_then(|field| reader.duration(&field));
     let stop_at = table.take("stop_at").and_then(|field| reader.count(&field));
     let settle = table.take("settle").and_then(|field| reader.duration(&field));
-    let check = table.take("check").map_or_else(none, |field| {
+    let check = table.take("check").map_or_else(Steps::default, |field| {
         let named = reader.names.insert("region".to_owned());
         let place = Place { check: true, rollout: false, ..Place::default() };
         let check = steps(reader, &field, Place { inherits: true, ..place }, "check");

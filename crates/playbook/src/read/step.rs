@@ -252,7 +252,7 @@ fn group(reader: &mut Reader, table: &mut Table<'_>, place: Place<'_>) -> Work {
         None => place,
     };
     let steps = table.take("steps").map(|field| steps(reader, &field, place, "steps"));
-    Work::Steps { steps: steps.unwrap_or_else(super::none), rollout }
+    Work::Steps { steps: steps.unwrap_or_default(), rollout }
 }
 
 fn retry(reader: &mut Reader, field: &Field<'_>) -> Option<Retry> {

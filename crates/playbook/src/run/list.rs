@@ -6,7 +6,7 @@ use super::{Action, Frame, HERE, News, Purpose, Run, SharedStep};
 use crate::{Condition, Name, Steps, Work};
 
 /// A list of steps in progress.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct List {
     steps: Steps,
     /// The names of the enclosing steps.
@@ -31,15 +31,7 @@ pub(super) struct Taken {
 
 impl List {
     pub(super) fn new(steps: Steps) -> Self {
-        Self {
-            steps,
-            around: String::new(),
-            nodes: Vec::new(),
-            region: None,
-            next: 0,
-            done: Vec::new(),
-            failure: None,
-        }
+        Self { steps, ..Self::default() }
     }
 
     /// Creates a list for the steps inside another step.
@@ -49,7 +41,7 @@ impl List {
 
     /// Creates a list that has no steps to execute, only steps to undo.
     pub(super) fn undoing(done: Vec<Taken>) -> Self {
-        Self { done, ..Self::new(Vec::new().into()) }
+        Self { done, ..Self::default() }
     }
 
     /// Records a failure. Only the first one is kept.

@@ -73,7 +73,7 @@ pub struct PlanDocument<'a> {
 }
 
 /// The plan for one step.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Default, Serialize, JsonSchema)]
 pub(super) struct Planned {
     /// The name.
     step: String,
@@ -275,14 +275,7 @@ impl Outline<'_> {
     }
 
     fn add(&mut self, step: &str, depth: usize, does: String) {
-        self.planned.push(Planned {
-            step: step.to_owned(),
-            depth,
-            does,
-            undo: None,
-            nodes: BTreeMap::new(),
-            waves: Vec::new(),
-        });
+        self.planned.push(Planned { step: step.to_owned(), depth, does, ..Planned::default() });
     }
 }
 
