@@ -96,15 +96,10 @@ impl Condition {
 
     /// Checks that the condition can be evaluated with these values.
     pub fn valid(&self, values: &Values) -> Result<(), String> {
-        match self.operator {
-            Operator::Matches => pattern(&expand_text(&self.value, values)).map(drop),
-            Operator::Equal
-            | Operator::NotEqual
-            | Operator::AtMost
-            | Operator::AtLeast
-            | Operator::Less
-            | Operator::More => Ok(()),
+        if self.operator == Operator::Matches {
+            pattern(&expand_text(&self.value, values))?;
         }
+        Ok(())
     }
 }
 
@@ -130,17 +125,12 @@ fn pattern(text: &str) -> Result<Regex, String> {
 
 /// Returns true if the comparison holds, or an error if it needs an invalid regular expression.
 fn holds(found: &Value, operator: Operator, wanted: &str) -> Result<bool, String> {
-    let is_equal = || match found {
-        Value::Number(number) => order::numbers(number, wanted) == Some(Ordering::Equal),
-        Value::Null | Value::Bool(_) | Value::String(_) | Value::Array(_) | Value::Object(_) => {
-            as_text(found) == wanted
-        }
+    let order = || match found.as_number() {
+        Some(number) => order::numbers(number, wanted),
+        None => Some(order::texts(&as_text(found), wanted)),
     };
-    let order = || match found {
-        Value::Number(number) => order::numbers(number, wanted),
-        Value::Null | Value::Bool(_) | Value::String(_) | Value::Array(_) | Value::Object(_) => {
-            Some(order::texts(&as_text(found), wanted))
-        }
+    let is_equal = || {
+        if found.is_number() { order() == Some(Ordering::Equal) } else { as_text(found) == wanted }
     };
     Ok(match operator {
         Operator::Equal => is_equal(),

@@ -137,15 +137,12 @@ impl Reader {
     pub(super) fn value(&mut self, field: &Field<'_>) -> Option<Value> {
         match &field.node.kind {
             kind @ (Kind::Plain(text) | Kind::Quoted(text)) => {
-                let value =
-                    scalar(text, matches!(kind, Kind::Plain(_))).and_then(|value| match &value {
-                        Value::String(text) => template::check(text, &self.names).map(|()| value),
-                        Value::Null
-                        | Value::Bool(_)
-                        | Value::Number(_)
-                        | Value::Array(_)
-                        | Value::Object(_) => Ok(value),
-                    });
+                let value = scalar(text, matches!(kind, Kind::Plain(_))).and_then(|value| {
+                    match value.as_str() {
+                        Some(text) => template::check(text, &self.names).map(|()| value),
+                        None => Ok(value),
+                    }
+                });
                 value.map_err(|message| self.problem(field, message)).ok()
             }
             Kind::List(_) => {

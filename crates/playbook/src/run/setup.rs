@@ -84,16 +84,8 @@ impl Setup {
             playbook.inputs.get(name).is_some_and(|input| input.kind == InputKind::Any)
         };
         let input = |(name, value): (&String, &Value)| {
-            let value = match value {
-                Value::Number(number) if is_untyped(name) => Value::from(number.to_string()),
-                Value::Number(_)
-                | Value::Null
-                | Value::Bool(_)
-                | Value::String(_)
-                | Value::Array(_)
-                | Value::Object(_) => value.clone(),
-            };
-            (name.clone(), value)
+            let as_text = value.is_number() && is_untyped(name);
+            (name.clone(), if as_text { Value::from(value.to_string()) } else { value.clone() })
         };
         Value::Object(self.inputs.iter().map(input).collect())
     }
