@@ -21,10 +21,7 @@ impl Fingerprint {
     /// Returns the fingerprint of a certificate.
     #[must_use]
     pub fn of(certificate: &CertificateDer<'_>) -> Self {
-        let digest = ring::digest::digest(&ring::digest::SHA256, certificate);
-        let mut bytes = [0; 32];
-        bytes.copy_from_slice(digest.as_ref());
-        Self(bytes)
+        Self::of_parts(&[certificate.as_ref()])
     }
 
     /// Returns the fingerprint of several parts, concatenated.

@@ -54,12 +54,7 @@ impl Context {
     /// statement. No TLS handshake and no Choria request begins with the prefix.
     fn signed_bytes(self, statement: &[u8]) -> Vec<u8> {
         const MARK: &[u8] = b"antiphon signed statement\0";
-        let mut bytes = Vec::with_capacity(MARK.len() + self.0.len() + 1 + statement.len());
-        bytes.extend_from_slice(MARK);
-        bytes.extend_from_slice(self.0.as_bytes());
-        bytes.push(0);
-        bytes.extend_from_slice(statement);
-        bytes
+        [MARK, self.0.as_bytes(), &[0], statement].concat()
     }
 }
 

@@ -126,18 +126,12 @@ pub(crate) fn exact(condition: &FactFilter) -> Result<Option<String>, RegexError
             let (number, text) = (number(value), with(&format!("{name}{operator}{value}")));
             format!("{is_number} && float({fact}) {operator} {number} || !{is_number} && {text}")
         }
-        "!=" if truth.is_some() => truths(
-            &fact,
-            truth == Some(true),
-            truth == Some(false),
-            &with(&format!("{name}={value}")),
-        ),
-        "==" if truth.is_some() && !GO_READS.contains(&value.as_str()) => truths(
-            &fact,
-            truth == Some(true),
-            truth == Some(false),
-            &with(&format!("{name}={value}")),
-        ),
+        "!=" | "=="
+            if truth.is_some() && (operator == "!=" || !GO_READS.contains(&value.as_str())) =>
+        {
+            let otherwise = with(&format!("{name}={value}"));
+            truths(&fact, truth == Some(true), truth == Some(false), &otherwise)
+        }
         _ => return Ok(None),
     };
     let not = if operator == "!=" { "!" } else { "" };

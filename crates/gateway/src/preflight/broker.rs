@@ -286,19 +286,14 @@ impl<'a> Probe<'a> {
 
     fn hear(&mut self, event: BrokerEvent) -> Result<(), String> {
         match event {
-            BrokerEvent::Disconnected { reason } => Err(reason),
+            BrokerEvent::Disconnected { reason } => return Err(reason),
             BrokerEvent::PermissionDenied { operation, subject } => {
                 self.denied.push((operation, subject));
-                Ok(())
             }
             BrokerEvent::PublishRefused { subject, .. } => {
                 self.denied.push((Operation::Publish, subject));
-                Ok(())
             }
-            BrokerEvent::Message(delivery) => {
-                self.hear_beacon(&delivery);
-                Ok(())
-            }
+            BrokerEvent::Message(delivery) => self.hear_beacon(&delivery),
             BrokerEvent::Connected(_)
             | BrokerEvent::Moved(_)
             | BrokerEvent::ConnectFailed { .. }
@@ -306,8 +301,9 @@ impl<'a> Probe<'a> {
             | BrokerEvent::SubscriptionAllowed { .. }
             | BrokerEvent::BarrierPassed { .. }
             | BrokerEvent::Lagged { .. }
-            | BrokerEvent::Closed => Ok(()),
+            | BrokerEvent::Closed => {}
         }
+        Ok(())
     }
 
     /// Records a beacon. Our own beacon is received too.

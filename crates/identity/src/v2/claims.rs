@@ -108,7 +108,7 @@ macro_rules! permissions {
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(default)]
         pub struct $name {
-            $($(#[$field_doc])* #[serde(skip_serializing_if = "is_false")] pub $field: bool,)+
+            $($(#[$field_doc])* #[serde(skip_serializing_if = "std::ops::Not::not")] pub $field: bool,)+
         }
     };
 }
@@ -156,11 +156,6 @@ permissions!(
         service_host,
     }
 );
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_false(value: &bool) -> bool {
-    !value
-}
 
 /// Deserialises `null` as the default, because Go writes an empty list as `null`.
 fn or_default<'de, D: Deserializer<'de>, T: Default + Deserialize<'de>>(

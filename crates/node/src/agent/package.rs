@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use antiphon_errors::with_sources;
-use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -70,14 +69,11 @@ fn unfinished(package: &Package, reason: &str) -> Failure {
 }
 
 async fn check_updates(packages: &Packages) -> Result<Value, ProgramError> {
-    #[derive(Serialize)]
-    struct Outputs<'a, T> {
-        package_manager: &'a str,
-        outdated_packages: T,
-        output: String,
-        exitcode: i32,
-    }
-    let (package_manager, outdated_packages) = packages.outdated().await?;
-    let output = format!("{} packages can be updated", outdated_packages.len());
-    Ok(json!(Outputs { package_manager, outdated_packages, output, exitcode: 0 }))
+    let (manager, outdated) = packages.outdated().await?;
+    Ok(json!({
+        "package_manager": manager,
+        "outdated_packages": outdated,
+        "output": format!("{} packages can be updated", outdated.len()),
+        "exitcode": 0,
+    }))
 }

@@ -27,14 +27,9 @@ pub(super) async fn run(call: &Call, node: &Node) -> Answer {
 }
 
 async fn get_fact(call: &Call, node: &Node) -> Answer {
-    #[derive(Serialize)]
-    struct Output<'a> {
-        fact: &'a str,
-        value: Option<Value>,
-    }
     let fact = call.text("fact");
     let value = lookup(fact, &node.inventory().await.facts);
-    Answer::ok(&Output { fact, value })
+    Answer::ok(&json!({ "fact": fact, "value": value }))
 }
 
 async fn get_facts(call: &Call, node: &Node) -> Answer {
@@ -163,14 +158,9 @@ fn daemon_stats(node: &Node) -> Answer {
 }
 
 fn get_config_item(call: &Call, node: &Node) -> Answer {
-    #[derive(Serialize)]
-    struct Output<'a> {
-        item: &'a str,
-        value: &'a str,
-    }
     let item = call.text("item");
     match node.config.items.get(item) {
-        Some(value) => Answer::ok(&Output { item, value }),
+        Some(value) => Answer::ok(&json!({ "item": item, "value": value })),
         None => Answer::aborted(format_args!("Unknown config property {item}")),
     }
 }

@@ -3,10 +3,10 @@
 use std::{net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
+use antiphon_https::Duplex;
 use antiphon_identity::{CertificateDer, CredentialsError, IdentityError, Leaf, tls};
 use rustls::ServerConfig;
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream, UnixListener, UnixStream},
     time::{sleep, timeout},
 };
@@ -68,10 +68,6 @@ pub(super) enum Incoming {
     Unix(UnixStream),
     Tcp(TcpStream, Arc<ServerConfig>),
 }
-
-/// A stream of bytes in both directions.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 impl AdminListener {
     /// Starts to listen.
@@ -151,7 +147,7 @@ impl Drop for AdminListener {
 impl Incoming {
     /// Returns the stream and its other end. Returns `None` if the connection failed before that was
     /// known.
-    pub(super) async fn open(self) -> Option<(Pin<Box<dyn Stream>>, Peer)> {
+    pub(super) async fn open(self) -> Option<(Pin<Box<dyn Duplex>>, Peer)> {
         match self {
             Self::Unix(stream) => {
                 let peer = stream.peer_cred().ok()?;
@@ -165,7 +161,7 @@ impl Incoming {
 }
 
 /// Completes the TLS handshake and reads the operator's certificate.
-async fn handshake(tcp: TcpStream, tls: Arc<ServerConfig>) -> Option<(Pin<Box<dyn Stream>>, Peer)> {
+async fn handshake(tcp: TcpStream, tls: Arc<ServerConfig>) -> Option<(Pin<Box<dyn Duplex>>, Peer)> {
     let stream = match timeout(HANDSHAKE_TIMEOUT, TlsAcceptor::from(tls).accept(tcp)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) => {

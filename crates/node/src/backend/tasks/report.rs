@@ -138,10 +138,7 @@ impl Printed {
         if self.fits(bytes_max) {
             return self.text.clone();
         }
-        let mut end = bytes_max.min(self.text.len());
-        while !self.text.is_char_boundary(end) {
-            end -= 1;
-        }
+        let end = self.text.floor_char_boundary(bytes_max);
         let beginning = self.text.get(..end).unwrap_or_default();
         // Clients recognise this note: see `NOTE` in `crates/playbook/src/mask.rs`.
         format!("{beginning}\n[cut here: the task printed {} bytes]\n", self.size)
