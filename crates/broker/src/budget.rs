@@ -75,11 +75,6 @@ impl MemoryPermit {
     pub fn none() -> Self {
         Self { bytes: 0, account: None }
     }
-
-    /// Returns the number of bytes that this message takes from the budget.
-    pub fn bytes(&self) -> usize {
-        self.bytes
-    }
 }
 
 impl Drop for MemoryPermit {

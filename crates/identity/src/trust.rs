@@ -281,12 +281,6 @@ impl TrustBundle {
         Err(TrustError::OutOfDate { path: path.to_owned(), now: Date(now) })
     }
 
-    /// Returns the validity of each CA, in the order of the file.
-    #[must_use]
-    pub fn validities(&self) -> &[Validity] {
-        &self.validities
-    }
-
     /// Returns the CAs, in the order of the file.
     pub fn authorities(&self) -> impl Iterator<Item = Authority<'_>> {
         let known = self.validities.iter().zip(&self.names);

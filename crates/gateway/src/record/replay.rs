@@ -96,11 +96,6 @@ impl<R: BufRead> Replay<R> {
         &self.begin
     }
 
-    /// Returns the state machine in its current state.
-    pub fn machine(&self) -> &Gateway {
-        &self.machine
-    }
-
     /// Returns the reason why the recording ended. `None` if the replay has not reached the end, or
     /// if the process was killed.
     pub fn end(&self) -> Option<End> {

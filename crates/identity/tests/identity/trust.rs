@@ -37,7 +37,7 @@ fn the_answer_holds_as_long_as_every_certificate_of_the_path() {
     let issued = old.issue(&Subject::uri(EU)).load(at(YEAR_2000)).unwrap();
     let validity =
         old.bundle().verify(issued.certificate(), &[], at(YEAR_2000), Purpose::Statement).unwrap();
-    assert_eq!(validity, old.bundle().validities()[0]);
+    assert_eq!(validity, old.bundle().authorities().next().unwrap().validity);
     assert!(issued.not_after() > validity.not_after);
 }
 
