@@ -29,7 +29,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Gateway {{ $labels.gateway }} has no route to region {{ $labels.region }}'
+          summary: 'Region {{ $labels.region }} is lost for gateway {{ $labels.gateway }}'
           description: 'Messages for that region wait for five seconds and are dropped (no-route). Run antiphon routes --all and antiphon check.'
       # Three days, as above. In that time an address can pass from one gateway to another, as with
       # pods. The gateway that was last seen there counts.

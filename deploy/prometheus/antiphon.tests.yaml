@@ -60,7 +60,7 @@ tests:
         exp_alerts:
           - exp_labels: {fabric: acme, gateway: eu-1, instance: 'eu-1:7442', job: antiphon, region: us, severity: critical}
             exp_annotations:
-              summary: 'Gateway eu-1 has no route to region us'
+              summary: 'Region us is lost for gateway eu-1'
               description: 'Messages for that region wait for five seconds and are dropped (no-route). Run antiphon routes --all and antiphon check.'
   - name: AntiphonGatewayDown
     # The gateway was restarted before. Targets of other jobs do not count.

@@ -44,7 +44,7 @@ pub fn link_server_config(credentials: &Credentials, names: &Arc<Names>) -> Arc<
     link_server_config_noting(credentials, names, RejectedPeer::default())
 }
 
-/// Returns the same configuration, which also notes the client that it has last rejected.
+/// Returns the same configuration, for one handshake, which notes the client if it is rejected.
 #[must_use]
 pub fn link_server_config_noting(
     credentials: &Credentials,

@@ -11,7 +11,6 @@ use crate::{
     ADJACENCIES_MAX, COLLECTIVES_MAX, FieldError, Problem, SPOKE_LINKS_MAX,
     field::{each, list, micros, name, names, nested, state},
     hello::{endpoint, version},
-    spokes::{decode_absence, encode_absence},
     v1,
 };
 
@@ -34,7 +33,7 @@ impl From<&AdvertDraft> for v1::Advert {
                 AdvertContent::SpokeLinks(report) => {
                     v1::advert::Content::SpokeLinks(v1::SpokeLinks {
                         adjacencies: entries(&report.links),
-                        absent: report.absent.iter().map(encode_absence).collect(),
+                        absent: report.absent.iter().map(Into::into).collect(),
                     })
                 }
             }),
@@ -68,8 +67,12 @@ impl TryFrom<v1::Advert> for AdvertDraft {
                     AdvertContent::Orders(nested("orders", orders)?)
                 }
                 v1::advert::Content::SpokeLinks(report) => {
-                    let absent =
-                        each("spoke_links.absent", report.absent, SPOKE_LINKS_MAX, decode_absence)?;
+                    let absent = each(
+                        "spoke_links.absent",
+                        report.absent,
+                        SPOKE_LINKS_MAX,
+                        TryInto::try_into,
+                    )?;
                     let links = adjacencies(report.adjacencies, SPOKE_LINKS_MAX);
                     let links = links.map_err(|error| error.within("spoke_links"))?;
                     AdvertContent::SpokeLinks(Arc::new(SpokeReport { links, absent }))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Absence, AbsenceCause, ExpectedRegion, Offer, RegionId, SPOKE_PATTERNS_MAX, SpokeNotice, Spokes,
+    Absence, AbsenceCause, ExpectedRegion, RegionId, SPOKE_PATTERNS_MAX, SpokeNotice, Spokes,
 };
 
 use crate::{
@@ -39,7 +39,7 @@ impl TryFrom<v1::SpokeNotice> for SpokeNotice {
     }
 }
 
-pub(crate) fn encode_absence((region, absence): (&RegionId, &Absence)) -> v1::Absence {
+fn encode_absence((region, absence): (&RegionId, &Absence)) -> v1::Absence {
     let cause = (0..).zip(CAUSES).find(|(_, cause)| *cause == absence.cause);
     v1::Absence {
         region: region.to_string(),
@@ -49,7 +49,7 @@ pub(crate) fn encode_absence((region, absence): (&RegionId, &Absence)) -> v1::Ab
     }
 }
 
-pub(crate) fn decode_absence(absence: v1::Absence) -> Result<(RegionId, Absence), FieldError> {
+fn decode_absence(absence: v1::Absence) -> Result<(RegionId, Absence), FieldError> {
     let v1::Absence { region, since_s, cause, away } = absence;
     let cause = usize::try_from(cause).ok().and_then(|number| CAUSES.get(number).copied());
     let cause = cause.unwrap_or(AbsenceCause::Unreachable);
@@ -75,13 +75,9 @@ impl TryFrom<v1::ExpectedRegion> for ExpectedRegion {
         let (region, absence) = decode_absence(required("expected.absence", it.absence)?)?;
         let collectives = names("expected.collectives", &it.collectives, COLLECTIVES_MAX)?;
         Ok(Self {
-            region,
             gateways: names("expected.gateways", &it.gateways, COLLECTIVES_MAX)?,
-            offer: Offer { collectives, ..Offer::default() },
-            native: [].into(),
-            hours: 0,
             hubs: names("expected.hubs", &it.hubs, COLLECTIVES_MAX)?,
-            absence: Some(absence),
+            ..Self::absent(region, absence, collectives)
         })
     }
 }

@@ -11,7 +11,8 @@ use std::{
 
 use antiphon_admin::{Fault, Report, nodes::NodeState, regions::Exclusion};
 use antiphon_core::{
-    Alarm, Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId, RegionView, Snapshot,
+    AbsenceCause, Alarm, Dropped, GatewayId, GatewayState, LinkView, MemberView, RegionId,
+    RegionView, Snapshot,
 };
 
 use super::{
@@ -88,7 +89,16 @@ impl Evidence {
     /// Takes the sites that are away out of the reports, so that no check misses them.
     pub fn set_aside_absent(&mut self) {
         let Some(first) = self.asked.first().map(|asked| &asked.report.core) else { return };
-        let first = (!absence::lines(first).is_empty()).then(|| first.clone());
+        let mut first = (!absence::lines(first).is_empty()).then(|| first.clone());
+        // Only the gateway that has refused a site knows that it runs.
+        let views = self.reports().flat_map(|report| &report.core.regions);
+        let is_refused =
+            |it: &&RegionView| it.absence.is_some_and(|it| it.cause == AbsenceCause::Refused);
+        let refused: BTreeMap<_, _> =
+            views.filter(is_refused).map(|it| (&it.region, it.absence)).collect();
+        for view in first.iter_mut().flat_map(|core| &mut core.regions).filter(|it| it.is_away()) {
+            view.absence = refused.get(&view.region).copied().unwrap_or(view.absence);
+        }
         let away = first.as_ref().map(Snapshot::away).unwrap_or_default();
         for member in first.iter().flat_map(|core| &core.gateways) {
             if away.contains(&member.region) {

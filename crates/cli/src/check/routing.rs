@@ -118,9 +118,9 @@ fn reach(evidence: &Evidence) -> Outcome {
         let (us, ours, them) = (&report.core.gateway, &report.core.region, &region.region);
         if !closed.contains(ours) || !closed.contains(them) {
             let text = if region.suspect {
-                format!("region {them} does not answer {us}")
+                format!("region {them} is lost for {us}: the links to it do not answer")
             } else {
-                format!("{us} has no route to region {them}")
+                format!("region {them} is lost for {us}: there is no route to it")
             };
             let routes = CommandLine::new("antiphon routes").value(them);
             let next = Advice::run_line(routes, ", ", "antiphon links");

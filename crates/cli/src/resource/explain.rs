@@ -82,7 +82,7 @@ fn verdict(explanation: &Explanation) -> Cell {
     };
     let goes =
         if explanation.is_open() { "goes back to the region that asked:" } else { "goes to" };
-    let parts = [(goes, &reached), ("refused by", &refusing), ("no route to", &lost)];
+    let parts = [(goes, &reached), ("refused by", &refusing), ("lost:", &lost)];
     let parts = parts.into_iter().filter(|(_, list)| !list.is_empty());
     let parts = parts.map(|(what, list)| format!("{what} {}", names(list)));
     let parts: Vec<String> = parts.chain(antiphon_client::away_line(&explanation.away)).collect();

@@ -111,7 +111,7 @@ impl Crossing {
     /// Returns one of the values in a readable form, and its meaning.
     pub fn show(&self, metric: Metric) -> (String, Tone) {
         match (self.cut, self.held, metric) {
-            (true, ..) => return ("cut".to_owned(), Tone::Problem),
+            (true, ..) => return ("lost".to_owned(), Tone::Problem),
             // Pings still use these links, but messages do not.
             (false, true, Metric::RoundTrip) => return ("held".to_owned(), Tone::Warning),
             (false, true, Metric::Rate | Metric::Loss) => {

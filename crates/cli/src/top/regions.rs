@@ -54,9 +54,7 @@ fn row(region: &RegionId, Sum { sent, received, cut }: &Sum) -> Vec<Cell> {
     let state = match cut {
         0 if received.held => Cell::from("links held down").tone(Tone::Warning),
         0 => Cell::from("reachable").tone(Tone::Good),
-        _ => {
-            Cell::from(format!("cut off from {}", human::count(*cut, "region"))).tone(Tone::Problem)
-        }
+        _ => Cell::from(format!("lost for {}", human::count(*cut, "region"))).tone(Tone::Problem),
     };
     let round_trip = received.round_trip.map_or_else(
         || "-".into(),

@@ -70,6 +70,19 @@ fn an_explanation_names_the_verdict_the_checks_and_every_region() {
     check_document("explain", &json!(explain::document(&said, &supposed)));
 }
 
+#[test]
+fn an_explanation_of_many_sites_is_summarised_but_its_document_is_complete() {
+    let mut said: Answer<Explanation> = said("explanation.json");
+    let site =
+        said.content.candidates.iter().find(|it| it.region.as_str() == "us").unwrap().clone();
+    let named = |number| format!("shop-{number}").parse().unwrap();
+    let sites = (1..=48).map(|n| antiphon_core::CandidateView { region: named(n), ..site.clone() });
+    said.content.candidates.extend(sites);
+    let regions = explain::tables(&said.content, &[]).pop().unwrap();
+    assert!(regions.rows.len() < 10, "{:?}", regions.rows);
+    assert!(json!(explain::document(&said, &[])).to_string().contains("\"shop-48\""));
+}
+
 /// The messages are a directed request with hints, a request that is refused early, one from a
 /// federated client, and a node's reply.
 #[test]

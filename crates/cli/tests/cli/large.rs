@@ -12,6 +12,7 @@ use antiphon_cli::{
     source::spokes::hide_other_spokes,
     top::State,
 };
+use antiphon_core::{Absence, AbsenceCause};
 
 use self::fabric::Star;
 use crate::top::{press, screen};
@@ -72,6 +73,19 @@ fn sites_that_are_away_change_no_result_of_a_check() {
         assert_eq!(at_night.0, findings, "{away}");
         assert!(at_night.1.is_subset(&unknown), "{away}: {:?}", &at_night.1 - &unknown);
     }
+}
+
+#[test]
+fn check_reports_a_site_that_only_a_sibling_has_refused() {
+    let mut evidence = Star::at_night(48, 5).evidence();
+    let site = &mut evidence.asked[1].report.core.regions[1];
+    let cause = AbsenceCause::Refused;
+    site.absence = site.absence.map(|absence| Absence { cause, is_away: false, ..absence });
+    evidence.set_aside_absent();
+    let found = findings(&evidence);
+    let is_named = |text: &String| text.contains("s0001") && text.contains("its links are refused");
+    assert!(found.iter().any(is_named), "{found:?}");
+    assert!(!found.iter().any(|text| text.contains("s0002")), "{found:?}");
 }
 
 #[test]

@@ -143,11 +143,14 @@ impl PingArgs {
         let outcome = self.collect(client, console, start).await?;
         let answered = outcome.answers.iter().map(|answer| answer.sender.as_str()).collect();
         let is_enough = self.expect.is_some_and(|expected| outcome.answers.len() >= expected);
-        let reach = if is_enough || names_only(&self.filter.filter(None)?, &answered) {
-            Reach::default()
-        } else {
-            inquiry.finish(answered.into_iter(), client, console).await
-        };
+        let filter = self.filter.filter(None)?;
+        if is_enough || names_only(&filter, &answered) {
+            return Ok((outcome, Reach::default()));
+        }
+        let is_silent = |name: &String| !name.starts_with('/') && !answered.contains(name.as_str());
+        let lacks_named = filter.identity.iter().any(is_silent);
+        let mut reach = inquiry.finish(answered.into_iter(), client, console).await;
+        reach.needs_away = lacks_named;
         Ok((outcome, reach))
     }
 

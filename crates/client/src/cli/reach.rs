@@ -34,6 +34,8 @@ pub(super) struct Inquiry {
 pub(super) struct Reach {
     pub(super) missing: Missing,
     allowed: Vec<String>,
+    /// True if sites that are away count as missing, because a node that the user named may be in one.
+    pub(super) needs_away: bool,
 }
 
 impl Inquiry {
@@ -97,7 +99,7 @@ impl Inquiry {
             console.warn(&format!("region {region} was not reached: {reason}"));
         }
         missing.sources.iter().for_each(|source| console.warn(source));
-        Reach { missing, allowed: self.allowed }
+        Reach { missing, allowed: self.allowed, needs_away: false }
     }
 }
 
@@ -109,7 +111,8 @@ impl Reach {
 
     /// Returns true if something is missing that the user does not accept.
     pub(super) fn is_partial(&self) -> bool {
-        self.missing.regions.iter().any(|missing| !self.allows(&missing.region))
+        let away = self.missing.away.iter().filter(|_| self.needs_away);
+        self.missing.regions.iter().chain(away).any(|missing| !self.allows(&missing.region))
             || !(self.missing.sources.is_empty() || self.allowed.iter().any(|name| name == ALL))
     }
 

@@ -143,9 +143,13 @@ async fn a_name_or_a_pattern_that_matches_no_region_is_reported() {
 #[tokio::test(start_paused = true)]
 async fn sites_that_are_away_are_named_and_fail_only_a_request_by_name() {
     let (mut client, _) = beside(Ok(vec![lost("shop-1"), lost("shop-2")])).await;
-    for (line, is_good) in
-        [("ping", true), ("req rpcutil ping", true), ("req rpcutil ping -I n1 -I n3", false)]
-    {
+    for (line, is_good) in [
+        ("ping", true),
+        ("req rpcutil ping", true),
+        ("req rpcutil ping -I n1 -I n3", false),
+        ("ping -I n1 -I n3", false),
+        ("ping -I /n/", true),
+    ] {
         let ended = run(&mut client, &format!("{line} -j")).await;
         assert_eq!(ended.code() == 0, is_good, "{line}: {ended:?}");
         assert!(ended.err.contains("2 sites away: shop-1, shop-2\n"), "{line}: {ended:?}");

@@ -40,6 +40,8 @@ pub(crate) struct Expected {
     pub(crate) native: BTreeSet<RegionId>,
     pub(crate) hubs: BTreeSet<RegionId>,
     pub(crate) absence: Option<Absence>,
+    /// True while a hub that this gateway reaches advertises the absence.
+    pub(crate) is_claimed: bool,
     /// When this process saw the absence begin. Its date follows a clock that is corrected.
     pub(crate) began: Option<crate::Now>,
     /// When an absent region is given up unless it is a member, on the monotonic clock.

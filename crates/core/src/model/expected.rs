@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use antiphon_wire::Collective;
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
@@ -32,6 +33,21 @@ pub struct ExpectedRegion {
     /// Its absence; `None` while it is reached, and in files of 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub absence: Option<Absence>,
+}
+
+impl ExpectedRegion {
+    /// Returns an absent region of which only the collectives are known.
+    pub fn absent(region: RegionId, absence: Absence, collectives: BTreeSet<Collective>) -> Self {
+        Self {
+            region,
+            gateways: [].into(),
+            offer: Offer { collectives, ..Offer::default() },
+            native: [].into(),
+            hours: 0,
+            hubs: [].into(),
+            absence: Some(absence),
+        }
+    }
 }
 
 /// The state of an expected region that takes no messages.

@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::model::{
-    expected::Absence,
+    expected::ExpectedRegion,
     id::{GatewayId, RegionId},
     policy::Pattern,
 };
@@ -45,9 +45,10 @@ pub struct SpokeReport {
     /// Its links with them. Recordings of 0.2.0 have only these.
     #[serde(flatten)]
     pub links: SpokeLinks,
-    /// The spokes that are away or lost. No gateway can have the name of this field.
-    #[serde(rename = "/absent", default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub absent: BTreeMap<RegionId, Absence>,
+    /// The spokes that are away or lost, with their collectives. No gateway can have the name of this
+    /// field.
+    #[serde(rename = "/absent", default, skip_serializing_if = "Vec::is_empty")]
+    pub absent: Vec<ExpectedRegion>,
 }
 
 impl Spokes {

@@ -9,7 +9,7 @@ use antiphon_identity::{
     tls::{RejectedPeer, link_client_config, link_server_config_noting},
 };
 use futures_util::TryFutureExt as _;
-use rustls::{ClientConfig, ServerConfig, pki_types::ServerName};
+use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},
     sync::watch,
@@ -45,11 +45,9 @@ pub struct TlsTransport {
 /// clone.
 #[derive(Clone, Debug)]
 pub struct LinkTls {
-    server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
     names: Arc<Names>,
     own: Credentials,
-    rejected: RejectedPeer,
 }
 
 impl LinkTls {
@@ -57,10 +55,7 @@ impl LinkTls {
     /// `names`.
     #[must_use]
     pub fn new(credentials: &Credentials, names: &Arc<Names>) -> Self {
-        let rejected = RejectedPeer::default();
         Self {
-            server: link_server_config_noting(credentials, names, rejected.clone()),
-            rejected,
             client: link_client_config(credentials, names),
             names: Arc::clone(names),
             own: credentials.clone(),
@@ -102,18 +97,24 @@ pub(crate) struct Incoming {
     tcp: TcpStream,
     address: SocketAddr,
     tls: LinkTls,
+    rejected: RejectedPeer,
 }
 
 impl Listener {
     pub(super) async fn accept(&mut self) -> io::Result<Incoming> {
         let (tcp, address) = self.listener.accept().await?;
-        Ok(Incoming { tcp, address, tls: self.tls.borrow().clone() })
+        Ok(Incoming {
+            tcp,
+            address,
+            tls: self.tls.borrow().clone(),
+            rejected: RejectedPeer::default(),
+        })
     }
 }
 
 impl Incoming {
     pub(super) fn rejected(&self) -> RejectedPeer {
-        self.tls.rejected.clone()
+        self.rejected.clone()
     }
 
     pub(super) fn address(&self) -> String {
@@ -122,7 +123,8 @@ impl Incoming {
 
     pub(super) async fn authenticate(self) -> Result<Authenticated, SetupError> {
         let wire = Arc::new(socket::prepare(&self.tcp)?);
-        let acceptor = TlsAcceptor::from(Arc::clone(&self.tls.server));
+        let config = link_server_config_noting(&self.tls.own, &self.tls.names, self.rejected);
+        let acceptor = TlsAcceptor::from(config);
         let handshake = acceptor.accept(CountingStream::new(self.tcp, Arc::clone(&wire)));
         let handshake = handshake.map_err(|error| SetupError::in_handshake(&error));
         let stream = wire.while_progressing(Side::Accepting, handshake).await?;

@@ -12,8 +12,8 @@ use crate::names::Names;
 use crate::peer::PeerIdentity;
 use crate::trust::{Purpose, TrustBundle};
 
-/// The identity in the last certificate that was rejected, because the error of a handshake has no
-/// room for it. It is only a claim. Clones share the value.
+/// The identity in the certificate that one handshake has rejected, because its error has no room for
+/// it. It is only a claim. Clones share the value.
 #[derive(Clone, Debug, Default)]
 pub struct RejectedPeer(Arc<Mutex<Option<PeerIdentity>>>);
 

@@ -383,8 +383,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
     let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted, gossips: false });
     let hub = Topology { hub: true, ..topology.clone() };
     let report = SpokeReport { links: topology.adjacencies.clone(), absent: [].into() };
-    let absent =
-        SpokeReport { absent: [("shop-1".parse().unwrap(), AWAY)].into(), ..report.clone() };
+    let absent = SpokeReport { absent: vec![expected_region()], ..report.clone() };
     let [spoke_links, absent] = [report, absent].map(|it| AdvertContent::SpokeLinks(it.into()));
     let present = Topology { presence, ..topology.clone() };
     let collectives = BTreeSet::from(["mcollective".parse().unwrap()]);

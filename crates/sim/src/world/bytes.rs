@@ -48,7 +48,7 @@ fn content_bytes(event: &Event) -> u64 {
 fn advert_bytes(advert: &Advert) -> usize {
     let lists = match &advert.draft.content {
         AdvertContent::Topology(topology) => list_bytes(topology.adjacencies.keys()),
-        AdvertContent::SpokeLinks(it) => list_bytes(it.links.keys()) + 24 * it.absent.len(),
+        AdvertContent::SpokeLinks(it) => list_bytes(it.links.keys()) + 48 * it.absent.len(),
         AdvertContent::Offer(_)
         | AdvertContent::Hints(_)
         | AdvertContent::HintsPart(_)

@@ -11,7 +11,7 @@ use std::{
 
 use crate::{
     Absence, AbsenceCause, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId,
-    Offer, RegionId,
+    RegionId,
     fabric::roster::{Expected, LOST_FOR},
     gateway::fabric::links::send,
 };
@@ -22,6 +22,9 @@ const REFUSED_FOR: Duration = Duration::from_secs(300);
 const OUTAGE_SPAN: Duration = Duration::from_secs(60);
 /// Time after which a link shows that a site runs, even if none of its adverts has been accepted.
 const LINKED_AFTER: Duration = Duration::from_secs(10);
+/// Limit on the collectives that a hub advertises for each absent spoke, so that no site can bloat the
+/// advert.
+const REPORTED_MAX: usize = 16;
 /// Limit on the entries of each list that is kept for a region.
 const ENTRIES_MAX: usize = 4096;
 
@@ -84,12 +87,16 @@ impl Gateway {
     pub fn may_forget(&self, region: &RegionId) -> Result<(), &'static str> {
         let is_linked =
             self.peers.values().any(|it| it.hello.region == *region && it.link.is_some());
-        let is_known = self.adverts.database.roster.regions.contains_key(region);
+        let known = self.adverts.database.roster.regions.get(region);
         if self.region_list().member(region).is_some() {
             Err("the list has this region: use antiphon region remove")
-        } else if region == self.region() || is_linked || is_known && self.absence(region).is_none()
+        } else if region == self.region()
+            || is_linked
+            || known.is_some_and(|it| it.absence.is_none())
         {
             Err("the region still has a link: stop its gateways first")
+        } else if known.is_some_and(|it| it.is_claimed) {
+            Err("its hub still expects it: forget it there first")
         } else {
             Ok(())
         }
@@ -187,7 +194,18 @@ impl Gateway {
         (known.gateways, known.offer, known.native) = (new.gateways, new.offer, new.native);
     }
 
-    /// Returns the absent spokes of this hub, for its advert.
+    /// Returns the absent spokes of this hub in the form of its advert. A gateway that has never seen
+    /// one of them needs its collectives, to know which requests miss it.
+    pub(crate) fn report_absent_spokes(&self) -> Vec<ExpectedRegion> {
+        let report = |(region, absence)| {
+            let known = &self.adverts.database.roster.regions[&region].offer.collectives;
+            let collectives = known.iter().take(REPORTED_MAX).cloned().collect();
+            ExpectedRegion::absent(region, absence, collectives)
+        };
+        self.absent_spokes().into_iter().map(report).collect()
+    }
+
+    /// Returns the absent spokes of this hub.
     pub(crate) fn absent_spokes(&self) -> BTreeMap<RegionId, Absence> {
         let absent = self.adverts.database.roster.absent().map(|(region, _)| region);
         let spokes = absent.filter(|region| self.config.spokes.contains(region));
@@ -244,6 +262,7 @@ impl Gateway {
         claim: Option<&Absence>,
         cause: Option<AbsenceCause>,
     ) -> bool {
+        it.is_claimed = claim.is_some();
         let route = self.fabric.routes.peek(self.region()).and_then(|table| table.region(region));
         if route.is_some_and(|route| !route.is_suspect()) {
             (it.absence, it.refused_until) = (None, Duration::ZERO);
@@ -265,7 +284,10 @@ impl Gateway {
         let has_adverts = self.adverts.database.gateways_of(region).next().is_some();
         let is_awaited = !has_left && (has_adverts || self.now.mono < it.until);
         let is_gone = self.removed_regions().contains(region) || self.is_apart(region);
-        !is_gone && (is_awaited || claim.is_some() || self.is_member(region))
+        // Anybody can name a region in a certificate that is refused, so that does not count as joining.
+        let has_joined = !it.gateways.is_empty() || !it.offer.collectives.is_empty();
+        let is_due = (has_joined || runs(cause)) && self.is_member(region);
+        !is_gone && (is_awaited || it.is_claimed || is_due)
     }
 
     fn cause_of_absence(&self, region: &RegionId, expected: &Expected) -> AbsenceCause {
@@ -337,10 +359,10 @@ impl Gateway {
                     .then(|| (of.clone(), region.clone(), is_spoke))
             });
             linked.extend(spokes);
-            let others = report.absent.iter().filter(|(region, _)| {
-                !self.config.spokes.contains(region) && self.is_wanted(region)
+            let others = report.absent.iter().filter(|it| {
+                !self.config.spokes.contains(&it.region) && self.is_wanted(&it.region)
             });
-            absent.extend(others.map(|(region, absence)| (of.clone(), region.clone(), *absence)));
+            absent.extend(others.map(|it| (of.clone(), it.clone())));
         }
         let roster = &mut self.adverts.database.roster;
         for (hub, region, is_spoke) in linked {
@@ -351,15 +373,11 @@ impl Gateway {
             }
         }
         let mut claims = BTreeMap::new();
-        for (hub, region, absence) in absent {
+        for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
             let has_room = roster.regions.len() < roster.regions_max;
             if has_room && !roster.regions.contains_key(&region) {
-                // The site has been off since before this gateway knew it. It most likely has the
-                // collectives of its hub.
-                let collectives = roster.regions.get(&hub).map(|hub| hub.offer.collectives.clone());
-                let offer =
-                    Offer { collectives: collectives.unwrap_or_default(), ..Offer::default() };
-                let (hubs, absence) = ([hub.clone()].into(), Some(absence));
+                // The site has been off since before this gateway knew it.
+                let hubs = [hub.clone()].into();
                 roster.regions.insert(
                     region.clone(),
                     Expected { offer, hubs, absence, ..Expected::default() },
@@ -368,6 +386,7 @@ impl Gateway {
             // One gateway that finds a site lost is enough: only that one may have refused it.
             if roster.regions.get(&region).is_some_and(|expected| expected.hubs.contains(&hub))
                 && claims.get(&region).is_none_or(|other: &Absence| other.is_away)
+                && let Some(absence) = absence
             {
                 claims.insert(region, absence);
             }

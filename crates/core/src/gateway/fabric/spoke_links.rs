@@ -32,7 +32,7 @@ impl Gateway {
         }
         topology.adjacencies.retain(|gateway, _| !is_spoke(gateway));
         topology.silent.retain(|gateway| !is_spoke(gateway));
-        let report = SpokeReport { links, absent: self.absent_spokes() };
+        let report = SpokeReport { links, absent: self.report_absent_spokes() };
         vec![AdvertContent::SpokeLinks(Arc::new(report)), AdvertContent::Topology(topology.into())]
     }
 

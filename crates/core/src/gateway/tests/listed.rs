@@ -301,3 +301,16 @@ fn member_is_expected_after_an_orderly_stop_and_not_before_it_has_joined() {
     submit(&mut bench, "us", Change::Remove);
     assert_eq!(bench.gateway.expected_regions(), []);
 }
+
+#[test]
+fn member_that_was_only_refused_is_lost_for_as_long_as_it_dials() {
+    let mut bench = listed();
+    submit(&mut bench, "ap", Change::Add(at_address("ap-1", "ap-1.example.net:7440")));
+    trust_changed(&mut bench, false);
+    bench.handle(Event::RegionRefused { region: region("ap") });
+    for (seconds, is_lost) in [(1, true), (300, false)] {
+        bench.wait(seconds);
+        let is_new = bench.gateway.snapshot(bench.now()).never_joined.contains(&region("ap"));
+        assert_eq!((bench.gateway.absence(&region("ap")).is_some(), is_new), (is_lost, !is_lost));
+    }
+}

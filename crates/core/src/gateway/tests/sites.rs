@@ -98,6 +98,36 @@ fn site_without_the_key_is_lost_until_it_is_forgotten() {
 }
 
 #[test]
+fn site_is_forgotten_at_its_hub_first() {
+    let mut net = star(hub);
+    stop(&mut net, "s1");
+    let refusal = net.gateways["dc"].may_forget(&region("s1"));
+    assert_eq!(refusal, Err("its hub still expects it: forget it there first"));
+    for at in ["hub", "dc"] {
+        net.handle(at, Event::Forget { region: region("s1") });
+        net.run(300);
+        assert_eq!(state(&net, at, "s1"), "unknown");
+    }
+}
+
+#[test]
+fn gateway_that_never_saw_a_site_learns_its_collectives_from_the_hub() {
+    let mut net = star(hub);
+    let shops: BTreeSet<_> = ["shops".parse().unwrap()].into();
+    net.start("s4", |config| config.export.clone_from(&shops));
+    net.link("hub", "s4");
+    net.run(10);
+    stop(&mut net, "s4");
+    net.run(300);
+    net.start("new", |_| {});
+    net.link("hub", "new");
+    net.run(10);
+    let expected = net.gateways["new"].expected_regions();
+    let site = expected.iter().find(|it| it.region == region("s4")).unwrap();
+    assert_eq!((&site.offer.collectives, state(&net, "new", "s4")), (&shops, "away"));
+}
+
+#[test]
 fn site_that_stopped_in_order_is_expected_for_longer_than_other_regions() {
     let mut bench = Bench::with({
         let mut config = config("eu", "eu-1");
