@@ -206,9 +206,7 @@ impl Gateway {
                 }
             }
             Event::Unverified { gateways } => self.adverts.on_unverified(gateways),
-            Event::Disputed { gateways } => {
-                self.rules.membership.disputes.add_gateways(gateways, &self.adverts.database)
-            }
+            Event::Disputed { gateways } => self.on_disputed(gateways),
             Event::Listed { entries, source } => self.on_entries_given(entries, source),
             Event::TrustChanged { is_revoked, vouch_for } => {
                 self.on_trust_changed(is_revoked, vouch_for);

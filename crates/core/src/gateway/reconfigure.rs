@@ -11,7 +11,7 @@ impl Gateway {
     /// Returns the signed topology advert of each other gateway. After a change of trust, the driver
     /// verifies them again, and reports [`crate::Event::Distrusted`].
     pub fn signed_topologies(&self) -> impl Iterator<Item = (&GatewayId, &Bytes)> {
-        let all = self.adverts.database.signed_topologies();
+        let all = self.adverts.database().signed_topologies();
         all.filter(|(gateway, _)| **gateway != self.me.gateway)
     }
 
@@ -54,13 +54,11 @@ impl Gateway {
     /// that other gateways carry here, and they would be dialled and reported as missing.
     pub(crate) fn on_distrusted(&mut self, gateways: &[GatewayId]) {
         for gateway in gateways.iter().filter(|gateway| **gateway != self.me.gateway) {
-            if let Some(region) = self.adverts.database.region_of(gateway).cloned() {
+            if let Some(region) = self.adverts.database().region_of(gateway).cloned() {
                 self.members.forget_of_region(gateway, &region);
-                self.adverts.database.forget_old_keys(&region);
             }
             self.gossip.forget(gateway, self.now.mono);
-            self.adverts.hints.forget(gateway);
-            self.adverts.database.forget(gateway);
+            self.adverts.distrust(gateway);
             self.fabric.stale.all = true;
         }
         self.members.dialing.wake();

@@ -39,8 +39,8 @@ const STEPS: &[Step] = &[
         Due(|it| it.traffic.fallbacks.next_deadline()),
     ),
     step(
-        |it| it.fabric.stale.all |= it.adverts.database.expire(it.now.mono),
-        Due(|it| it.adverts.database.next_deadline()),
+        |it| it.fabric.stale.all |= it.adverts.expire(it.now.mono),
+        Due(|it| it.adverts.database().next_deadline()),
     ),
     step(
         |it| it.fabric.stale.ours |= it.fabric.damping.expire(it.now.mono),
@@ -82,11 +82,11 @@ const STEPS: &[Step] = &[
     step(Gateway::update_members, Due(|it| it.gossip.next_deadline())),
     step(Gateway::update_routes, Changed(|it| !it.fabric.stale.is_empty())),
     step(Gateway::update_routes, Due(|it| it.fabric.stale.next_deadline())),
-    step(Gateway::review_due_roster, Due(|it| it.adverts.database.roster.due)),
+    step(Gateway::review_due_roster, Due(|it| it.adverts.roster().due)),
     step(Gateway::update_queue_groups, When::Task(|it| &it.local.joining)),
     step(Gateway::update_siblings, When::Task(|it| &it.local.siblings.task)),
-    step(Gateway::advertise, When::Task(|it| &it.adverts.task)),
-    step(Gateway::update_hints, Due(|it| it.hints.next_deadline(&it.adverts.hints))),
+    step(Gateway::advertise, When::Task(|it| it.adverts.task())),
+    step(Gateway::update_hints, Due(|it| it.hints.next_deadline(it.adverts.hints()))),
     step(Gateway::update_duplicates, Event),
     step(Gateway::update_lookups, Due(|it| it.local.lookups.next_deadline())),
     // Publish and send.

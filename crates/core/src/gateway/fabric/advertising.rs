@@ -19,7 +19,7 @@ const ADVERT_BYTES_MAX: usize = 2 << 20;
 impl Gateway {
     /// Advertises what has changed, and refreshes the unchanged adverts that need it.
     pub(crate) fn advertise(&mut self) {
-        if self.adverts.task.begin(self.now.mono) {
+        if self.adverts.begin(self.now.mono) {
             let mut contents = self.topology_adverts();
             contents.push(AdvertContent::Offer(self.offer()));
             contents.extend(self.orders_to_advertise());
@@ -91,7 +91,7 @@ impl Gateway {
     fn drop_misdated(&mut self, advert: &Advert, date: Duration) {
         self.adverts.on_refused(&advert.draft);
         let AdvertDraft { gateway, region, stamp, content, .. } = &advert.draft;
-        let known = self.adverts.database.stamp(gateway, AdvertKind::Topology);
+        let known = self.adverts.database().stamp(gateway, AdvertKind::Topology);
         if content.kind() != AdvertKind::Topology || known >= Some(*stamp) {
             return;
         }

@@ -19,17 +19,18 @@ use self::{
 };
 use crate::{
     Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Config, Control, GatewayId,
-    GatewayState, Now, RegionId, Route, Stop,
+    GatewayState, Now, RegionId, Route, Spokes, Stop,
     fabric::{
         database::{Database, Taken},
         hints::{GatewayHints, HintStore},
+        roster::Roster,
         routes::Routes,
     },
     gateway::{
         fabric::{
             links::send,
             peers::Peers,
-            stamps::{Stamps, may_be_refused},
+            stamps::{Rival, Stamps, may_be_refused},
         },
         task::Task,
     },
@@ -54,12 +55,12 @@ pub(crate) struct Adverts {
     me: GatewayId,
     region: RegionId,
     /// All adverts except for hints.
-    pub(crate) database: Database,
-    pub(crate) hints: HintStore,
-    pub(crate) sharing: Sharing,
-    pub(super) stamps: Stamps,
+    database: Database,
+    hints: HintStore,
+    sharing: Sharing,
+    stamps: Stamps,
     /// The task that advertises: woken when our topology changes, and due at each `refresh`.
-    pub(crate) task: Task,
+    task: Task,
     refresh: Duration,
     /// The adverts that this gateway has last sent, and when.
     advertised: BTreeMap<AdvertKind, (AdvertContent, Duration)>,
@@ -98,6 +99,96 @@ impl Adverts {
         self.sharing.reconfigure(config);
         self.database.set_limit(config.limits.gateways_max);
         self.hints.set_limit(config.limits.gateways_max);
+    }
+
+    pub(crate) const fn database(&self) -> &Database {
+        &self.database
+    }
+
+    pub(crate) const fn hints(&self) -> &HintStore {
+        &self.hints
+    }
+
+    pub(crate) const fn sharing(&self) -> &Sharing {
+        &self.sharing
+    }
+
+    pub(crate) const fn roster(&self) -> &Roster {
+        &self.database.roster
+    }
+
+    /// Returns the expected regions. Their states also depend on routes and links, so the gateway
+    /// decides them.
+    pub(crate) const fn roster_mut(&mut self) -> &mut Roster {
+        &mut self.database.roster
+    }
+
+    pub(crate) const fn task(&self) -> &Task {
+        &self.task
+    }
+
+    /// Notes that the contents of our adverts may have changed.
+    pub(crate) fn wake(&mut self) {
+        self.task.wake();
+    }
+
+    /// Returns true if [`Self::advertise`] has to be called now.
+    pub(crate) fn begin(&mut self, now: Duration) -> bool {
+        self.task.begin(now)
+    }
+
+    /// Takes the notices that make this gateway a spoke. Returns true if they have changed.
+    pub(crate) fn accept_notices(&mut self, accepted: Vec<Spokes>) -> bool {
+        self.sharing.accept(accepted)
+    }
+
+    /// Repairs stamps, refusals and the dates of absences after the wall clock has jumped.
+    pub(crate) fn follow_clock(&mut self, now: Now) {
+        self.stamps.follow_clock(now.unix);
+        self.database.roster.due = Some(now.mono);
+        // With the wrong time, others may have refused our adverts, and this gateway theirs.
+        self.review_refusals();
+    }
+
+    /// Raises our stamps above an advert in our name. Returns `None` if they were higher already.
+    pub(crate) fn exceed(&mut self, theirs: &AdvertDraft) -> Option<Rival> {
+        self.stamps.exceed_advert(theirs)
+    }
+
+    /// Removes the adverts and the hints of a gateway, if `is_of` accepts their region. Returns true if
+    /// routes may change.
+    pub(crate) fn forget(
+        &mut self,
+        gateway: &GatewayId,
+        is_of: impl Fn(&RegionId) -> bool,
+    ) -> bool {
+        if self.hints.region_of(gateway).is_some_and(&is_of) {
+            self.hints.forget(gateway);
+        }
+        let is_forgotten = self.database.region_of(gateway).is_some_and(is_of);
+        if is_forgotten {
+            self.database.forget(gateway);
+        }
+        is_forgotten
+    }
+
+    /// Removes all that a gateway has advertised, and the earlier keys of its region.
+    pub(crate) fn distrust(&mut self, gateway: &GatewayId) {
+        if let Some(region) = self.database.region_of(gateway).cloned() {
+            self.database.forget_old_keys(&region);
+        }
+        self.hints.forget(gateway);
+        self.database.forget(gateway);
+    }
+
+    /// Removes the selected adverts, except for hints. Returns true if routes may change.
+    pub(crate) fn forget_adverts(&mut self, is_selected: impl Fn(&AdvertDraft) -> bool) -> bool {
+        self.database.forget_adverts(is_selected)
+    }
+
+    /// Removes the adverts that have expired, except for hints. Returns true if routes may change.
+    pub(crate) fn expire(&mut self, now: Duration) -> bool {
+        self.database.expire(now)
     }
 
     /// Returns true if this gateway has advertised something of this kind since it started.

@@ -44,19 +44,19 @@ impl Replica for Membership {
     const WINDOW: usize = 16;
 
     fn is_whole(&self) -> bool {
-        self.has_list
+        self.has_list()
     }
 
     fn keys(&self) -> impl Iterator<Item = &RegionId> {
-        self.list.regions()
+        self.list().regions()
     }
 
     fn checksum(&self, region: &RegionId) -> Option<u64> {
-        self.list.checksum(region)
+        self.list().checksum(region)
     }
 
     fn entries(&self, region: &RegionId) -> Vec<Self::Entry> {
-        self.list.shared(region)
+        self.list().shared(region)
     }
 
     fn size(entry: &Self::Entry) -> usize {
@@ -165,7 +165,7 @@ impl Gateway {
         {
             let Some(peer) = self.peers.at(*link) else { continue };
             let entries =
-                OrdersFor(self.rules.orders.store(), &self.adverts.sharing, peer).entries(key);
+                OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer).entries(key);
             let message = OrdersMessage::Entries { key: key.clone(), entries };
             self.actions.push(send(*link, Control::Orders(message)));
         }
@@ -180,7 +180,7 @@ impl Gateway {
             return;
         }
         if let Some((region, entries)) = arrived {
-            let is_first_list = !self.rules.membership.has_list && is_sibling;
+            let is_first_list = !self.has_region_list() && is_sibling;
             let source = if is_first_list { Source::Trusted } else { Source::Untrusted };
             let refusal = self.merge_entries(entries, source, Some(link));
             // A gateway whose keys sign only for some regions is meant to ignore the others.
@@ -235,7 +235,7 @@ impl Gateway {
                 self.peers.at(*link).filter(|peer| !self.rules.shuts_out(&peer.hello.region))?;
             let list = state.list.differences(&self.rules.membership, now);
             let list = list.map(|(region, why)| (format!("a list entry of region {region}"), why));
-            let orders = OrdersFor(self.rules.orders.store(), &self.adverts.sharing, peer);
+            let orders = OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer);
             let mut orders = state.orders.differences(&orders, now).peekable();
             let is_foreign_list = orders.peek().is_none() && peer.hello.region != self.me.region;
             let list = list.filter(|_| self.config.regions.is_some());
@@ -277,7 +277,7 @@ impl Gateway {
         }
         let orders = state
             .orders
-            .poll(&OrdersFor(self.rules.orders.store(), &self.adverts.sharing, peer), now);
+            .poll(&OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer), now);
         messages.extend(orders.into_iter().map(Control::Orders));
         due.push(state.orders.next_deadline());
         self.actions.extend(messages.into_iter().map(|message| send(link, message)));

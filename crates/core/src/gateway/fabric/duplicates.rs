@@ -45,15 +45,15 @@ impl Hinting {
 
     /// Compares the next identities of our region with the filters of another gateway.
     fn compare_some(&mut self, adverts: &Adverts, config: &Config, now: Now) {
-        let known = |gateway: &GatewayId| adverts.database.topology(gateway).is_some();
-        self.duplicates.forget(adverts.database.changes(), known);
+        let known = |gateway: &GatewayId| adverts.database().topology(gateway).is_some();
+        self.duplicates.forget(adverts.database().changes(), known);
         let collectives = || self.local.collectives().map(|(collective, _)| collective);
         let again = config.hints.poll;
         let Some(step) = self.duplicates.next_step(collectives(), now.mono, again) else {
             return;
         };
-        let region = adverts.database.topology(&step.gateway).map(|(region, _)| region);
-        let hints = region.and_then(|region| adverts.hints.of_gateway(region, &step.gateway));
+        let region = adverts.database().topology(&step.gateway).map(|(region, _)| region);
+        let hints = region.and_then(|region| adverts.hints().of_gateway(region, &step.gateway));
         let index = hints.and_then(|hints| hints.get(&step.collective));
         let known = self.local.get(&step.collective);
         let Some((index, known)) = index.zip(known) else {
@@ -187,7 +187,7 @@ impl Gateway {
         });
         self.actions.extend(clear_alarms(&mut self.alarms, over));
         self.record_duplicates(&answer);
-        let Some((region, _)) = self.adverts.database.topology(&answer.from) else { return };
+        let Some((region, _)) = self.adverts.database().topology(&answer.from) else { return };
         for node in answer.nodes.iter().filter(|node| node.held) {
             self.hints.duplicates.on_answered(region, node.identity);
         }
@@ -211,7 +211,7 @@ impl Gateway {
 
     /// Records the nodes that another region certainly has and that our region has too.
     fn record_duplicates(&mut self, call: &NodeQuery) {
-        let Some((region, _)) = self.adverts.database.topology(&call.from) else { return };
+        let Some((region, _)) = self.adverts.database().topology(&call.from) else { return };
         // Regions that are joined natively hear each other's nodes, which another alarm reports.
         if *region == self.me.region || self.local.beacons.is_native(region) {
             return;

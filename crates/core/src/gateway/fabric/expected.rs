@@ -33,13 +33,13 @@ impl Gateway {
     /// among them, because they may be lost by then.
     #[must_use]
     pub fn expected_regions(&self) -> Vec<ExpectedRegion> {
-        self.adverts.database.roster.stored(self.now.mono).collect()
+        self.adverts.roster().stored(self.now.mono).collect()
     }
 
     /// Returns the absence of an expected region; `None` if it is reached, or not expected.
     #[must_use]
     pub fn absence(&self, region: &RegionId) -> Option<Absence> {
-        let roster = &self.adverts.database.roster;
+        let roster = self.adverts.roster();
         let absence = roster.regions.get(region)?.absence?;
         let is_together = roster.is_in_outage(absence) && self.config.spokes.contains(region);
         Some(if is_together {
@@ -59,7 +59,7 @@ impl Gateway {
     pub(crate) fn never_joined(&self) -> BTreeSet<RegionId> {
         let listed = self.region_list().regions().filter(|region| self.is_listed(region));
         let mut unknown: BTreeSet<_> =
-            listed.filter(|it| !self.adverts.database.knows(it)).collect();
+            listed.filter(|it| !self.adverts.database().knows(it)).collect();
         let seen = self.members.iter().filter(|(_, known)| known.is_seen());
         let seen = seen.map(|(_, known)| &known.member.region);
         for region in seen.chain(self.peers.values().map(|peer| &peer.hello.region)) {
@@ -87,7 +87,7 @@ impl Gateway {
     pub fn may_forget(&self, region: &RegionId) -> Result<(), &'static str> {
         let is_linked =
             self.peers.values().any(|it| it.hello.region == *region && it.link.is_some());
-        let known = self.adverts.database.roster.regions.get(region);
+        let known = self.adverts.roster().regions.get(region);
         if self.region_list().member(region).is_some() {
             Err("the list has this region: use antiphon region remove")
         } else if region == self.region()
@@ -108,7 +108,7 @@ impl Gateway {
         }
         let members = self.members.iter().map(|(gateway, known)| (gateway, &known.member.region));
         let peers = self.peers.iter().map(|(gateway, peer)| (gateway, &peer.hello.region));
-        let all = members.chain(peers).chain(self.adverts.database.gateways());
+        let all = members.chain(peers).chain(self.adverts.database().gateways());
         let gateways: Vec<_> =
             all.filter(|(_, of)| **of == region).map(|(gateway, _)| gateway.clone()).collect();
         for gateway in &gateways {
@@ -116,7 +116,7 @@ impl Gateway {
             self.members.forget_of_region(gateway, &region);
         }
         self.on_distrusted(&gateways);
-        let roster = &mut self.adverts.database.roster;
+        let roster = self.adverts.roster_mut();
         roster.forgotten.expire(self.now.mono);
         if roster.regions.remove(&region).is_some() {
             let until = self.now.mono + self.config.periods.advert_expiry * 2;
@@ -131,7 +131,7 @@ impl Gateway {
         for expected in regions {
             // Our region may have taken the name of another one.
             if expected.region != self.me.region {
-                self.adverts.database.roster.merge(expected, unseen, self.now.mono);
+                self.adverts.roster_mut().merge(expected, unseen, self.now.mono);
             }
         }
     }
@@ -157,21 +157,21 @@ impl Gateway {
 
     /// Notes that a link with a gateway of a region was refused. The region then runs, and is not away.
     pub(crate) fn on_region_refused(&mut self, region: &RegionId) {
-        let is_known = self.adverts.database.roster.regions.contains_key(region);
+        let is_known = self.adverts.roster().regions.contains_key(region);
         if (is_known || self.is_listed(region))
-            && let Some(expected) = self.adverts.database.roster.enter(region)
+            && let Some(expected) = self.adverts.roster_mut().enter(region)
         {
             let before =
                 std::mem::replace(&mut expected.refused_until, self.now.mono + REFUSED_FOR);
             if before <= self.now.mono {
-                self.adverts.database.roster.due = Some(self.now.mono);
+                self.adverts.roster_mut().due = Some(self.now.mono);
             }
         }
     }
 
     /// Keeps what the gateways of a region advertise, unless all of them leave.
     pub(crate) fn note_adverts_of(&mut self, gateway: &GatewayId, region: &RegionId) {
-        let (database, mut new) = (&self.adverts.database, Expected::default());
+        let (database, mut new) = (self.adverts.database(), Expected::default());
         for gateway in database.gateways_of(region) {
             if let Some(((_, topology), offer)) =
                 database.topology(gateway).zip(database.offer(gateway))
@@ -187,7 +187,7 @@ impl Gateway {
         if new.gateways.is_empty() || *region == self.me.region {
             return;
         }
-        let Some(known) = self.adverts.database.roster.enter(region) else { return };
+        let Some(known) = self.adverts.roster_mut().enter(region) else { return };
         if known.gateways.is_empty() {
             self.fabric.stale.mark(gateway);
         }
@@ -198,8 +198,9 @@ impl Gateway {
     /// one of them needs its collectives, to know which requests miss it.
     pub(crate) fn report_absent_spokes(&self) -> Vec<ExpectedRegion> {
         let report = |(region, absence)| {
-            let known = &self.adverts.database.roster.regions[&region].offer.collectives;
-            let collectives = known.iter().take(REPORTED_MAX).cloned().collect();
+            let known = self.adverts.roster().regions.get(&region).into_iter();
+            let all = known.flat_map(|it| &it.offer.collectives);
+            let collectives = all.take(REPORTED_MAX).cloned().collect();
             ExpectedRegion::absent(region, absence, collectives)
         };
         self.absent_spokes().into_iter().map(report).collect()
@@ -207,13 +208,13 @@ impl Gateway {
 
     /// Returns the absent spokes of this hub.
     pub(crate) fn absent_spokes(&self) -> BTreeMap<RegionId, Absence> {
-        let absent = self.adverts.database.roster.absent().map(|(region, _)| region);
+        let absent = self.adverts.roster().absent().map(|(region, _)| region);
         let spokes = absent.filter(|region| self.config.spokes.contains(region));
         spokes.filter_map(|region| Some((region.clone(), self.absence(region)?))).collect()
     }
 
     pub(crate) fn review_due_roster(&mut self) {
-        if self.adverts.database.roster.due.is_some_and(|due| due <= self.now.mono) {
+        if self.adverts.roster().due.is_some_and(|due| due <= self.now.mono) {
             self.review_roster();
         }
     }
@@ -223,7 +224,7 @@ impl Gateway {
         let before = self.absent_spokes();
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
-        let mut regions = std::mem::take(&mut self.adverts.database.roster.regions);
+        let mut regions = std::mem::take(&mut self.adverts.roster_mut().regions);
         let peers =
             self.peers.values().filter(|it| it.is_adjacent() && !it.is_suspect() && !it.draining);
         let linked: BTreeMap<_, _> =
@@ -234,7 +235,7 @@ impl Gateway {
             let cause = has_link.then_some(AbsenceCause::Running);
             self.review_region(region, expected, claims.get(region), cause)
         });
-        self.adverts.database.roster.outage = self.find_outage(&regions);
+        self.adverts.roster_mut().outage = self.find_outage(&regions);
         let mut due = None;
         for (region, expected) in &mut regions {
             let Some(absence) = &mut expected.absence else { continue };
@@ -246,10 +247,10 @@ impl Gateway {
             let is_linked = linked.contains_key(region);
             due = due.into_iter().chain(is_linked.then(|| self.now.mono + LINKED_AFTER)).min();
         }
-        self.adverts.database.roster.regions = regions;
-        self.adverts.database.roster.due = due;
+        self.adverts.roster_mut().regions = regions;
+        self.adverts.roster_mut().due = due;
         if self.absent_spokes() != before {
-            self.adverts.task.wake();
+            self.adverts.wake();
         }
     }
 
@@ -281,7 +282,7 @@ impl Gateway {
         let has_just_stopped =
             cause == AbsenceCause::Stopped && before.is_none_or(|before| before.cause != cause);
         let has_left = !is_spoke && (has_just_stopped || it.gateways.is_empty());
-        let has_adverts = self.adverts.database.gateways_of(region).next().is_some();
+        let has_adverts = self.adverts.database().gateways_of(region).next().is_some();
         let is_awaited = !has_left && (has_adverts || self.now.mono < it.until);
         let is_gone = self.removed_regions().contains(region) || self.is_apart(region);
         // Anybody can name a region in a certificate that is refused, so that does not count as joining.
@@ -291,7 +292,7 @@ impl Gateway {
     }
 
     fn cause_of_absence(&self, region: &RegionId, expected: &Expected) -> AbsenceCause {
-        let (database, table) = (&self.adverts.database, self.fabric.routes.peek(self.region()));
+        let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
         let leaves = |gateway: &GatewayId| {
             database.topology(gateway).is_some_and(|(_, it)| !it.state.takes_frames())
                 || self.members.get(gateway).is_some_and(|known| known.leaves())
@@ -332,14 +333,14 @@ impl Gateway {
     fn time_away(&self, region: &RegionId, absence: Absence) -> Duration {
         let is_allowed = self.config.spokes.contains(region)
             && !runs(absence.cause)
-            && !self.adverts.database.roster.is_in_outage(absence);
+            && !self.adverts.roster().is_in_outage(absence);
         let allowed = self.config.away.filter(|_| is_allowed).unwrap_or_default();
         allowed.saturating_sub(self.now.unix.saturating_sub(absence.since))
     }
 
     /// Notes which regions are spokes of other hubs. Returns the absences that these hubs advertise.
     fn follow_hubs(&mut self) -> BTreeMap<RegionId, Absence> {
-        let (database, table) = (&self.adverts.database, self.fabric.routes.peek(self.region()));
+        let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
         let (mut linked, mut absent) = (Vec::new(), Vec::new());
         for (hub, of, _) in database.topologies().filter(|(.., topology)| topology.hub) {
             let is_reached =
@@ -352,7 +353,7 @@ impl Gateway {
                 let is_spoke = self
                     .peers
                     .get(spoke)
-                    .is_none_or(|peer| self.adverts.sharing.is_our_spoke(peer));
+                    .is_none_or(|peer| self.adverts.sharing().is_our_spoke(peer));
                 topology
                     .adjacencies
                     .contains_key(hub)
@@ -364,7 +365,7 @@ impl Gateway {
             });
             absent.extend(others.map(|it| (of.clone(), it.clone())));
         }
-        let roster = &mut self.adverts.database.roster;
+        let roster = self.adverts.roster_mut();
         for (hub, region, is_spoke) in linked {
             match roster.regions.get_mut(&region) {
                 Some(expected) if is_spoke => drop(expected.hubs.insert(hub)),

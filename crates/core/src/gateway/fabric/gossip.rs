@@ -78,11 +78,11 @@ impl Adverts {
     /// look earlier too.
     fn gossips_with(&self, peer: &Peer) -> bool {
         let gateway = &peer.hello.gateway;
-        let stamp = self.database.stamp(gateway, AdvertKind::Topology);
+        let stamp = self.database().stamp(gateway, AdvertKind::Topology);
         let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello.incarnation);
-        self.database.topology(gateway).is_some_and(|(_, topology)| topology.gossips())
+        self.database().topology(gateway).is_some_and(|(_, topology)| topology.gossips())
             && (is_new || peer.synchronised)
-            && self.sharing.is_link_without_spoke(peer)
+            && self.sharing().is_link_without_spoke(peer)
     }
 }
 
@@ -103,7 +103,7 @@ impl Gateway {
     /// Passes the gateways that are present, or recently were, to discovery.
     pub(crate) fn review_addresses(&mut self) {
         self.review_partners();
-        let (database, gossip) = (&self.adverts.database, &self.gossip);
+        let (database, gossip) = (self.adverts.database(), &self.gossip);
         let discards_gossip = database.topologies().any(|(_, region, topology)| {
             topology.release() == Release::V0_2 && !self.is_known_spoke(region)
         });

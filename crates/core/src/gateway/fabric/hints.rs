@@ -392,8 +392,12 @@ impl Gateway {
         self.hints.review_complete(self.local.broker.is_up(), self.now.mono);
         if self.hints.is_due(self.now.mono) {
             let siblings: Vec<_> = siblings().map(|(_, hints)| hints).collect();
-            let content =
-                self.hints.next_advert(&self.adverts.hints, &siblings, &self.config, self.now.mono);
+            let content = self.hints.next_advert(
+                self.adverts.hints(),
+                &siblings,
+                &self.config,
+                self.now.mono,
+            );
             self.actions.extend(content.map(|content| self.adverts.originate(content, self.now)));
         }
     }
@@ -404,7 +408,7 @@ impl Gateway {
             self.hints.on_node_seen(
                 None,
                 identity.as_str(),
-                &self.adverts.hints,
+                self.adverts.hints(),
                 &self.config,
                 self.now,
             );

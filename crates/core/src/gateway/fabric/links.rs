@@ -324,7 +324,7 @@ impl Gateway {
         self.end_epoch(gateway);
         let Some(peer) = self.peers.get(gateway) else { return };
         self.fabric.reserved_names.on_ended(peer, self.config.limits.gateways_max, self.now.mono);
-        self.traffic.former_trips.remember(peer, &self.adverts.database);
+        self.traffic.former_trips.remember(peer, self.adverts.database());
         self.peers.forget(gateway);
     }
 

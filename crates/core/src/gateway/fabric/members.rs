@@ -206,7 +206,7 @@ impl Gateway {
         known.lost.get_or_insert(self.now.mono);
         known.is_confirmed |= known.down.is_some()
             || self.peers.contains(gateway)
-            || self.adverts.database.topology(gateway).is_some();
+            || self.adverts.database().topology(gateway).is_some();
         // Gossip also has the records of gateways that ended before this one started.
         let is_over = known.leaves() || !known.is_confirmed;
         self.members.dialing.wake();

@@ -105,7 +105,7 @@ impl Gateway {
         let reserved = || self.fabric.reserved_names.region_of(gateway, self.now.mono);
         let linked = linked.or_else(reserved);
         let name_use = if linked == Some(region) { NameUse::Link } else { name_use };
-        let advertised = self.adverts.database.region_of(gateway);
+        let advertised = self.adverts.database().region_of(gateway);
         let claim = |region: &RegionId, name_use| (self.name_fit(gateway, region), name_use);
         let owns = |other: &RegionId, its_use: NameUse| {
             other != region && claim(other, its_use) >= claim(region, name_use)
@@ -131,19 +131,13 @@ impl Gateway {
     pub(crate) fn assign_name(&mut self, gateway: &GatewayId, region: &RegionId) {
         let other = |user: &RegionId| (user != region).then(|| user.clone());
         let linked = self.peers.get(gateway).and_then(|peer| other(&peer.hello.region));
-        let advertised = self.adverts.database.region_of(gateway).and_then(other);
-        let hinted = self.adverts.hints.region_of(gateway).and_then(other);
+        let advertised = self.adverts.database().region_of(gateway).and_then(other);
+        let hinted = self.adverts.hints().region_of(gateway).and_then(other);
         if linked.is_some() {
             self.end_session(gateway, NAME_TAKEN);
             self.fabric.reserved_names.0.remove(gateway);
         }
-        if advertised.is_some() {
-            self.adverts.database.forget(gateway);
-            self.fabric.stale.all = true;
-        }
-        if hinted.is_some() {
-            self.adverts.hints.forget(gateway);
-        }
+        self.fabric.stale.all |= self.adverts.forget(gateway, |known| known != region);
         if let Some(user) = linked.or(advertised).or(hinted) {
             self.members.forget_of_region(gateway, &user);
             self.report_name_use(gateway, &user, Some(region));

@@ -109,7 +109,7 @@ impl Gateway {
         let vouches = |signer: &&RegionId| {
             **signer == self.me.region || named.is_none_or(|named| named == *signer)
         };
-        let signer = self.adverts.database.regions_of_key(key?, self.now.mono).find(vouches)?;
+        let signer = self.adverts.database().regions_of_key(key?, self.now.mono).find(vouches)?;
         Some(named.unwrap_or(signer).clone())
     }
 
@@ -210,7 +210,7 @@ impl Gateway {
         if *gateway == self.me.gateway {
             return Some(&self.me.region);
         }
-        let advertised = self.adverts.database.topology(gateway).map(|(region, _)| region);
+        let advertised = self.adverts.database().topology(gateway).map(|(region, _)| region);
         advertised.or_else(|| self.peers.get(gateway).map(|peer| &peer.hello.region))
     }
 

@@ -22,7 +22,7 @@ impl Gateway {
         let mut topology = self.shown_topology();
         let mut links = topology.adjacencies.clone();
         let is_spoke = |gateway: &GatewayId| {
-            self.peers.get(gateway).is_some_and(|it| self.adverts.sharing.is_our_spoke(it))
+            self.peers.get(gateway).is_some_and(|it| self.adverts.sharing().is_our_spoke(it))
         };
         links.retain(|gateway, _| is_spoke(gateway));
         topology.hub =
@@ -38,7 +38,7 @@ impl Gateway {
 
     /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.
     pub(crate) fn is_known_spoke(&self, region: &RegionId) -> bool {
-        self.adverts.sharing.spokes().contains(region) || self.fabric.routes.is_spoke(region)
+        self.adverts.sharing().spokes().contains(region) || self.fabric.routes.is_spoke(region)
     }
 
     /// Returns the advertised topology of a gateway with all its known links.
@@ -58,7 +58,7 @@ impl Gateway {
 
     /// Returns the whole topologies of the other gateways that are hubs.
     pub(crate) fn hub_topologies(&self) -> BTreeMap<GatewayId, Topology> {
-        let all = self.adverts.database.topologies();
+        let all = self.adverts.database().topologies();
         let hubs =
             all.filter(|(gateway, _, topology)| topology.hub && **gateway != self.me.gateway);
         let whole = |hub, topology| self.whole_topology(hub, topology).into_owned();
@@ -67,7 +67,7 @@ impl Gateway {
 
     /// Finds the other regions that are spokes, and reports to ours whether their links are silent.
     pub(crate) fn review_spoke_links(&mut self) {
-        let database = &self.adverts.database;
+        let database = self.adverts.database();
         let hubs = database.topologies().filter(|(.., topology)| topology.hub);
         let links: Vec<_> =
             hubs.filter_map(|(hub, ..)| Some((hub, database.spoke_links(hub)?))).collect();
@@ -81,7 +81,7 @@ impl Gateway {
         let spokes: BTreeSet<RegionId> = spokes.map(|(_, region, _)| region.clone()).collect();
         self.review_spread(spokes.len());
         self.fabric.routes.set_spokes(spokes);
-        self.actions.extend(self.peers.report_silent_spokes(&self.adverts.sharing));
+        self.actions.extend(self.peers.report_silent_spokes(self.adverts.sharing()));
     }
 
     pub(crate) fn on_unheard(&mut self, link: LinkId, unheard: bool) {
@@ -99,7 +99,7 @@ impl Gateway {
             self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.synchronised)
         };
         let is_ahead = |sibling: &GatewayId| {
-            let links = self.adverts.database.spoke_links(sibling).into_iter().flatten();
+            let links = self.adverts.database().spoke_links(sibling).into_iter().flatten();
             let mut working = links.filter(|(_, cost)| **cost < SUSPECT_COST);
             !is_linked(sibling) || working.any(|(spoke, _)| !is_linked(spoke))
         };

@@ -120,8 +120,8 @@ impl Gateway {
 
     /// Returns true if an advert is not for a spoke, or is left over from a forgotten region.
     pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
-        let forgotten = self.adverts.database.roster.forgotten.get(&draft.region, self.now.mono);
-        (self.adverts.sharing.is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
+        let forgotten = self.adverts.roster().forgotten.get(&draft.region, self.now.mono);
+        (self.adverts.sharing().is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
             || self.is_apart(&draft.region)
             || (forgotten.is_some() && !self.peers.contains(&draft.gateway))
     }
@@ -132,8 +132,8 @@ impl Gateway {
         let Role { seeds, spread, .. } = &self.fabric.role;
         let notice = if self.config.spokes.contains(&peer.hello.region) {
             SpokeNotice { spokes: self.config.spokes.clone(), spread: *spread }
-        } else if self.adverts.sharing.is_spoke() && !seeds.contains_key(&peer.hello.gateway) {
-            SpokeNotice { spokes: self.adverts.sharing.spokes().clone(), spread: Duration::ZERO }
+        } else if self.adverts.sharing().is_spoke() && !seeds.contains_key(&peer.hello.gateway) {
+            SpokeNotice { spokes: self.adverts.sharing().spokes().clone(), spread: Duration::ZERO }
         } else {
             SpokeNotice::default()
         };
@@ -158,7 +158,7 @@ impl Gateway {
         if spokes.contains(self.region()) && self.config.spokes.is_empty() {
             // The peer sends no newer version, and this one would keep other spokes present for ever.
             let hub = self.peers.at(link).map(|peer| &peer.hello.region);
-            self.fabric.stale.all |= self.adverts.database.forget_adverts(|draft| {
+            self.fabric.stale.all |= self.adverts.forget_adverts(|draft| {
                 draft.content.kind() == AdvertKind::SpokeLinks && Some(&draft.region) == hub
             });
         }
@@ -190,7 +190,7 @@ impl Gateway {
         if self.config.spokes.is_empty() {
             return;
         }
-        let count = spokes.max(self.adverts.database.roster.regions.len());
+        let count = spokes.max(self.adverts.roster().regions.len());
         let count = u32::try_from(count.next_power_of_two()).unwrap_or(u32::MAX);
         let spread = SPREAD_PER_SPOKE.saturating_mul(count).min(SPREAD_MAX);
         if spread > self.fabric.role.spread {
@@ -219,9 +219,9 @@ impl Gateway {
         let mut accepted: Vec<Spokes> = notices.map(|notice| notice.spokes.clone()).collect();
         accepted.dedup();
         self.members.dialer.set_spread(spread.min(SPREAD_MAX));
-        let was_spoke = self.adverts.sharing.is_spoke();
-        let has_changed = self.adverts.sharing.accept(accepted);
-        if self.adverts.sharing.is_spoke() {
+        let was_spoke = self.adverts.sharing().is_spoke();
+        let has_changed = self.adverts.accept_notices(accepted);
+        if self.adverts.sharing().is_spoke() {
             self.end_sessions_with_other_spokes();
             self.forget_other_spokes();
         }
@@ -262,7 +262,7 @@ impl Gateway {
 
     /// Forgets all about other spokes except for their halts, which a seed must not be able to end.
     fn forget_other_spokes(&mut self) {
-        let adverts = self.adverts.database.adverts().chain(self.adverts.hints.adverts());
+        let adverts = self.adverts.database().adverts().chain(self.adverts.hints().adverts());
         let advertised = adverts.map(|advert| (&advert.draft.gateway, &advert.draft.region));
         let members = self.members.iter().map(|(gateway, known)| (gateway, &known.member.region));
         let gateways = advertised.chain(members).filter(|(_, region)| self.is_apart(region));
@@ -270,18 +270,16 @@ impl Gateway {
             gateways.map(|(gateway, region)| (gateway.clone(), region.clone())).collect();
         for (gateway, region) in &gateways {
             self.members.forget_of_region(gateway, region);
-            if self.adverts.hints.region_of(gateway) == Some(region) {
-                self.adverts.hints.forget(gateway);
-            }
+            self.fabric.stale.all |= self.adverts.forget(gateway, |known| known == region);
         }
         let regions: BTreeSet<RegionId> = gateways.into_iter().map(|(_, region)| region).collect();
-        self.fabric.stale.all |= self.adverts.database.forget_adverts(|draft| {
+        self.fabric.stale.all |= self.adverts.forget_adverts(|draft| {
             regions.contains(&draft.region) || draft.content.kind() == AdvertKind::SpokeLinks
         });
     }
 
     /// Returns true if this is another spoke, which this gateway is not meant to know.
     pub fn is_apart(&self, region: &RegionId) -> bool {
-        self.adverts.sharing.is_other_spoke(region)
+        self.adverts.sharing().is_other_spoke(region)
     }
 }

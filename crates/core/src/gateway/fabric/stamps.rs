@@ -27,6 +27,13 @@ pub(crate) struct Stamps {
     rival: Option<OriginKey>,
 }
 
+/// Another process that has advertised in our name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rival {
+    MayBeGone,
+    Runs,
+}
+
 impl Stamps {
     pub(crate) fn new(incarnation: Incarnation) -> Self {
         Self { last: Stamp { incarnation, version: 0 }, withdrawn: None, rival: None }
@@ -42,8 +49,22 @@ impl Stamps {
         self.last.incarnation = self.last.incarnation.max(higher);
     }
 
+    pub(super) fn exceed_advert(&mut self, theirs: &AdvertDraft) -> Option<Rival> {
+        if theirs.stamp <= self.last {
+            return None;
+        }
+        self.exceed(theirs.stamp.incarnation);
+        // The adverts of several earlier runs can arrive one after the other. But each process has
+        // its own key, and only one that still runs exceeds our stamps a second time.
+        let AdvertContent::Topology(topology) = &theirs.content else {
+            return Some(Rival::MayBeGone);
+        };
+        let key = topology.origin_key.unwrap_or(OriginKey([0; 32]));
+        Some(if self.rival.replace(key) == Some(key) { Rival::Runs } else { Rival::MayBeGone })
+    }
+
     /// Chooses an incarnation that gateways with this time accept.
-    fn follow_clock(&mut self, now: Duration) {
+    pub(super) fn follow_clock(&mut self, now: Duration) {
         if may_be_refused(self.last.incarnation, now) {
             self.withdrawn = self.withdrawn.max(Some(self.last.incarnation));
             self.last.incarnation = incarnation_at(now);
@@ -60,11 +81,8 @@ impl Gateway {
         if self.now.date_of(before).abs_diff(before.unix) <= CLOCK_STEP_MAX {
             return;
         }
-        self.adverts.stamps.follow_clock(self.now.unix);
+        self.adverts.follow_clock(self.now);
         self.hints.follow_clock(self.now);
-        self.adverts.database.roster.due = Some(self.now.mono);
-        // With the wrong time, others may have refused our adverts, and this gateway theirs.
-        self.adverts.review_refusals();
         self.advertise_again();
         self.actions.extend(self.adverts.digests(&self.peers));
     }
@@ -72,17 +90,8 @@ impl Gateway {
     /// Gives our adverts a higher incarnation if others know a newer one in our name. This gateway
     /// may have sent it before a restart, perhaps with a wrong clock.
     pub(crate) fn raise_incarnation(&mut self, theirs: &AdvertDraft) {
-        let stamps = &mut self.adverts.stamps;
-        if theirs.stamp <= stamps.last {
-            return;
-        }
-        stamps.exceed(theirs.stamp.incarnation);
-        // The adverts of several earlier runs can arrive one after the other. But each process has
-        // its own key, and only one that still runs exceeds our stamps a second time.
-        if let AdvertContent::Topology(topology) = &theirs.content
-            && let key = topology.origin_key.unwrap_or(OriginKey([0; 32]))
-            && stamps.rival.replace(key) == Some(key)
-        {
+        let Some(rival) = self.adverts.exceed(theirs) else { return };
+        if rival == Rival::Runs {
             let gateway = self.me.gateway.clone();
             self.actions.extend(
                 self.alarms.raise_transient(Alarm::duplicate_gateway(gateway, None), self.now.mono),

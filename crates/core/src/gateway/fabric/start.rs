@@ -82,7 +82,7 @@ impl Gateway {
 
     /// Returns true if each gateway that this one knows of has answered, or cannot be dialled.
     fn has_all_answers(&self) -> bool {
-        let (database, spokes) = (&self.adverts.database, &self.config.spokes);
+        let (database, spokes) = (self.adverts.database(), &self.config.spokes);
         // Sites are often off, and dial the hub themselves. The hub's other gateways have their orders.
         let is_awaited = |gateway: &GatewayId, region: &RegionId| {
             *gateway != self.me.gateway && !self.peers.contains(gateway) && !spokes.contains(region)

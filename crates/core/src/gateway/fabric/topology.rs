@@ -75,7 +75,7 @@ impl Gateway {
             }
             if topology.release() == crate::Release::V0_2 {
                 // That release learns orders only from adverts.
-                self.adverts.task.wake();
+                self.adverts.wake();
             }
             // A hub reports that on the link itself, if its topology leaves the link out.
             if !topology.hub || topology.adjacencies.contains_key(&self.me.gateway) {
@@ -104,13 +104,13 @@ impl Gateway {
         }
         let stale = std::mem::take(stale);
         if stale.ours {
-            self.adverts.task.wake();
+            self.adverts.wake();
         }
         self.local.joining.wake();
         self.local.siblings.task.wake();
-        let alarms = self.local.beacons.review_native(&self.adverts.database, &self.config);
+        let alarms = self.local.beacons.review_native(self.adverts.database(), &self.config);
         self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
-        self.local.joins.review(&self.adverts.database, self.now.mono);
+        self.local.joins.review(self.adverts.database(), self.now.mono);
         self.verify_waiting_frames();
         self.review_spoke_links();
         // A link that was lost and came back during a pause changes no route, but frames wait for it.
@@ -131,7 +131,7 @@ impl Gateway {
         // The links of a hub also depend on other adverts than its topology.
         let hubs = self.hub_topologies();
         let place = |gateway| {
-            let (region, topology) = self.adverts.database.topology(gateway)?;
+            let (region, topology) = self.adverts.database().topology(gateway)?;
             Some((gateway, region, hubs.get(gateway).unwrap_or(topology)))
         };
         if !stale.all {
@@ -142,7 +142,7 @@ impl Gateway {
             }
         }
         let topology = topology.unwrap_or_else(|| self.topology());
-        let others = self.adverts.database.topologies().filter(|(gateway, ..)| *gateway != me);
+        let others = self.adverts.database().topologies().filter(|(gateway, ..)| *gateway != me);
         let others = others.map(|(gateway, region, topology)| {
             (gateway, region, hubs.get(gateway).unwrap_or(topology))
         });

@@ -55,7 +55,7 @@ impl Gateway {
         let gateways: Vec<Creator> = best
             .filter_map(|(gateway, ..)| {
                 let incarnation =
-                    self.adverts.database.stamp(gateway, AdvertKind::Offer)?.incarnation;
+                    self.adverts.database().stamp(gateway, AdvertKind::Offer)?.incarnation;
                 Some(Creator { region: home.clone(), gateway: gateway.clone(), incarnation })
             })
             .collect();
@@ -78,7 +78,7 @@ impl Gateway {
             send: std::collections::BTreeSet::new(),
             receive: std::collections::BTreeMap::new(),
         };
-        let (database, table) = (&self.adverts.database, self.fabric.routes.peek(self.region()));
+        let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
         let able = database.topologies().filter(move |(_, of, topology)| {
             *of == region && topology.broker && topology.state == GatewayState::Active
         });
@@ -128,7 +128,7 @@ impl Gateway {
         );
         // The driver knows a gateway by the incarnation of its adverts. After a wrong clock, that of
         // its frames is another one.
-        let advertised = self.adverts.database.stamp(&from.gateway, AdvertKind::Offer);
+        let advertised = self.adverts.database().stamp(&from.gateway, AdvertKind::Offer);
         let incarnation = advertised.map_or(from.incarnation, |stamp| stamp.incarnation);
         let from = Creator { incarnation, ..from.clone() };
         self.actions.push(Action::AboutBucket { from, message: message.clone() });

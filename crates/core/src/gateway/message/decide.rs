@@ -157,7 +157,7 @@ impl Gateway {
                 candidate.verdict = Verdict::Rejected(rejection);
             }
         }
-        NativeJoins::of(&self.adverts.database).keep_one(asked.table, &mut candidates);
+        NativeJoins::of(self.adverts.database()).keep_one(asked.table, &mut candidates);
         let mut expected = self.prune(asked, &mut candidates);
         if let Err(rejection) = self.choose_service(asked, &mut candidates) {
             return Decision::reject(rejection);
@@ -194,7 +194,7 @@ impl Gateway {
         let native = if ours {
             self.local.beacons.is_native(region)
         } else {
-            self.adverts.database.advertises_native_join(asked.origin, region)
+            self.adverts.database().advertises_native_join(asked.origin, region)
         };
         if native {
             return Err(Rejection::NativelyJoined);
@@ -213,7 +213,7 @@ impl Gateway {
         &'a self,
         collective: &'a Collective,
     ) -> impl Iterator<Item = &'a RegionId> + Clone {
-        let offers = self.adverts.database.offers();
+        let offers = self.adverts.database().offers();
         let holding = offers.filter(move |(region, offer)| {
             *region != self.region() && self.is_held(offer, collective)
         });
@@ -224,8 +224,12 @@ impl Gateway {
     /// regions that hold the collective start as accepted.
     fn holders(&self, asked: &DecisionInput<'_>) -> Vec<Candidate> {
         let holds = |offer: &Offer| self.is_held(offer, &asked.head.collective);
-        let mut regions: Vec<(&RegionId, bool)> =
-            self.adverts.database.offers().map(|(region, offer)| (region, holds(offer))).collect();
+        let mut regions: Vec<(&RegionId, bool)> = self
+            .adverts
+            .database()
+            .offers()
+            .map(|(region, offer)| (region, holds(offer)))
+            .collect();
         // One gateway that offers the collective is enough, so such a gateway is sorted first.
         regions.sort_unstable_by_key(|(region, holds)| (*region, !holds));
         regions.dedup_by_key(|(region, _)| *region);

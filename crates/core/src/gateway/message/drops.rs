@@ -231,7 +231,7 @@ impl Gateway {
 
     fn dropped_units(&self, end: &EndToEnd, count: u64, reason: DropReason) -> Dropped {
         // A peer may write any name into a frame, so only known regions become keys.
-        let known = end.to == self.me.region || self.adverts.database.knows(&end.to);
+        let known = end.to == self.me.region || self.adverts.database().knows(&end.to);
         Dropped {
             reason,
             to: known.then(|| end.to.clone()),

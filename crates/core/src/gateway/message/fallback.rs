@@ -159,7 +159,7 @@ impl Gateway {
             FirstAttempt::Sent(regions) => (check_halts(asked.intent.orders, head), &regions[..]),
             FirstAttempt::StayedLocal(_) => (self.rules.check_departure(&asked), &[][..]),
         };
-        let joins = NativeJoins::of(&self.adverts.database);
+        let joins = NativeJoins::of(self.adverts.database());
         let check = |region: &RegionId| {
             departure.clone()?;
             self.check_destination(&asked, region)?;

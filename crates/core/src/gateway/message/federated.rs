@@ -63,7 +63,7 @@ impl Gateway {
     /// Checks whether the region behind a federated name can be served: it is known, and its broker
     /// is not joined natively with ours.
     pub(crate) fn serves(&self, region: &RegionId) -> Result<(), DropReason> {
-        let known = *region == self.me.region || self.adverts.database.knows(region);
+        let known = *region == self.me.region || self.adverts.database().knows(region);
         if !known {
             return Err(DropReason::NoRegion);
         }

@@ -163,7 +163,7 @@ impl Gateway {
     /// know the destination yet, so frames for unknown regions do wait, but share a quarter of a queue.
     fn may_wait(&self, queued: &Queued) -> bool {
         let is_known =
-            |region: &RegionId| region == self.region() || self.adverts.database.knows(region);
+            |region: &RegionId| region == self.region() || self.adverts.database().knows(region);
         let to = &queued.frame.end.to;
         if is_known(to) {
             return true;
@@ -181,7 +181,7 @@ impl Gateway {
             return Step::Wait;
         }
         let other = |gateway: &&GatewayId| {
-            **gateway != me.gateway && self.adverts.database.is_usable(gateway, end)
+            **gateway != me.gateway && self.adverts.database().is_usable(gateway, end)
         };
         let prefer = end.prefer.as_ref().filter(other);
         let here = Here {

@@ -209,14 +209,14 @@ impl Gateway {
         event: &EventSubject,
         routing: EventRouting<'_>,
     ) -> Vec<RegionId> {
-        let (ours, joins) = (self.region(), NativeJoins::of(&self.adverts.database));
+        let (ours, joins) = (self.region(), NativeJoins::of(self.adverts.database()));
         let wants = |(region, offer): &(&RegionId, &Offer)| {
             *region != ours
                 && offer.wants(event, ours)
                 && !self.local.beacons.is_native(region)
                 && !routing.policy.shut_out.contains(*region)
         };
-        let wanting = self.adverts.database.offers().filter(wants);
+        let wanting = self.adverts.database().offers().filter(wants);
         let mut wanting: Vec<&RegionId> = wanting.map(|(region, _)| region).collect();
         if !joins.is_empty() {
             wanting.sort_by_cached_key(|region| !routing.leads_to(region, event, ours));
@@ -300,7 +300,7 @@ impl Gateway {
             return;
         }
         for data in received {
-            if self.adverts.database.knows(&data.region) {
+            if self.adverts.database().knows(&data.region) {
                 self.traffic.events.registrations.on_received(data, self.now.mono);
             }
         }

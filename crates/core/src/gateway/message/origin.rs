@@ -100,7 +100,7 @@ impl Gateway {
         // A region may send a frame on to itself through others. Then its own signature is enough,
         // even if another region created the frame.
         let by_key = |key| {
-            let mut signers = self.adverts.database.regions_of_key(key, self.now.mono);
+            let mut signers = self.adverts.database().regions_of_key(key, self.now.mono);
             signers.any(|signer| [&creator.region, ours, &frame.end.to].contains(&signer))
         };
         by_link || frame.origin.is_some_and(by_key)
@@ -110,7 +110,7 @@ impl Gateway {
     /// signed the frame, only that region has verified its origin.
     pub(crate) fn is_creator_verified(&self, frame: &Frame) -> bool {
         let Some(key) = frame.origin else { return true };
-        let mut signers = self.adverts.database.regions_of_key(key, self.now.mono);
+        let mut signers = self.adverts.database().regions_of_key(key, self.now.mono);
         frame.end.to == self.me.region || signers.all(|signer| *signer != frame.end.to)
     }
 
@@ -120,7 +120,7 @@ impl Gateway {
         let ours = &self.me.region;
         let by_sibling = || self.peers.get(carrier).is_some_and(|peer| peer.hello.region == *ours);
         let by_key = |key| {
-            let mut signers = self.adverts.database.regions_of_key(key, self.now.mono);
+            let mut signers = self.adverts.database().regions_of_key(key, self.now.mono);
             signers.any(|signer| signer == ours)
         };
         frame.end.creator.region == *ours && (by_sibling() || frame.origin.is_some_and(by_key))

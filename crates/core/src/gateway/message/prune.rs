@@ -31,7 +31,7 @@ impl Gateway {
                 hint.holding = Holding::No;
             }
         }
-        for (gateway, hints) in self.adverts.hints.of_region(region) {
+        for (gateway, hints) in self.adverts.hints().of_region(region) {
             let Some(index) = hints.get(collective) else { continue };
             if *gateway == self.me.gateway {
                 continue;
@@ -111,10 +111,10 @@ impl Gateway {
         if self.absence(region).is_none() {
             return false;
         }
-        let store = &self.adverts.hints;
+        let store = self.adverts.hints();
         let last = store.of_region(region).map(|(_, hints)| hints).chain(store.former(region));
         let mut last = last.filter_map(|hints| hints.get(collective));
-        if self.adverts.database.gateways_of(region).next().is_some() {
+        if self.adverts.database().gateways_of(region).next().is_some() {
             // Its link may return while the request waits, so only complete hints rule it out.
             return last.any(|index| index.complete);
         }
@@ -179,7 +179,7 @@ impl Gateway {
         agent: &str,
     ) -> bool {
         // A suspect link counts, because it may only be slow. Its cost lets any other region win.
-        let mut hosts = self.adverts.hints.service_hosts(region, collective, agent);
+        let mut hosts = self.adverts.hints().service_hosts(region, collective, agent);
         hosts.any(|gateway| self.adverts.route_to_active(gateway, &self.fabric.routes).is_some())
     }
 
@@ -191,8 +191,8 @@ impl Gateway {
         collective: &Collective,
         agent: &str,
     ) -> bool {
-        let former = self.adverts.hints.former(region).and_then(|hints| hints.get(collective));
-        self.adverts.hints.service_hosts(region, collective, agent).next().is_some()
+        let former = self.adverts.hints().former(region).and_then(|hints| hints.get(collective));
+        self.adverts.hints().service_hosts(region, collective, agent).next().is_some()
             || former.is_some_and(|index| index.hints.services.contains(agent))
     }
 }

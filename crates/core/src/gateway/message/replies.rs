@@ -64,7 +64,7 @@ impl Gateway {
             self.hints.on_node_seen(
                 batch.read.collective.as_ref(),
                 sender,
-                &self.adverts.hints,
+                self.adverts.hints(),
                 &self.config,
                 self.now,
             );
@@ -88,7 +88,7 @@ impl Gateway {
         if let Some(batch) = self.traffic.reply_batches.take(echoed) {
             return Ok(Some(batch));
         }
-        let read = EchoedAddress::read(echoed, self.region(), &self.adverts.database)?;
+        let read = EchoedAddress::read(echoed, self.region(), self.adverts.database())?;
         let destination =
             read.map(|read| ReplyDestination::new(read, &self.config, &self.local.broker));
         Ok(destination.map(|destination| ReplyBatch::new(echoed, destination, self.now.mono)))

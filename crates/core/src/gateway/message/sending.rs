@@ -91,9 +91,10 @@ impl Gateway {
         if peer.is_none_or(|peer| peer.hello.region == self.me.region) {
             return false;
         }
-        let other =
-            |prefer: &GatewayId| prefer != gateway && self.adverts.database.is_usable(prefer, end);
-        !self.adverts.database.is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
+        let other = |prefer: &GatewayId| {
+            prefer != gateway && self.adverts.database().is_usable(prefer, end)
+        };
+        !self.adverts.database().is_usable(gateway, end) || end.prefer.as_ref().is_some_and(other)
     }
 
     /// Notes that the peer has received the frames before number `next`. The caller then passes the

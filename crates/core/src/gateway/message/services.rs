@@ -165,7 +165,7 @@ impl Gateway {
         };
         // Only a reading of the monitors shows a local service that the operator has forgotten.
         let mut ours =
-            self.adverts.hints.of_region(self.region()).filter_map(|(_, it)| it.get(&collective));
+            self.adverts.hints().of_region(self.region()).filter_map(|(_, it)| it.get(&collective));
         self.config.hints.monitors
             && ours.any(|index| !index.hints.read.is_zero())
             && self.config.hints.remote_services.contains(&agent)

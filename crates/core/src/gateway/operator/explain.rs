@@ -268,7 +268,7 @@ impl Gateway {
         if region == self.region() {
             return self.config.export.contains(collective);
         }
-        let mut offers = self.adverts.database.offers();
+        let mut offers = self.adverts.database().offers();
         offers.any(|(other, offer)| other == region && self.is_held(offer, collective))
     }
 
@@ -306,7 +306,7 @@ impl Gateway {
             let arrives = way.is_some() && !ours && region == self.region();
             let arrival = arrives.then(|| self.explain_arrival(asking, entering, &origin));
             let detail =
-                detail + &transit_note(&self.adverts.database, &origin, region, way.as_ref());
+                detail + &transit_note(self.adverts.database(), &origin, region, way.as_ref());
             CandidateView { hint, way, arrival, ..CandidateView::new(region, rejection, detail) }
         };
         let views = decision.candidates.iter().map(|it| view(&it.region, &it.verdict));

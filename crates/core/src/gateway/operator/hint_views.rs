@@ -23,7 +23,7 @@ impl Gateway {
     /// Returns the hints by region and collective, including those of our region.
     pub(crate) fn hint_views(&self) -> Vec<HintView> {
         let mut views: BTreeMap<(&RegionId, &Collective), HintView> = BTreeMap::new();
-        for (region, gateway, hints) in self.adverts.hints.all() {
+        for (region, gateway, hints) in self.adverts.hints().all() {
             for (collective, index) in hints.collectives() {
                 let view =
                     views.entry((region, collective)).or_insert_with(|| empty(region, collective));

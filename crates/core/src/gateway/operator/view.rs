@@ -51,7 +51,7 @@ impl Gateway {
             gateways,
             regions,
             never_joined,
-            spokes: self.adverts.sharing.spokes().clone(),
+            spokes: self.adverts.sharing().spokes().clone(),
             queues: queues.collect(),
             hints: self.hint_views(),
             interest: self.interest_view(),
@@ -119,7 +119,7 @@ impl Gateway {
     /// Returns the stamp of the advert that this gateway holds under a key, or `None` without one.
     #[must_use]
     pub fn advert_stamp(&self, key: &AdvertKey) -> Option<Stamp> {
-        self.adverts.database.stamp(&key.gateway, key.kind)
+        self.adverts.database().stamp(&key.gateway, key.kind)
     }
 
     /// Returns one view for each peer, and one for each gateway that should be a peer.
@@ -207,12 +207,12 @@ impl Gateway {
     fn member_views(&self, now: Now) -> Vec<MemberView> {
         // Gossip does not report the gateways of a region that was lost before this one started.
         let mut lost: BTreeMap<&GatewayId, &RegionId> = BTreeMap::new();
-        for (region, last) in self.adverts.database.roster.absent() {
+        for (region, last) in self.adverts.roster().absent() {
             lost.extend(last.gateways.iter().map(|gateway| (gateway, region)));
         }
         let known: BTreeSet<&GatewayId> = self
             .adverts
-            .database
+            .database()
             .topologies()
             .map(|(gateway, ..)| gateway)
             .chain(self.members.iter().map(|(gateway, _)| gateway))
@@ -226,8 +226,8 @@ impl Gateway {
     fn heard(&self, gateway: &GatewayId) -> Option<Duration> {
         let link = self.peers.get(gateway).and_then(|peer| peer.link.as_ref());
         let link = link.map(|link| link.health.last_heard());
-        let link = link.or_else(|| self.adverts.database.holds(gateway).then_some(self.now.mono));
-        link.or_else(|| self.adverts.database.refreshed(gateway, AdvertKind::Topology))
+        let link = link.or_else(|| self.adverts.database().holds(gateway).then_some(self.now.mono));
+        link.or_else(|| self.adverts.database().refreshed(gateway, AdvertKind::Topology))
     }
 
     fn member_view(
@@ -236,11 +236,11 @@ impl Gateway {
         lost: Option<&RegionId>,
         now: Now,
     ) -> Option<MemberView> {
-        let advertised = self.adverts.database.topology(gateway);
+        let advertised = self.adverts.database().topology(gateway);
         let known = self.members.get(gateway);
         let member = known.map(|known| &known.member);
         let table = self.fabric.routes.peek(&self.me.region);
-        let observes = self.adverts.database.observes(gateway);
+        let observes = self.adverts.database().observes(gateway);
         let region = advertised.map(|(region, _)| region).or(member.map(|member| &member.region));
         Some(MemberView {
             gateway: gateway.clone(),
@@ -250,7 +250,7 @@ impl Gateway {
             broker: advertised
                 .map(|(_, topology)| topology.broker)
                 .filter(|broker| *broker || !observes),
-            advert: self.adverts.database.stamp(gateway, AdvertKind::Topology),
+            advert: self.adverts.database().stamp(gateway, AdvertKind::Topology),
             adjacencies: advertised
                 .map(|(_, topology)| {
                     self.whole_topology(gateway, topology)
@@ -284,7 +284,7 @@ impl Gateway {
             return topology.state;
         }
         let linked = self.peers.get(gateway).is_some_and(|peer| peer.link.is_some());
-        let mut others = self.adverts.database.topologies();
+        let mut others = self.adverts.database().topologies();
         let is_there = linked
             || others.any(|(name, _, other)| {
                 other.adjacencies.contains_key(gateway)
@@ -299,16 +299,16 @@ impl Gateway {
 
     fn region_views(&self) -> Vec<RegionView> {
         let mut views: BTreeMap<&RegionId, RegionView> = BTreeMap::new();
-        for (gateway, region, topology) in self.adverts.database.topologies() {
+        for (gateway, region, topology) in self.adverts.database().topologies() {
             let view = views.entry(region).or_insert_with(|| self.empty_region(region));
             let left = self.state_of(gateway, topology) == GatewayState::Left;
-            let hidden = !topology.broker && self.adverts.database.observes(gateway);
+            let hidden = !topology.broker && self.adverts.database().observes(gateway);
             view.gateways += u64::from(!left && !hidden);
             view.usable += u64::from(topology.broker && topology.state.takes_frames());
         }
         // A gateway that disappeared without a goodbye is missing, even after its adverts have
         // expired.
-        let silent = |gateway: &GatewayId| self.adverts.database.topology(gateway).is_none();
+        let silent = |gateway: &GatewayId| self.adverts.database().topology(gateway).is_none();
         let missed =
             self.members.iter().filter(|(gateway, known)| silent(gateway) && !known.leaves());
         for (_, known) in missed {
@@ -316,11 +316,11 @@ impl Gateway {
             views.entry(region).or_insert_with(|| self.empty_region(region)).gateways += 1;
         }
         // Gossip may never have reported the gateways of a region that is reached through others.
-        for (region, _) in self.adverts.database.roster.absent() {
+        for (region, _) in self.adverts.roster().absent() {
             let view = views.entry(region).or_insert_with(|| self.empty_region(region));
             view.gateways = view.gateways.max(1);
         }
-        for (region, offer) in self.adverts.database.offers() {
+        for (region, offer) in self.adverts.database().offers() {
             let Some(view) = views.get_mut(region) else { continue };
             let names = offer.collectives.iter().map(ToString::to_string);
             let all: BTreeSet<String> = view.collectives.drain(..).chain(names).collect();

@@ -122,7 +122,7 @@ impl Gateway {
         let answered_by = since + BEACON_WAIT;
         // The answer to our beacon may be lost. Then its sender still advertises that it hears ours,
         // and its next one follows within a period.
-        let until = if self.local.beacons.is_heard_by_unheard(&self.adverts.database) {
+        let until = if self.local.beacons.is_heard_by_unheard(self.adverts.database()) {
             answered_by + periods.beacon
         } else if self.peers.values().any(|peer| peer.synchronised) {
             answered_by

@@ -132,7 +132,7 @@ impl Gateway {
             return Listing::Listed;
         }
         let matching =
-            self.adverts.hints.of_region(self.region()).filter_map(|(gateway, hints)| {
+            self.adverts.hints().of_region(self.region()).filter_map(|(gateway, hints)| {
                 let index = hints.get(collective).filter(|index| index.may_hold(identity))?;
                 let answers = *gateway != self.me.gateway
                     && self.adverts.is_live(gateway, &self.fabric.routes);

@@ -49,7 +49,7 @@ impl Gateway {
             region == self.region() && offer.collectives.contains(collective)
         };
         let is_forwarded_by_sibling =
-            || !self.carries_nothing() && self.adverts.database.offers().any(of_region);
+            || !self.carries_nothing() && self.adverts.database().offers().any(of_region);
         self.config.export.contains(collective)
             && (self.forwards(collective) || is_forwarded_by_sibling())
     }
@@ -66,12 +66,12 @@ impl Gateway {
     pub(crate) fn is_bystander(&self) -> bool {
         let forwards = |(gateway, region, topology): (&GatewayId, &RegionId, &Topology)| {
             let is_sibling = region == self.region() && *gateway != self.me.gateway;
-            let offer = self.adverts.database.offer(gateway);
+            let offer = self.adverts.database().offer(gateway);
             is_sibling
                 && topology.state != GatewayState::Left
                 && offer.is_some_and(|offer| !offer.collectives.is_empty())
         };
-        !self.may_deliver() && self.adverts.database.topologies().any(forwards)
+        !self.may_deliver() && self.adverts.database().topologies().any(forwards)
     }
 
     /// Returns the collectives that this gateway forwards, those that it observes, and the events

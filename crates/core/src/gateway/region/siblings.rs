@@ -73,7 +73,7 @@ impl Gateway {
         let ours = self.peers.iter().filter(|(_, peer)| peer.hello.region == self.me.region);
         let linked = ours.filter(|(_, peer)| peer.is_adjacent() && !peer.is_suspect());
         let speaks = |gateway: &GatewayId| {
-            let topology = self.adverts.database.topology(gateway);
+            let topology = self.adverts.database().topology(gateway);
             topology.is_some_and(|(_, topology)| topology.broker && topology.state.takes_frames())
         };
         linked.map(|(gateway, _)| gateway).filter(|gateway| speaks(gateway)).cloned().collect()

@@ -216,7 +216,7 @@ impl Gateway {
             join_alone: self.join_wait(),
             cut_off,
             sibling_connected: cut_off
-                && self.local.beacons.sibling_is_connected(&self.adverts.database, &self.peers),
+                && self.local.beacons.sibling_is_connected(self.adverts.database(), &self.peers),
         }
     }
 
@@ -236,7 +236,7 @@ impl Gateway {
     fn is_synchronised(&self) -> bool {
         let mut peers = self.peers.values().filter(|peer| peer.synchronised).peekable();
         let ours = self.region();
-        let alone = || !self.adverts.database.topologies().any(|(_, region, _)| region != ours);
+        let alone = || !self.adverts.database().topologies().any(|(_, region, _)| region != ours);
         peers.peek().is_some()
             && (peers.any(|peer| peer.hello.region != *ours) || alone())
             && !self.awaits_spokes()
@@ -394,6 +394,6 @@ mod tests {
     }
 
     fn has_connected_sibling(gateway: &Gateway) -> bool {
-        gateway.local.beacons.sibling_is_connected(&gateway.adverts.database, &gateway.peers)
+        gateway.local.beacons.sibling_is_connected(gateway.adverts.database(), &gateway.peers)
     }
 }

@@ -17,14 +17,14 @@ use crate::{
 /// The list of regions, and what follows from it. The list limits all collections.
 #[derive(Debug)]
 pub(crate) struct Membership {
-    pub(crate) list: RegionList,
+    list: RegionList,
     /// True once the list is whole: it was stored or configured, or a sibling has supplied it.
-    pub(crate) has_list: bool,
+    has_list: bool,
     /// The other regions that are removed, or that the configuration refuses.
     removed: BTreeSet<RegionId>,
     /// The members and our own region, if the configuration refuses all others.
     only: Option<BTreeSet<RegionId>>,
-    pub(crate) disputes: Disputes,
+    disputes: Disputes,
     /// The names of revoked gateways, by region.
     revoked: BTreeMap<RegionId, BTreeSet<GatewayId>>,
     /// The listed addresses of all these gateways.
@@ -110,6 +110,14 @@ impl Membership {
             let is_named = self.excludes(&config.region, &config.gateway);
             (is_named || self.is_certificate_revoked).then_some(Exclusion::Revoked)
         };
+    }
+
+    pub(crate) const fn list(&self) -> &RegionList {
+        &self.list
+    }
+
+    pub(crate) const fn has_list(&self) -> bool {
+        self.has_list
     }
 
     pub(crate) const fn removed(&self) -> &BTreeSet<RegionId> {
@@ -266,8 +274,8 @@ impl Gateway {
 
     fn forget_excluded(&mut self) {
         let membership = &self.rules.membership;
-        let advertised = self.adverts.database.gateways();
-        let hinted = self.adverts.hints.all().map(|(region, gateway, _)| (gateway, region));
+        let advertised = self.adverts.database().gateways();
+        let hinted = self.adverts.hints().all().map(|(region, gateway, _)| (gateway, region));
         let excluded = advertised.chain(hinted).filter(|(name, of)| membership.excludes(of, name));
         let excluded: Vec<GatewayId> = excluded.map(|(gateway, _)| gateway.clone()).collect();
         let members = self.members.iter().map(|(_, known)| &known.member);
@@ -288,6 +296,10 @@ impl Gateway {
     #[must_use]
     pub const fn list_disputes(&self) -> &Disputes {
         &self.rules.membership.disputes
+    }
+
+    pub(crate) fn on_disputed(&mut self, gateways: Vec<GatewayId>) {
+        self.rules.membership.disputes.add_gateways(gateways, self.adverts.database());
     }
 
     pub(crate) fn review_disputes(&mut self) {

@@ -153,7 +153,7 @@ impl Gateway {
         if given.is_stop {
             return Ok(());
         }
-        if self.adverts.sharing.is_spoke()
+        if self.adverts.sharing().is_spoke()
             && self.policy().halts == Halts::Shared
             && let Some(region) = store.halting(stop).find(|it| *it != me && !self.is_apart(it))
         {
@@ -297,7 +297,7 @@ impl Gateway {
                 .extend(self.rules.orders.audit(self.rules.policing.policy(), &self.me.region));
         }
         self.offer_order_changes(&changed);
-        self.adverts.task.wake();
+        self.adverts.wake();
         if before != *self.rules.orders.in_force() {
             self.carry_out(&before);
         }
@@ -315,7 +315,7 @@ impl Gateway {
     pub(crate) fn orders_to_advertise(&self) -> Option<AdvertContent> {
         let store = &self.rules.orders.store;
         let mut orders: Vec<_> = store.forwarding().cloned().collect();
-        if self.adverts.database.knows_release_0_2() {
+        if self.adverts.database().knows_release_0_2() {
             orders.extend(store.newest_of_ours());
             orders.truncate(ORDERS_MAX);
         }

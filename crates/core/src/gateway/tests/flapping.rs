@@ -12,7 +12,8 @@ fn flap(bench: &mut Bench, times: u32) {
 
 /// Returns true if the adjacency is advertised at its own cost, and not as a last resort.
 fn is_advertised(bench: &Bench) -> bool {
-    let (_, topology) = bench.gateway.adverts.database.topology(&bench.gateway.me.gateway).unwrap();
+    let (_, topology) =
+        bench.gateway.adverts.database().topology(&bench.gateway.me.gateway).unwrap();
     topology.adjacencies["us-1"] < 1_000_000
 }
 

@@ -29,7 +29,7 @@ fn a_peer_cannot_use_the_name_of_a_gateway_in_another_region() {
     usurped.draft.stamp.version = 99;
     let message = Control::Adverts { adverts: vec![usurped], answered: false };
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-    let (region, _) = bench.gateway.adverts.database.topology(&"us-1".parse().unwrap()).unwrap();
+    let (region, _) = bench.gateway.adverts.database().topology(&"us-1".parse().unwrap()).unwrap();
     assert_eq!(region.as_str(), "us");
 }
 
@@ -94,8 +94,9 @@ fn an_expired_advert_is_accepted_again_but_not_an_older_one() {
         advert.draft.stamp.version = version;
         Control::Adverts { adverts: vec![advert], answered: false }
     };
-    let known =
-        |bench: &Bench| bench.gateway.adverts.database.topology(&"ap-1".parse().unwrap()).is_some();
+    let known = |bench: &Bench| {
+        bench.gateway.adverts.database().topology(&"ap-1".parse().unwrap()).is_some()
+    };
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: adverts(2) }));
     assert!(known(&bench));
     for _ in 0..105 {
@@ -169,8 +170,11 @@ fn a_gateway_replaces_its_own_old_adverts_and_ignores_the_halts_in_them() {
     let stamp = old.draft.stamp;
     let message = Control::Adverts { adverts: vec![old], answered: false };
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-    let ours =
-        bench.gateway.adverts.database.stamp(&"eu-1".parse().unwrap(), crate::AdvertKind::Topology);
+    let ours = bench
+        .gateway
+        .adverts
+        .database()
+        .stamp(&"eu-1".parse().unwrap(), crate::AdvertKind::Topology);
     assert!(ours > Some(stamp), "{ours:?}");
     let (subject, payload) = golden("v1-ping.json", 0);
     assert!(!dropped(&bench.publish(&subject, payload)).contains(&DropReason::Halted));
@@ -219,7 +223,7 @@ fn a_replayed_beacon_is_ignored() {
             .gateway
             .local
             .beacons
-            .sibling_is_connected(&bench.gateway.adverts.database, &bench.gateway.peers)
+            .sibling_is_connected(bench.gateway.adverts.database(), &bench.gateway.peers)
     );
 }
 

@@ -161,7 +161,7 @@ fn removed_region_reaches_nothing_through_a_third_region() {
     submit(&mut bench, "ap", Change::Remove);
     control(&mut bench, adverts_of_ap());
     assert_eq!(bench.gateway.orders(), []);
-    assert!(!bench.gateway.adverts.database.knows(&region("ap")));
+    assert!(!bench.gateway.adverts.database().knows(&region("ap")));
     let mut frame = request_frame(1, broadcast(), None);
     frame.end.creator = reply_frame("ap", "eu", 1).end.creator;
     assert!(published(&bench.frame(0, signed_by_ap(frame.clone()))).is_empty());

@@ -23,7 +23,7 @@ fn is_closed(actions: &[Action], link: LinkId) -> bool {
 }
 
 fn region_of(bench: &Bench, gateway: &str) -> Option<String> {
-    let (region, _) = bench.gateway.adverts.database.topology(&gateway.parse().unwrap())?;
+    let (region, _) = bench.gateway.adverts.database().topology(&gateway.parse().unwrap())?;
     Some(region.to_string())
 }
 
@@ -162,6 +162,6 @@ fn hints_of_another_region_do_not_keep_out_those_of_the_named_gateway() {
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
     let adverts = vec![topology_of("ap-1", "ap", "eu-1"), hints("ap")];
     bench.greet_over(LinkId(2), hello("ap", "ap-1", 6), adverts);
-    let region = bench.gateway.adverts.hints.region_of(&"ap-1".parse().unwrap());
+    let region = bench.gateway.adverts.hints().region_of(&"ap-1".parse().unwrap());
     assert_eq!(region.map(ToString::to_string).as_deref(), Some("ap"));
 }

@@ -242,7 +242,8 @@ fn a_link_taken_out_of_use_stays_up_without_frames() {
     let view = bench.gateway.snapshot(at(0));
     assert_eq!((view.links[0].state.label(), view.links[0].held_down), ("up", true));
     bench.wait(1);
-    let (_, topology) = bench.gateway.adverts.database.topology(&"eu-1".parse().unwrap()).unwrap();
+    let (_, topology) =
+        bench.gateway.adverts.database().topology(&"eu-1".parse().unwrap()).unwrap();
     assert!(topology.adjacencies.is_empty(), "the link is not advertised");
     let arrived = bench.frame(0, request_frame(0, broadcast(), None));
     assert_eq!(published(&arrived).len(), 1, "frames that are on the link already still arrive");

@@ -263,6 +263,6 @@ fn another_region_cannot_advertise_under_our_gateways_names() {
         !actions.iter().any(|action| matches!(action, Action::Originate { .. })),
         "{actions:?}"
     );
-    let (region, _) = bench.gateway.adverts.database.topology(&"eu-2".parse().unwrap()).unwrap();
+    let (region, _) = bench.gateway.adverts.database().topology(&"eu-2".parse().unwrap()).unwrap();
     assert_eq!(region.as_str(), "eu", "the order of the adverts does not matter");
 }

@@ -112,7 +112,8 @@ fn a_request_that_transit_rules_deny_is_dropped_on_its_path() {
 /// Returns what this gateway advertises about transit: whether it carries any, and whether it
 /// refuses some.
 fn carried(bench: &Bench) -> (bool, bool) {
-    let (_, topology) = bench.gateway.adverts.database.topology(&bench.gateway.me.gateway).unwrap();
+    let (_, topology) =
+        bench.gateway.adverts.database().topology(&bench.gateway.me.gateway).unwrap();
     (topology.transit, topology.transit_ruled)
 }
 

@@ -95,7 +95,7 @@ fn a_creator_that_does_not_answer_is_not_passed_on_and_delays_the_answer_briefly
     assert!(!is_answered(&net));
     net.run(5);
     assert!(is_answered(&net) && net.knows("sa", "us"));
-    assert!(net.gateways["sa"].adverts.database.region_of(&id("ap")).is_none());
+    assert!(net.gateways["sa"].adverts.database().region_of(&id("ap")).is_none());
     net.unmute();
     net.run(5);
     assert!(net.knows("sa", "ap") && net.reaches("sa", "ap"));
@@ -126,7 +126,7 @@ fn adverts_of_a_higher_incarnation_expire_if_no_neighbour_remembers_them() {
     net.link("eu", "us");
     net.link("us", "ap");
     net.run(420);
-    let stamp = net.gateways["eu"].adverts.database.stamp(&id("ap"), AdvertKind::Topology);
+    let stamp = net.gateways["eu"].adverts.database().stamp(&id("ap"), AdvertKind::Topology);
     assert_eq!(stamp.map(|stamp| stamp.incarnation), Some(Incarnation(71)));
 }
 
@@ -154,7 +154,7 @@ fn a_lost_region_expires_and_returns_with_unchanged_adverts() {
     assert_eq!(members(&net, "eu"), ["us"]);
     net.run(3);
     assert!(net.gateways["eu"].absence(&"ap".parse().unwrap()).is_some());
-    assert!(net.gateways["eu"].adverts.hints.region_of(&id("ap")).is_none());
+    assert!(net.gateways["eu"].adverts.hints().region_of(&id("ap")).is_none());
     net.link("us", "ap");
     net.run(1);
     assert!(net.knows("eu", "ap") && net.knows("ap", "eu") && net.reaches("eu", "ap"));
@@ -298,18 +298,18 @@ fn a_peer_cannot_ask_for_an_endless_timeout() {
 #[test]
 fn release_is_known_from_links_and_from_adverts() {
     let mut net = Net::row(&["eu", "us"]);
-    assert!(!net.gateways["eu"].adverts.database.knows_release_0_2());
+    assert!(!net.gateways["eu"].adverts.database().knows_release_0_2());
     net.start("ap", |config| config.imitate(crate::Release::V0_2));
     net.link("us", "ap");
     net.run(2);
     for region in ["eu", "us"] {
         assert_eq!(release(&net.gateways[region], "ap"), Some(crate::Release::V0_2));
-        assert!(net.gateways[region].adverts.database.knows_release_0_2());
+        assert!(net.gateways[region].adverts.database().knows_release_0_2());
     }
     assert_eq!(release(&net.gateways["ap"], "eu"), Some(crate::Release::Current));
     assert_eq!(release(&net.gateways["ap"], "za"), None);
 }
 
 fn release(gateway: &Gateway, of: &str) -> Option<crate::Release> {
-    Some(gateway.adverts.database.topology(&id(of))?.1.release())
+    Some(gateway.adverts.database().topology(&id(of))?.1.release())
 }

@@ -33,7 +33,7 @@ fn a_new_collective_is_subscribed_and_offered_without_touching_the_others() {
     let expected = ["web.broadcast.agent.*", "web.broadcast.service.*", "web.node.>"];
     assert_eq!((subscribed(&actions), ended(&actions)), (expected.into(), 0));
     assert!(!actions.iter().any(|action| matches!(action, Action::Ready { .. })), "it stays ready");
-    let offer = bench.gateway.adverts.database.offer(&"eu-1".parse().unwrap()).unwrap();
+    let offer = bench.gateway.adverts.database().offer(&"eu-1".parse().unwrap()).unwrap();
     assert_eq!(offer.collectives.len(), 2);
     let again = reconfigure(&mut bench, |_| {});
     assert_eq!((subscribed(&again).len(), ended(&again)), (0, 0));

@@ -113,7 +113,7 @@ fn site_is_forgotten_at_its_hub_first() {
 #[test]
 fn gateway_that_never_saw_a_site_learns_its_collectives_from_the_hub() {
     let mut net = star(hub);
-    let shops: BTreeSet<_> = ["shops".parse().unwrap()].into();
+    let shops: std::collections::BTreeSet<_> = ["shops".parse().unwrap()].into();
     net.start("s4", |config| config.export.clone_from(&shops));
     net.link("hub", "s4");
     net.run(10);

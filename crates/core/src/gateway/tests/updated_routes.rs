@@ -92,7 +92,7 @@ proptest! {
             let gateway = &mut bench.gateway;
             let ours = gateway.topology();
             let me = gateway.me.clone();
-            let others = gateway.adverts.database.topologies().filter(|(id, ..)| **id != me.gateway);
+            let others = gateway.adverts.database().topologies().filter(|(id, ..)| **id != me.gateway);
             let ours = std::iter::once((&me.gateway, &me.region, &ours));
             let scratch = Graph::new(&ours.chain(others).collect::<Vec<_>>());
             prop_assert_eq!(gateway.fabric.routes.graph(), &scratch, "{:?}", step);

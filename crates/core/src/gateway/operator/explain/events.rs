@@ -46,7 +46,7 @@ impl Gateway {
         let policy = asking.intent.policy;
         let routing = EventRouting { policy, table: Some(&entry_point.table) };
         let sample = SampleMessage::event(subject.clone());
-        let offers = self.adverts.database.offers();
+        let offers = self.adverts.database().offers();
         let mut regions: Vec<&RegionId> = offers.map(|(region, _)| region).collect();
         regions.sort_unstable();
         regions.dedup();
@@ -61,7 +61,7 @@ impl Gateway {
                 }
                 Some(rejection) => rejection.to_string(),
             };
-            let note = transit_note(&self.adverts.database, self.region(), region, way.as_ref());
+            let note = transit_note(self.adverts.database(), self.region(), region, way.as_ref());
             CandidateView { way, ..CandidateView::new(region, rejection, detail + &note) }
         };
         explanation.candidates = regions.into_iter().map(view).collect();
@@ -91,7 +91,7 @@ impl Gateway {
         if region == ours {
             return Some(Rejection::OwnRegion);
         }
-        if !self.adverts.database.offers().any(wants) {
+        if !self.adverts.database().offers().any(wants) {
             return Some(Rejection::EventNotWanted);
         }
         if routing.policy.shut_out.contains(region) {
@@ -101,7 +101,7 @@ impl Gateway {
             return Some(Rejection::NativelyJoined);
         }
         let (joins, regions) =
-            (NativeJoins::of(&self.adverts.database), self.event_destinations(subject, routing));
+            (NativeJoins::of(self.adverts.database()), self.event_destinations(subject, routing));
         let is_heard = |other: &&RegionId| *other != region && joins.contains(other, region);
         if let Some(through) = regions.iter().find(is_heard) {
             return Some(Rejection::HeardThrough { through: through.clone() });

@@ -109,8 +109,8 @@ impl Gateway {
             Some(rejection) => rejection.to_string(),
             None => "the region that the client names".to_owned(),
         };
-        let detail =
-            detail + &transit_note(&self.adverts.database, &explanation.from, region, way.as_ref());
+        let detail = detail
+            + &transit_note(self.adverts.database(), &explanation.from, region, way.as_ref());
         vec![CandidateView { way, ..CandidateView::new(region, rejection, detail) }]
     }
 }

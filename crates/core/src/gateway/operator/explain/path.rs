@@ -91,7 +91,7 @@ impl Gateway {
         };
         let end = &frame.end;
         let other = |gateway: &&GatewayId| {
-            *gateway != entry && self.adverts.database.is_usable(gateway, end)
+            *gateway != entry && self.adverts.database().is_usable(gateway, end)
         };
         let prefer = end.prefer.as_ref().filter(other);
         let publishes = *to == end.creator.region && (!first_hand || self.local.broker.is_up());

@@ -29,7 +29,7 @@ impl Gateway {
         let Some(payload) = &asking.asked.payload else {
             let detail = "no message was given: its federation header says who asked";
             checks.push(check("message", CheckResult::Unknown, detail.to_owned()));
-            let others = self.adverts.database.topologies().map(|(_, region, _)| region.clone());
+            let others = self.adverts.database().topologies().map(|(_, region, _)| region.clone());
             let others: BTreeSet<RegionId> = others
                 .chain([self.region().clone()])
                 .filter(|region| *region != explanation.from)
@@ -40,7 +40,7 @@ impl Gateway {
         let read =
             self.reader().reply(payload.clone()).and_then(|reply| match reply.federation() {
                 Some(federation) => {
-                    EchoedAddress::read(federation, self.region(), &self.adverts.database)
+                    EchoedAddress::read(federation, self.region(), self.adverts.database())
                 }
                 None => Ok(None),
             });

@@ -38,7 +38,8 @@ fn assert_healed(net: &Net) {
     for (region, gateway) in &net.gateways {
         for other in ROW.into_iter().filter(|other| other != region) {
             assert!(net.knows(region, other) && net.reaches(region, other), "{region} to {other}");
-            let stamp = |at: &Gateway| at.adverts.database.stamp(&id(other), AdvertKind::Topology);
+            let stamp =
+                |at: &Gateway| at.adverts.database().stamp(&id(other), AdvertKind::Topology);
             assert_eq!(stamp(gateway), stamp(&net.gateways[other]), "{other} at {region}");
         }
         assert_eq!(gateway.alarms.iter().next(), None, "at {region}");
