@@ -110,6 +110,9 @@ pub struct RegionSpec {
     /// The service agents that all of its nodes run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<String>,
+    /// The service agents that its gateways have in `[services] remote`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub remote: BTreeSet<antiphon_wire::Agent>,
     /// The kinds of events of its nodes that it sends to other regions.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub sends: BTreeSet<EventKind>,

@@ -149,7 +149,10 @@ impl Topology {
             seeds,
             peers: peers.transpose()?,
             reach: spec.reach,
-            hints: hints(&scenario.gateway, spec.monitored),
+            hints: HintsConfig {
+                remote_services: spec.remote,
+                ..hints(&scenario.gateway, spec.monitored)
+            },
             limits,
             periods,
             origin_key: key(&gateway),

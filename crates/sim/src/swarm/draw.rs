@@ -48,6 +48,8 @@ const MISLEADING_EVERY: u64 = 4;
 const SPOKES_EVERY: u64 = 10;
 /// The number of successive seeds of which one has clocks that are far off.
 const CLOCKS_EVERY: u64 = 8;
+/// The number of successive seeds of which one declares the service remote where no node offers it.
+const REMOTE_EVERY: u64 = 2;
 /// The number of servers that restart, one after the other.
 const SERVER_RESTARTS: u32 = 10;
 /// The time from one restart to the next.
@@ -122,6 +124,12 @@ pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
     }
     if changes == Changes::Halts {
         draw.halts(&mut scenario);
+    }
+    if seed % REMOTE_EVERY == 1 {
+        let specs = scenario.regions.values_mut().map(toml::Spanned::get_mut);
+        for spec in specs.filter(|spec| spec.services.is_empty() && spec.release.is_none()) {
+            spec.remote.extend(SERVICE.parse());
+        }
     }
     scenario
 }
