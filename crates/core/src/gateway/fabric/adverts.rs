@@ -19,7 +19,7 @@ use self::{
 };
 use crate::{
     Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Config, Control, GatewayId,
-    GatewayState, Now, RegionId, Route, Spokes, Stop,
+    GatewayState, Now, RegionId, Route, SUSPECT_COST, Spokes, Stop,
     fabric::{
         database::{Database, Taken},
         hints::{GatewayHints, HintStore},
@@ -305,15 +305,16 @@ impl Adverts {
         peers: &Peers,
     ) -> Vec<Action> {
         let (maker, key) = (&advert.draft.gateway, advert.draft.key());
-        // An advert with news goes to all peers, whatever happens to links meanwhile. A mere refresh
-        // that came from its creator is not passed on to peers that have a link with the creator,
-        // because they get it from there. In a full mesh this takes one message for each peer, not
-        // one for each pair. If a refresh is lost with its link, the next checksum shows it.
-        let is_refresh = taken == Taken::Refreshed && from == Some(maker);
-        let reached = self.database.topology(maker).filter(|_| is_refresh);
+        // A topology or a refresh from its creator is not passed on to peers that have a working link
+        // with the creator. In a full mesh this takes one message for each peer, not one for each pair.
+        // If that link fails, the creator's next topology shows it and is passed on, and a checksum
+        // finds a lost refresh. Other news goes to all peers, because no later advert replaces it.
+        let is_replaceable = key.kind == AdvertKind::Topology || taken == Taken::Refreshed;
+        let direct = self.database.topology(maker).filter(|_| is_replaceable && from == Some(maker));
+        let cost = |gateway| direct.and_then(|(_, topology)| topology.adjacencies.get(gateway));
         let needing = peers.iter().filter(|(gateway, peer)| {
             Some(*gateway) != from
-                && reached.is_none_or(|(_, topology)| !topology.adjacencies.contains_key(*gateway))
+                && cost(*gateway).is_none_or(|cost| *cost >= SUSPECT_COST)
                 && self.sharing.shares(peer, &advert.draft)
         });
         let exchanges = needing.filter_map(|(gateway, _)| self.exchanges.get(gateway));

@@ -225,6 +225,21 @@ fn name(index: usize) -> GatewayId {
     format!("r{index}-1").parse().unwrap()
 }
 
+#[test]
+fn topology_is_relayed_only_to_peers_without_a_link_to_its_creator() {
+    let mut network = Network::new();
+    for (a, b) in (0..GATEWAYS).flat_map(|a| (0..a).map(move |b| (a, b))) {
+        network.apply(&Step::Toggle(a, b));
+    }
+    network.apply(&Step::Wait(2));
+    let news = network.news;
+    network.apply(&Step::Toggle(0, 1));
+    network.deliver(10_000);
+    assert_eq!(network.nodes[0].stamps(), network.nodes[1].stamps());
+    // Each end tells three peers. They tell the other end, which tells the two that came later.
+    assert_eq!(network.news - news, 2 * (3 + 3 + 2));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 

@@ -86,14 +86,14 @@ impl Cost {
     }
 
     fn review_distance(&mut self, measured: u32, now: Duration) {
-        let known = self.distance.max(1);
+        let (known, measured) = (self.distance.max(1), measured.max(1));
         let is_longer = measured > known && self.distance > 0;
         let is_new = differs(known, measured, if is_longer { RISE } else { STEP });
         let since = self.longer_since.take().unwrap_or(now);
         if is_new && is_longer && !differs(known, measured, RISE_DOUBTED) && now < since + DOUBT {
             self.longer_since = Some(since);
         } else {
-            self.distance = if is_new { measured.max(1) } else { known };
+            self.distance = if is_new { measured } else { known };
         }
     }
 }
@@ -142,6 +142,7 @@ mod tests {
     fn small_changes_of_the_round_trip_do_not_change_the_cost() {
         assert_eq!([98, 100, 75, 135].map(|millis| measured(100, millis)), [100; 4]);
         assert_eq!([0, 1, 2, 11].map(|millis| measured(1, millis)), [1; 4]);
+        assert_eq!(measured(3, 0), 3);
         let mut cost = Cost { distance: 7, ..Cost::default() };
         cost.review(None, Trouble::default(), Duration::ZERO);
         assert_eq!(cost.total(), 7);
