@@ -5,18 +5,17 @@
 //! the first bytes are searched for such an error.
 
 use std::{
-    io,
-    pin::Pin,
-    task::{Context, Poll},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
 use rustls_pki_types::ServerName;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, BufReader, ReadBuf},
+    io::{AsyncReadExt, BufReader},
     time::timeout,
 };
 use tokio_rustls::TlsConnector;
+use tokio_util::io::InspectReader;
 
 use super::dial::{DialError, Stream};
 use crate::{config::TlsOptions, protocol::ServerOp, servers::Server};
@@ -43,91 +42,39 @@ pub(super) async fn encrypt(
     let name =
         ServerName::try_from(server.certified_name.clone()).map_err(DialError::ServerName)?;
     let connector = TlsConnector::from(tls.take_latest());
-    let stream = Box::new(BufReader::with_capacity(READ_BYTES, stream));
-    let noted = Noted { stream, head: Some(Vec::new()) };
-    match connector.connect(name, noted).into_fallible().await {
-        Ok(mut stream) => {
-            stream.get_mut().0.head = None;
-            Ok(Box::new(stream))
-        }
-        Err((error, noted)) => Err(match noted.plain_error().await {
-            Some(text) => DialError::Refused(text),
-            None => DialError::Tls(error),
-        }),
-    }
-}
-
-/// A stream that keeps a copy of the first bytes that were read.
-struct Noted {
-    stream: Stream,
-    /// `None` after the handshake.
-    head: Option<Vec<u8>>,
-}
-
-impl Noted {
-    /// Returns the error that the server sent in plain text, if there is one.
-    async fn plain_error(mut self) -> Option<String> {
-        let mut head = self.head.take()?;
-        let rest = async {
-            while head.len() < HEAD_BYTES_MAX && !head.contains(&b'\n') {
-                // Fails or returns zero if the server has closed the connection.
-                if !self.stream.read_buf(&mut head).await.is_ok_and(|count| count > 0) {
-                    return;
-                }
-            }
-        };
-        // Whatever has arrived is decoded, also after a timeout.
-        timeout(REST_TIMEOUT, rest).await.unwrap_or_default();
-        match crate::protocol::Decoder::default().decode(&mut head.as_slice().into()) {
-            Ok(Some(ServerOp::Error(text))) => Some(text),
-            Ok(_) | Err(_) => None,
-        }
-    }
-}
-
-impl AsyncRead for Noted {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let polled = Pin::new(&mut self.stream).poll_read(context, buffer);
-        if let Some(head) = &mut self.head {
+    let head = Arc::new(Mutex::new(Vec::new()));
+    // The copy ends with this function, because the stream holds only a weak reference.
+    let noted = Arc::downgrade(&head);
+    let stream = InspectReader::new(BufReader::with_capacity(READ_BYTES, stream), move |read| {
+        if let Some(Ok(mut head)) = noted.upgrade().as_deref().map(Mutex::lock) {
             let room = HEAD_BYTES_MAX.saturating_sub(head.len());
-            let read = buffer.filled().get(before..).unwrap_or_default();
             head.extend(read.iter().take(room));
         }
-        polled
-    }
+    });
+    let (error, stream) = match connector.connect(name, stream).into_fallible().await {
+        Ok(stream) => return Ok(Box::new(stream)),
+        Err(failure) => failure,
+    };
+    let head = head.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    Err(plain_error(stream.into_inner(), head)
+        .await
+        .map_or(DialError::Tls(error), DialError::Refused))
 }
 
-impl AsyncWrite for Noted {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, pieces)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
+/// Returns the error that the server sent in plain text, if there is one. `head` has been read already.
+async fn plain_error(mut stream: BufReader<Stream>, mut head: Vec<u8>) -> Option<String> {
+    let rest = async {
+        while head.len() < HEAD_BYTES_MAX && !head.contains(&b'\n') {
+            // Fails or returns zero if the server has closed the connection.
+            if !stream.read_buf(&mut head).await.is_ok_and(|count| count > 0) {
+                return;
+            }
+        }
+    };
+    // Whatever has arrived is decoded, also after a timeout.
+    timeout(REST_TIMEOUT, rest).await.unwrap_or_default();
+    match crate::protocol::Decoder::default().decode(&mut head.as_slice().into()) {
+        Ok(Some(ServerOp::Error(text))) => Some(text),
+        Ok(_) | Err(_) => None,
     }
 }

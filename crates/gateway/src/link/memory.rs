@@ -21,7 +21,7 @@ use tokio::{
 use super::{
     peer_certificates::PeerCertificates,
     setup_error::SetupError,
-    stream::{CountingStream, ErrorRecordingStream, WireState},
+    stream::{ErrorRecordingStream, WireState, counting},
     transport::Authenticated,
 };
 use pump::pump;
@@ -232,7 +232,6 @@ fn authenticated(
     address: String,
 ) -> Authenticated {
     let wire: Arc<WireState> = Arc::default();
-    let counted = CountingStream::new(stream, Arc::clone(&wire));
-    let io = ErrorRecordingStream::new(Box::new(counted), Arc::clone(&wire));
+    let io = ErrorRecordingStream::new(Box::new(counting(stream, &wire)), Arc::clone(&wire));
     Authenticated { io, wire, peer, address, certificates }
 }

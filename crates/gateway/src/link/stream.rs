@@ -16,6 +16,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     time::{Instant, timeout},
 };
+use tokio_util::io::{InspectReader, InspectWriter};
 
 use super::{setup_error::SetupError, socket::LinkSocket};
 
@@ -102,65 +103,19 @@ impl WireState {
     }
 }
 
-/// A stream that counts bytes. It belongs below TLS, so that part of a TLS record counts as a sign
-/// of life too.
-pub(crate) struct CountingStream<S> {
-    inner: S,
-    wire: Arc<WireState>,
-}
-
-impl<S> CountingStream<S> {
-    pub(crate) fn new(inner: S, wire: Arc<WireState>) -> Self {
-        Self { inner, wire }
-    }
-}
-
-impl<S: AsyncRead + Unpin> AsyncRead for CountingStream<S> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        ready!(Pin::new(&mut self.inner).poll_read(cx, buffer))?;
-        let count = buffer.filled().len().saturating_sub(before);
-        self.wire.bytes_in.fetch_add(count as u64, Ordering::Relaxed);
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for CountingStream<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        let count = ready!(Pin::new(&mut self.inner).poll_write(cx, bytes))?;
-        self.wire.bytes_out.fetch_add(count as u64, Ordering::Relaxed);
-        Poll::Ready(Ok(count))
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        parts: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let count = ready!(Pin::new(&mut self.inner).poll_write_vectored(cx, parts))?;
-        self.wire.bytes_out.fetch_add(count as u64, Ordering::Relaxed);
-        Poll::Ready(Ok(count))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.inner.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_shutdown(cx)
-    }
+/// Returns a stream that counts its bytes. It belongs below TLS, so that part of a TLS record counts as
+/// a sign of life too.
+pub(crate) fn counting<S: ByteStream>(
+    stream: S,
+    wire: &Arc<WireState>,
+) -> impl ByteStream + use<S> {
+    let (reading, writing) = (Arc::clone(wire), Arc::clone(wire));
+    let stream = InspectReader::new(stream, move |bytes| {
+        reading.bytes_in.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+    });
+    InspectWriter::new(stream, move |bytes| {
+        writing.bytes_out.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+    })
 }
 
 /// A stream that keeps its first read error. It belongs above TLS. HTTP/2 libraries keep only the

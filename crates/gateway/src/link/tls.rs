@@ -24,7 +24,7 @@ use super::{
     proxy::LinkProxy,
     setup_error::SetupError,
     socket::{self, LinkSocket},
-    stream::{ByteStream, CountingStream, ErrorRecordingStream, Side, WireState},
+    stream::{ByteStream, ErrorRecordingStream, Side, WireState, counting},
     transport::{Authenticated, Destination},
 };
 
@@ -125,7 +125,7 @@ impl Incoming {
         let wire = Arc::new(socket::prepare(&self.tcp)?);
         let config = link_server_config_noting(&self.tls.own, &self.tls.names, self.rejected);
         let acceptor = TlsAcceptor::from(config);
-        let handshake = acceptor.accept(CountingStream::new(self.tcp, Arc::clone(&wire)));
+        let handshake = acceptor.accept(counting(self.tcp, &wire));
         let handshake = handshake.map_err(|error| SetupError::in_handshake(&error));
         let stream = wire.while_progressing(Side::Accepting, handshake).await?;
         let peer = self.tls.peer(stream.get_ref().1.peer_certificates())?;
@@ -193,7 +193,7 @@ impl Dialer {
         let wire = Arc::new(wire);
         let tls = self.tls.borrow().clone();
         let handshake = TlsConnector::from(Arc::clone(&tls.client))
-            .connect(server_name(endpoint)?, CountingStream::new(stream, Arc::clone(&wire)))
+            .connect(server_name(endpoint)?, counting(stream, &wire))
             .map_err(|error| SetupError::in_handshake(&error));
         let stream = wire.while_progressing(Side::Dialling, handshake).await?;
         let peer = tls.peer(stream.get_ref().1.peer_certificates())?;

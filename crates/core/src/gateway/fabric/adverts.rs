@@ -310,7 +310,8 @@ impl Adverts {
         // If that link fails, the creator's next topology shows it and is passed on, and a checksum
         // finds a lost refresh. Other news goes to all peers, because no later advert replaces it.
         let is_replaceable = key.kind == AdvertKind::Topology || taken == Taken::Refreshed;
-        let direct = self.database.topology(maker).filter(|_| is_replaceable && from == Some(maker));
+        let direct =
+            self.database.topology(maker).filter(|_| is_replaceable && from == Some(maker));
         let cost = |gateway| direct.and_then(|(_, topology)| topology.adjacencies.get(gateway));
         let needing = peers.iter().filter(|(gateway, peer)| {
             Some(*gateway) != from
