@@ -31,16 +31,12 @@ use groups::Groups;
 #[derive(Debug)]
 pub(crate) struct Authorizer {
     authorization: Authorization,
-    policies: Mutex<BTreeMap<PathBuf, Known<Policy>>>,
-    groups: Mutex<Option<Known<Groups>>>,
+    policies: Parsed<Policy>,
+    groups: Parsed<Groups>,
 }
 
-/// The text of a file when it was last read, and its parsed value.
-#[derive(Debug)]
-struct Known<T> {
-    text: Text,
-    value: Arc<T>,
-}
+/// The text of each file when it was last read, and its parsed value.
+type Parsed<T> = Mutex<BTreeMap<PathBuf, (Text, Arc<T>)>>;
 
 /// An invalid or misleading part of a policy or of the groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,15 +79,7 @@ impl Authorizer {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(format!("{}: {error}", path.display())),
             };
-            let mut policies = self.policies.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(known) = policies.get(&path).filter(|known| known.text == text) {
-                return Ok(known.value.clone());
-            }
-            let (policy, problems) = Policy::parse(&path, &text);
-            log_all(&path, problems);
-            let value = Arc::new(policy);
-            policies.insert(path, Known { text, value: value.clone() });
-            return Ok(value);
+            return Ok(parse_once(&self.policies, &path, text, |text| Policy::parse(&path, text)));
         }
         Err(format!("no policy for {agent} in {}", folder.display()))
     }
@@ -103,15 +91,7 @@ impl Authorizer {
             Err(error) if error.kind() == ErrorKind::NotFound => Text::default(),
             Err(error) => return Err(format!("{}: {error}", path.display())),
         };
-        let mut known = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = known.as_ref().filter(|known| known.text == text) {
-            return Ok(known.value.clone());
-        }
-        let (groups, problems) = Groups::parse(&text);
-        log_all(&path, problems);
-        let value = Arc::new(groups);
-        *known = Some(Known { text, value: value.clone() });
-        Ok(value)
+        Ok(parse_once(&self.groups, &path, text, Groups::parse))
     }
 
     /// Reads all policies and logs their problems, so that they are logged at the start and not at
@@ -155,10 +135,24 @@ pub(crate) fn check_file(path: &Path) -> Vec<Unreadable> {
     problems.into_iter().map(|problem| unreadable(Some(problem.line), problem.reason)).collect()
 }
 
-fn log_all(path: &Path, problems: Vec<Problem>) {
+/// Parses a file and logs its problems, unless its text is the known one.
+fn parse_once<T>(
+    known: &Parsed<T>,
+    path: &Path,
+    text: Text,
+    parse: impl FnOnce(&Text) -> (T, Vec<Problem>),
+) -> Arc<T> {
+    let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some((_, value)) = known.get(path).filter(|(before, _)| *before == text) {
+        return Arc::clone(value);
+    }
+    let (value, problems) = parse(&text);
     for Problem { line, reason } in problems {
         warn!("{}:{line}: {reason}", path.display());
     }
+    let value = Arc::new(value);
+    known.insert(path.to_owned(), (text, Arc::clone(&value)));
+    value
 }
 
 fn by_token(call: &Call) -> Result<(), String> {
