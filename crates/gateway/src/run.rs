@@ -9,10 +9,11 @@ use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
 use antiphon_identity::CLOCK_IS_BEHIND;
 use anyhow::Context;
+use futures_util::stream::{Stream, StreamExt as _, poll_fn, select};
 use sd_notify::NotifyState;
 use tokio::{
     runtime,
-    signal::unix::{Signal, SignalKind, signal},
+    signal::unix::{SignalKind, signal},
     time::sleep,
 };
 
@@ -93,7 +94,7 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
 }
 
 async fn drive(config: Config) -> anyhow::Result<()> {
-    let mut signals = Signals::new().context("cannot listen for signals")?;
+    let mut signals = stop_signals().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
     let watchdog = Watchdog::start();
@@ -103,7 +104,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
         loop {
             tokio::select! {
                 environment = &mut environment => break environment?,
-                () = signals.next() => return Ok(()),
+                _ = signals.next() => return Ok(()),
                 () = sleep(READY_AFTER), if !notified => {
                     notified = true;
                     tracing::warn!("waiting for the first certificate");
@@ -124,7 +125,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     loop {
         tokio::select! {
             ended = &mut wait => return Ok(ended?),
-            () = signals.next() => break,
+            _ = signals.next() => break,
             _ = hangup.recv() => {
                 // An error means that the shell has ended, which `wait` reports.
                 let query = ReloadQuery { by: "SIGHUP".to_owned(), ..ReloadQuery::default() };
@@ -139,28 +140,12 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     };
     tokio::select! {
         ended = drained => ended,
-        () = signals.next() => anyhow::bail!("second signal received, exiting without draining"),
+        _ = signals.next() => anyhow::bail!("second signal received, exiting without draining"),
     }
 }
 
-/// The two signals that ask the process to stop.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl Signals {
-    fn new() -> io::Result<Self> {
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-        })
-    }
-
-    async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
+/// Returns the signals that ask the process to stop.
+fn stop_signals() -> io::Result<impl Stream<Item = ()> + Unpin> {
+    let each = |kind| signal(kind).map(|mut it| poll_fn(move |context| it.poll_recv(context)));
+    Ok(select(each(SignalKind::terminate())?, each(SignalKind::interrupt())?))
 }

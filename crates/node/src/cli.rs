@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use antiphon_errors::{Exit, with_sources};
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio_util::sync::CancellationToken;
+use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info};
 
 use crate::clock::Clock;
@@ -70,7 +69,8 @@ fn load(paths: &[PathBuf], options: &Options) -> Result<Vec<NodeConfig>, ConfigE
 }
 
 async fn serve(configs: Vec<NodeConfig>, options: &Options) -> Result<(), RunError> {
-    let mut signals = Signals::new()?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     let connections = options.connections;
     let emulation = options.emulate.map(|nodes| Emulation { nodes, connections });
     let server = match (emulation, configs.first()) {
@@ -80,7 +80,16 @@ async fn serve(configs: Vec<NodeConfig>, options: &Options) -> Result<(), RunErr
         (Some(_) | None, _) => Server::start(configs, Clock::system()).await?,
     };
     let stop = server.stop_token();
-    let watch = tokio::spawn(async move { signals.end(stop).await });
+    // Running actions may finish after the first signal, but not after the second.
+    let watch = tokio::spawn(async move {
+        for _ in 0..2 {
+            tokio::select! {
+                _ = terminate.recv() => stop.cancel(),
+                _ = interrupt.recv() => stop.cancel(),
+            }
+        }
+        std::process::exit(Exit::Problem.code().into());
+    });
     let stopped = server.join().await;
     watch.abort();
     info!("stopped");
@@ -96,33 +105,4 @@ enum RunError {
     Start(#[from] StartError),
     #[error(transparent)]
     Stopped(#[from] UnexpectedStop),
-}
-
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl Signals {
-    fn new() -> std::io::Result<Self> {
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-        })
-    }
-
-    async fn next(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
-
-    /// Lets running actions finish after the first signal, and exits immediately after the second.
-    async fn end(&mut self, stop: CancellationToken) {
-        self.next().await;
-        stop.cancel();
-        self.next().await;
-        std::process::exit(Exit::Problem.code().into());
-    }
 }
