@@ -38,15 +38,9 @@ const BUNDLE_NOT_EMPTY: &str = "a bundle holds at least one CA, and only CRLs th
 /// The client's certificate must chain to the bundle, permit client authentication, and identify a
 /// region according to `names`. If it is rejected,
 /// [`IdentityError::in_error`](crate::IdentityError::in_error) finds the reason in the handshake's
-/// error.
+/// error, and `rejected` has the identity that it claims. So use a configuration for one handshake.
 #[must_use]
-pub fn link_server_config(credentials: &Credentials, names: &Arc<Names>) -> Arc<ServerConfig> {
-    link_server_config_noting(credentials, names, RejectedPeer::default())
-}
-
-/// Returns the same configuration, for one handshake, which notes the client if it is rejected.
-#[must_use]
-pub fn link_server_config_noting(
+pub fn link_server_config(
     credentials: &Credentials,
     names: &Arc<Names>,
     rejected: RejectedPeer,

@@ -6,7 +6,7 @@ use antiphon_core::Endpoint;
 use antiphon_https::tcp;
 use antiphon_identity::{
     CertificateDer, Credentials, IdentityError, Lifetime, Names, PeerIdentity, earliest_expiry,
-    tls::{RejectedPeer, link_client_config, link_server_config_noting},
+    tls::{RejectedPeer, link_client_config, link_server_config},
 };
 use futures_util::TryFutureExt as _;
 use rustls::{ClientConfig, pki_types::ServerName};
@@ -123,7 +123,7 @@ impl Incoming {
 
     pub(super) async fn authenticate(self) -> Result<Authenticated, SetupError> {
         let wire = Arc::new(socket::prepare(&self.tcp)?);
-        let config = link_server_config_noting(&self.tls.own, &self.tls.names, self.rejected);
+        let config = link_server_config(&self.tls.own, &self.tls.names, self.rejected);
         let acceptor = TlsAcceptor::from(config);
         let handshake = acceptor.accept(counting(self.tcp, &wire));
         let handshake = handshake.map_err(|error| SetupError::in_handshake(&error));

@@ -1,6 +1,8 @@
 //! Links between gateways: accepted peers, and the reasons why others are rejected.
 
-use antiphon_identity::tls::{broker_client_config, link_client_config, link_server_config};
+use antiphon_identity::tls::{
+    RejectedPeer, broker_client_config, link_client_config, link_server_config,
+};
 use antiphon_identity::{CommonName, Credentials, PeerIdentity, earliest_expiry};
 use rcgen::ExtendedKeyUsagePurpose::{Any, ClientAuth, ServerAuth};
 use rustls::ProtocolVersion;
@@ -18,7 +20,11 @@ fn link(client: &Credentials, server: &Credentials) -> Handshake {
 fn link_with(client: &Credentials, server: &Credentials, common_name: CommonName) -> Handshake {
     let names = names(common_name);
     let client = link_client_config(client, &names);
-    handshake(client, link_server_config(server, &names), "anything.example.net")
+    handshake(
+        client,
+        link_server_config(server, &names, RejectedPeer::default()),
+        "anything.example.net",
+    )
 }
 
 fn peer(region: &str, gateway: Option<&str>) -> PeerIdentity {
@@ -65,7 +71,8 @@ fn a_second_handshake_shows_certificates_again_instead_of_resuming() {
     let ca = Authority::new("ca");
     let [eu, us] = [EU_1, US_1].map(|uri| ca.issue(&Subject::uri(uri)).credentials());
     let names = names(CommonName::Ignored);
-    let (client, server) = (link_client_config(&eu, &names), link_server_config(&us, &names));
+    let (client, server) =
+        (link_client_config(&eu, &names), link_server_config(&us, &names, RejectedPeer::default()));
     for _ in 0..2 {
         let done = handshake(client.clone(), server.clone(), "us-1.example.net");
         assert_eq!(done.client.handshake_kind(), Some(rustls::HandshakeKind::Full));
@@ -123,7 +130,11 @@ fn a_client_without_certificate_is_refused() {
     let mut client = broker_client_config(&ca.bundle(), None);
     client.alpn_protocols = vec![b"h2".to_vec()];
     let names = names(CommonName::Ignored);
-    let done = handshake(client.into(), link_server_config(&server, &names), "eu-1.example.net");
+    let done = handshake(
+        client.into(),
+        link_server_config(&server, &names, RejectedPeer::default()),
+        "eu-1.example.net",
+    );
     assert_eq!(done.server_refusal(), "no-client-certificate");
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use antiphon_identity::tls::{
-    admin_client_config, admin_server_config, broker_client_config, link_client_config,
-    link_server_config,
+    RejectedPeer, admin_client_config, admin_server_config, broker_client_config,
+    link_client_config, link_server_config,
 };
 use antiphon_identity::{CommonName, CredentialFiles, Credentials, KeyAccess};
 use rcgen::ExtendedKeyUsagePurpose::ServerAuth;
@@ -56,7 +56,7 @@ fn a_link_is_never_made_below_tls_1_3() {
     let old_server = tls_1_2_server(&ca, &ca.issue(&Subject::uri("antiphon://acme/us")));
     let to_old = handshake(link_client_config(&own, &names), old_server.into(), "us.example.net");
     assert!(matches!(to_old.server_error, Some(rustls::Error::PeerIncompatible(_))));
-    let server = link_server_config(&own, &names);
+    let server = link_server_config(&own, &names, RejectedPeer::default());
     let from_old = handshake(Arc::new(tls_1_2_client()), server, "eu.example.net");
     assert!(matches!(from_old.server_error, Some(rustls::Error::PeerIncompatible(_))));
 }

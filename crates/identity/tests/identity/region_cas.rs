@@ -6,7 +6,7 @@ use antiphon_identity::{
 
 use crate::handshake::handshake;
 use crate::pki::{Authority, Issued, Subject, names};
-use antiphon_identity::tls::{link_client_config, link_server_config};
+use antiphon_identity::tls::{RejectedPeer, link_client_config, link_server_config};
 
 const EU_1: &str = "antiphon://acme/eu/eu-1";
 const US_1: &str = "antiphon://acme/us/us-1";
@@ -35,7 +35,10 @@ fn meets(
     let eu = bound(&general.issue(&Subject::uri(EU_1)), general, us);
     let client = ca.issue_with(&Subject::uri(uri), &[], &[general]).credentials();
     let names = names(CommonName::Ignored);
-    let (client, server) = (link_client_config(&client, &names), link_server_config(&eu, &names));
+    let (client, server) = (
+        link_client_config(&client, &names),
+        link_server_config(&eu, &names, RejectedPeer::default()),
+    );
     let done = handshake(client, server, "eu-1.example.net");
     (!done.succeeded()).then(|| done.server_refusal())
 }

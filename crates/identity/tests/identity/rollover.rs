@@ -1,6 +1,6 @@
 //! Replacement of a CA: every order in which two or three regions can take the steps.
 
-use antiphon_identity::tls::{link_client_config, link_server_config};
+use antiphon_identity::tls::{RejectedPeer, link_client_config, link_server_config};
 use antiphon_identity::{CommonName, Credentials};
 
 use crate::handshake::handshake;
@@ -27,7 +27,12 @@ fn linked(eu: &Credentials, us: &Credentials) -> bool {
     let names = names(CommonName::Ignored);
     [(eu, us), (us, eu)].into_iter().all(|(client, server)| {
         let client = link_client_config(client, &names);
-        handshake(client, link_server_config(server, &names), "x.example.net").succeeded()
+        handshake(
+            client,
+            link_server_config(server, &names, RejectedPeer::default()),
+            "x.example.net",
+        )
+        .succeeded()
     })
 }
 
