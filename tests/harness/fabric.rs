@@ -42,7 +42,7 @@ impl Fabric {
         options.nodes = 2;
         options.key_cache = Some(&*KEYS);
         adjust(&mut options);
-        let progress = Arc::new(Terminal::new());
+        let progress = Arc::new(Terminal::default());
         let lab = Lab::up(&options, progress).await.expect("a lab");
         let fabric = Self { lab, folder };
         fabric.whole().await;

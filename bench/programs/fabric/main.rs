@@ -52,7 +52,7 @@ async fn main() {
         return println!("{text}");
     }
     let arguments = Arguments::read();
-    let progress: Arc<dyn Progress> = Arc::new(Terminal::new());
+    let progress: Arc<dyn Progress> = Arc::new(Terminal::default());
     let mut report = Report::new(&arguments);
     let direct = bring_up(Line::Direct, &arguments, &*progress).await;
     compare(Line::Direct, &direct, &mut report, &arguments, &*progress).await;

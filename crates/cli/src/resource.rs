@@ -110,18 +110,7 @@ impl Resource {
     /// Returns what the resource needs in addition to the report.
     #[must_use]
     pub const fn extra(&self) -> Extra {
-        match self {
-            Self::Gateways => Extra::Held,
-            Self::Status { .. }
-            | Self::Regions
-            | Self::Links
-            | Self::Routes { .. }
-            | Self::Collectives
-            | Self::Policy
-            | Self::Halts
-            | Self::Observe
-            | Self::Drops { .. } => Extra::None,
-        }
+        if matches!(self, Self::Gateways) { Extra::Held } else { Extra::None }
     }
 
     /// Returns the tables for people.

@@ -47,9 +47,6 @@ use crate::{
     record::Record,
 };
 
-/// Default subject on which nodes send replies. It has the same form as the subjects of Choria's
-/// own Federation Broker, so that the broker's permissions for those allow it too.
-pub const REPLY_SUBJECT_DEFAULT: &str = antiphon_core::REPLY_TEMPLATE_DEFAULT;
 /// Default time limit for a drain. It is long enough for a slow peer, and short enough that the
 /// whole shutdown ends before Kubernetes (30 s) or systemd (90 s) kills the process.
 pub const DRAIN_GRACE_DEFAULT: Duration = Duration::from_secs(25);

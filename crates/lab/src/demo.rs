@@ -93,7 +93,7 @@ async fn show(folder: &Path, program: &Path, ready: ReadyCheck) -> Result<(), De
     options.ready = Some(ready);
     let failed =
         |step, source| DemoError::Step { step, folder: dir.clone(), source: Box::new(source) };
-    let lab = match Lab::up(&options, Arc::new(Terminal::new())).await {
+    let lab = match Lab::up(&options, Arc::new(Terminal::default())).await {
         Ok(lab) => lab,
         // No process has written a log if the lab has no folder yet.
         Err(error) if !dir.exists() => return Err(error.into()),

@@ -26,19 +26,12 @@ pub struct Terminal {
     bar: ProgressBar,
 }
 
-impl Terminal {
+impl Default for Terminal {
     /// Creates a value that shows nothing until the first stage begins.
-    pub fn new() -> Self {
+    fn default() -> Self {
         let style = ProgressStyle::with_template("{spinner} {msg} {pos}/{len} {wide_bar}")
             .expect("the template is well formed");
-        let bar = ProgressBar::new(0).with_style(style);
-        Self { bar }
-    }
-}
-
-impl Default for Terminal {
-    fn default() -> Self {
-        Self::new()
+        Self { bar: ProgressBar::new(0).with_style(style) }
     }
 }
 

@@ -40,5 +40,5 @@ pub use run::{
     Region, Run, Secrets, Setup, Verdict,
 };
 pub use simulate::{ANSWER, Reach, Simulated, Trial, Trouble};
-pub use template::Values;
+pub use template::{Values, as_text};
 pub use waves::{Group, Wave, place, waves};

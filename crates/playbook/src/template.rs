@@ -111,7 +111,7 @@ pub(crate) fn expand_value(value: &Value, values: &Values) -> Value {
 }
 
 /// Formats a value without quotes around strings.
-pub(crate) fn as_text(value: &Value) -> String {
+pub fn as_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Null => String::new(),

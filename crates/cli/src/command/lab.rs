@@ -56,7 +56,7 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
 }
 
 fn up(options: &UpOptions) -> Result<Exit, Failure> {
-    let progress = Arc::new(Terminal::new());
+    let progress = Arc::new(Terminal::default());
     let starting = Box::pin(cli::up(options, Some(ready::check_all()), progress));
     let lab = runtime()?.block_on(starting).map_err(up_failure)?;
     print(&format!("{lab}\n"))?;
@@ -64,7 +64,8 @@ fn up(options: &UpOptions) -> Result<Exit, Failure> {
 }
 
 fn add(options: &AddOptions) -> Result<Exit, Failure> {
-    let adding = Box::pin(cli::add(options, Some(ready::check_all()), Arc::new(Terminal::new())));
+    let adding =
+        Box::pin(cli::add(options, Some(ready::check_all()), Arc::new(Terminal::default())));
     let region = runtime()?.block_on(adding).map_err(up_failure)?;
     print(&format!("Region {region} has joined.\n"))?;
     Ok(Exit::Good)

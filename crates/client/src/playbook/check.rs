@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use antiphon_playbook::{Condition, Playbook, Problem, Request, Step, Values, Work};
+use antiphon_playbook::{Condition, Playbook, Problem, Request, Step, Values, Work, as_text};
 use serde_json::{Map, Value};
 
 use crate::ddl::{Action, AgentDdl, InputError, find};
@@ -142,10 +142,5 @@ pub(super) fn is_open(written: &Value, values: &Values) -> bool {
 }
 
 fn pairs(inputs: &Map<String, Value>) -> Vec<String> {
-    let text = |value: &Value| match value {
-        Value::String(text) => text.clone(),
-        Value::Null => String::new(),
-        Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => value.to_string(),
-    };
-    inputs.iter().map(|(name, value)| format!("{name}={}", text(value))).collect()
+    inputs.iter().map(|(name, value)| format!("{name}={}", as_text(value))).collect()
 }

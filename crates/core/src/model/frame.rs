@@ -199,12 +199,6 @@ impl Frame {
     pub fn has_event(&self) -> bool {
         matches!(self.end.body, Body::NodeEvent(_) | Body::Bucket(_))
     }
-
-    /// Returns true if the frame contains several replies.
-    #[must_use]
-    pub fn has_grouped_replies(&self) -> bool {
-        matches!(&self.end.body, Body::Reply(reply) if !reply.more.is_empty())
-    }
 }
 
 impl Hop {

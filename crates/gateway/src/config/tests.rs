@@ -111,7 +111,7 @@ fn the_documented_example_is_good() {
 fn the_defaults_are_those_documented() {
     let config = check_text(&authority(), SMALLEST).unwrap();
     assert_eq!(config.gateway.as_str(), "eu-1", "from the certificate");
-    assert_eq!(config.reply_template, REPLY_SUBJECT_DEFAULT);
+    assert_eq!(config.reply_template, antiphon_core::REPLY_TEMPLATE_DEFAULT);
     assert_eq!(config.broker.common.auth, Auth::Anonymous);
     assert_eq!(
         config.admin,

@@ -169,7 +169,9 @@ proptest! {
         for (adjust, knows_all) in gateways {
             let read = decode_sequenced(frame(adjust, &today));
             prop_assert_eq!((read.epoch, read.number, read.weight), (Epoch(1), 2, 3));
-            if (one.has_grouped_replies() || one.has_event()) && !knows_all {
+            let is_grouped =
+                matches!(&one.end.body, antiphon_core::Body::Reply(reply) if !reply.more.is_empty());
+            if (is_grouped || one.has_event()) && !knows_all {
                 prop_assert!(read.frame.is_err(), "an older gateway rejects it");
                 continue;
             }

@@ -52,12 +52,8 @@ struct Entry {
 impl ListArgs {
     /// Prints the names of all tasks that are not private.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
-        let stop = console.stop.clone();
-        let listed = tokio::select! {
-            listed = self.entries(environment) => listed,
-            () = stop.cancelled() => Err(CommandError::Interrupted),
-        };
-        let result = listed.and_then(|entries| {
+        let listed = console.stop.run_until_cancelled(self.entries(environment)).await;
+        let result = listed.unwrap_or(Err(CommandError::Interrupted)).and_then(|entries| {
             console.print(&self.text(entries))?;
             Ok(Verdict::Good)
         });

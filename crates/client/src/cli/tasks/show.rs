@@ -91,12 +91,8 @@ impl<'a> Input<'a> {
 impl ShowArgs {
     /// Prints the description of a task.
     pub async fn run(self, console: &mut Console, environment: &Environment) -> ExitCode {
-        let stop = console.stop.clone();
-        let found = tokio::select! {
-            found = self.task(environment) => found,
-            () = stop.cancelled() => Err(CommandError::Interrupted),
-        };
-        let result = found.and_then(|task| {
+        let found = console.stop.run_until_cancelled(self.task(environment)).await;
+        let result = found.unwrap_or(Err(CommandError::Interrupted)).and_then(|task| {
             console.print(&self.text(&task))?;
             Ok(Verdict::Good)
         });
