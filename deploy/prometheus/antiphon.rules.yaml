@@ -17,7 +17,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Region {{ $labels.region }} is cut off: none of its gateways works'
+          summary: 'Region {{ $labels.region }} is lost: none of its gateways works'
           description: 'Its clients reach only their own nodes, and its nodes get no requests from elsewhere. Run antiphon status at its gateways.'
       # A gateway that only observes sends nothing, and regions that only observe carry nothing.
       - alert: AntiphonRegionUnreachable
@@ -46,7 +46,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Gateway {{ $labels.gateway }} does not answer'
-          description: 'If another gateway of its region fails too, the region is cut off. Messages that a killed gateway held are in doubt at the others.'
+          description: 'If another gateway of its region fails too, the region is lost. Messages that a killed gateway held are in doubt at the others.'
       - alert: AntiphonNoSpare
         expr: |-
           count by (fabric, region) (

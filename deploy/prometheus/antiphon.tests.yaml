@@ -24,7 +24,7 @@ tests:
         exp_alerts:
           - exp_labels: {fabric: acme, region: eu, severity: critical}
             exp_annotations:
-              summary: 'Region eu is cut off: none of its gateways works'
+              summary: 'Region eu is lost: none of its gateways works'
               description: 'Its clients reach only their own nodes, and its nodes get no requests from elsewhere. Run antiphon status at its gateways.'
       # The alert ends when the region is back, not because the region has been away for long.
       - eval_time: 2h30m
@@ -32,7 +32,7 @@ tests:
         exp_alerts:
           - exp_labels: {fabric: acme, region: eu, severity: critical}
             exp_annotations:
-              summary: 'Region eu is cut off: none of its gateways works'
+              summary: 'Region eu is lost: none of its gateways works'
               description: 'Its clients reach only their own nodes, and its nodes get no requests from elsewhere. Run antiphon status at its gateways.'
   - name: AntiphonRegionUnreachable
     # One of two regions becomes unreachable.
@@ -84,14 +84,14 @@ tests:
           - exp_labels: {fabric: acme, gateway: eu-1, instance: 'eu-1:7442', job: antiphon, region: eu, severity: warning}
             exp_annotations:
               summary: 'Gateway eu-1 does not answer'
-              description: 'If another gateway of its region fails too, the region is cut off. Messages that a killed gateway held are in doubt at the others.'
+              description: 'If another gateway of its region fails too, the region is lost. Messages that a killed gateway held are in doubt at the others.'
       - eval_time: 2h30m
         alertname: AntiphonGatewayDown
         exp_alerts:
           - exp_labels: {fabric: acme, gateway: eu-1, instance: 'eu-1:7442', job: antiphon, region: eu, severity: warning}
             exp_annotations:
               summary: 'Gateway eu-1 does not answer'
-              description: 'If another gateway of its region fails too, the region is cut off. Messages that a killed gateway held are in doubt at the others.'
+              description: 'If another gateway of its region fails too, the region is lost. Messages that a killed gateway held are in doubt at the others.'
   - name: AntiphonGatewayDown, at the former address of another gateway
     # The pod of eu-2 gets the former address of eu-1.
     interval: 1m
@@ -114,7 +114,7 @@ tests:
           - exp_labels: {fabric: acme, gateway: eu-2, instance: '10.0.0.7:7442', job: antiphon, namespace: choria, pod: antiphon-1, region: eu, severity: warning}
             exp_annotations:
               summary: 'Gateway eu-2 does not answer'
-              description: 'If another gateway of its region fails too, the region is cut off. Messages that a killed gateway held are in doubt at the others.'
+              description: 'If another gateway of its region fails too, the region is lost. Messages that a killed gateway held are in doubt at the others.'
   - name: AntiphonNoSpare
     # One of two gateways stops.
     interval: 1m
