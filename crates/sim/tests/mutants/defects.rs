@@ -164,7 +164,7 @@ impl Mutant {
     }
 
     /// Changes an event before the state machine handles it. Returns `None` to hide the event.
-    fn twist_event(&mut self, event: Event) -> Option<Event> {
+    fn twist_event(&mut self, event: Event, now: Now) -> Option<Event> {
         Some(match (self.defect, event) {
             (Defect::AcceptsOldAdverts, Event::Link(LinkFact::FromPeer { link, message })) => {
                 Event::Link(LinkFact::FromPeer { link, message: self.renew(message) })
@@ -242,7 +242,7 @@ impl Mutant {
                 Event::Link(LinkFact::FromPeer { link, message })
             }
             (Defect::BelievesDates, Event::Link(LinkFact::FromPeer { link, message })) => {
-                Event::Link(LinkFact::FromPeer { link, message: undated(message) })
+                Event::Link(LinkFact::FromPeer { link, message: redated(message, now) })
             }
             (Defect::BelievesOrigins, Event::Link(LinkFact::Frame { link, mut arrived })) => {
                 if let Ok(frame) = &mut arrived.frame {
@@ -531,10 +531,10 @@ fn adverts_in(message: &Control) -> &[Advert] {
     if let Control::Adverts { adverts, .. } = message { adverts } else { &[] }
 }
 
-/// Removes the dates of adverts.
-fn undated(message: Control) -> Control {
+/// Gives adverts the current date.
+fn redated(message: Control, now: Now) -> Control {
     let Control::Adverts { mut adverts, answered } = message else { return message };
-    adverts.iter_mut().for_each(|advert| advert.draft.made = None);
+    adverts.iter_mut().for_each(|advert| advert.draft.made = Some(now.unix));
     Control::Adverts { adverts, answered }
 }
 
@@ -575,7 +575,7 @@ impl Machine for Mutant {
             let reason = "the name is taken".to_owned();
             return vec![Action::Link(LinkOrder::CloseLink { link, reason })];
         }
-        let Some(event) = self.twist_event(event) else { return Vec::new() };
+        let Some(event) = self.twist_event(event, now) else { return Vec::new() };
         let mut actions = if again { self.published.drain(..).collect() } else { Vec::new() };
         let ordered = self.machine.handle(event, now);
         let more = self.pretend(&ordered, now);

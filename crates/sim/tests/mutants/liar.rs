@@ -123,7 +123,8 @@ impl Liar {
             is_stop: true,
             by: "root".to_owned(),
             reason: String::new(),
-            made: now.unix.saturating_sub(DAY),
+            // Only a past date can be replayed, and the clocks of both ends may be two days off.
+            made: now.unix.saturating_sub(DAY * 5),
             until: now.unix + DAY,
             ends: None,
         };

@@ -91,7 +91,7 @@ fn all() -> Vec<Known> {
         SkipsANumber, 1, "behaviour";
         AcceptsOldAdverts, 1, "liveness";
         ResendsInANewEpoch, 1, "no-loop";
-        ForgetsVisited, 35, "no-loop";
+        ForgetsVisited, 10, "no-loop";
         TellsLies, 9, "truthful";
         NeverRejoins, 11, "liveness";
         RepublishesOnReconnect, 1, "at-most-once";
@@ -99,9 +99,9 @@ fn all() -> Vec<Known> {
         IgnoresAcceptRules, 9, "policy";
         IgnoresExportRules, 12, "policy";
         PrunesOnPartialFilters, 135, "liveness";
-        LosesAnIdentity, 3, "liveness";
+        LosesAnIdentity, 2, "liveness";
         DoublesAnIdentity, 1, "at-most-once";
-        ForgetsTheMark, 1, "no-loop";
+        ForgetsTheMark, 3, "no-loop";
         IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
         BelievesOrigins, 15, "truthful";
@@ -109,7 +109,7 @@ fn all() -> Vec<Known> {
         BelievesNames, 39, "agreement";
         BelievesDates, 2, "behaviour";
         BelievesReports, 19, "truthful";
-        BelievesDrops, 2, "truthful";
+        BelievesDrops, 12, "truthful";
         VouchesForPeers, 47, "truthful";
         RefusesItsOwn, 55, "liveness";
         PublishesTooSoon, 55, "at-most-once";
