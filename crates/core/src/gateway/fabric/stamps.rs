@@ -44,6 +44,10 @@ impl Stamps {
         self.last
     }
 
+    pub(super) fn is_current(&self, stamp: Stamp) -> bool {
+        stamp.incarnation == self.last.incarnation
+    }
+
     fn exceed(&mut self, incarnation: Incarnation) {
         let higher = Incarnation(incarnation.0.saturating_add(1));
         self.last.incarnation = self.last.incarnation.max(higher);

@@ -334,7 +334,8 @@ impl Adverts {
         if !self.holds(draft) {
             None
         } else if draft.gateway == self.me {
-            Some(Source::Ourselves)
+            // After a jump of the clock, a copy with the withdrawn stamp would replace the new advert.
+            self.stamps.is_current(draft.stamp).then_some(Source::Ourselves)
         } else {
             let exchange = self.exchanges.get(self.presences.next_hop(&draft.gateway)?)?;
             Some(Source::Link(exchange.link))
