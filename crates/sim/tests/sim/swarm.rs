@@ -3,7 +3,7 @@
 use antiphon_sim::{Scenario, gateway, swarm};
 
 /// Seeds that revealed a defect, with its description. They use scenarios of the default size.
-const FOUND: [(u64, &str); 18] = [
+const FOUND: [(u64, &str); 20] = [
     (13, "a request for a service was dropped while the only link to it was suspect"),
     (25, "a federated request was expected to follow a node that had moved"),
     (34, "clients sent more than small windows can carry while reachability was checked"),
@@ -25,6 +25,14 @@ const FOUND: [(u64, &str); 18] = [
     (8920, "a request was forwarded although a local service had taken it and then stopped"),
     (9277, "the broker's refusal was counted for another request on the same subject"),
     (342, "halts of a gateway whose clock had been behind ended 15 minutes late"),
+    (
+        723,
+        "a halt of 0.2.0 was forgotten when it ended, and the longer one that it had replaced stayed",
+    ),
+    (
+        9854,
+        "a renewal at the moment when the clock was corrected brought back the withdrawn advert",
+    ),
 ];
 
 #[test]

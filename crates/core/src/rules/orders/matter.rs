@@ -266,8 +266,14 @@ impl Matter {
 
 /// Returns the time until which gateways remember which orders this one has ended.
 pub(super) fn kept(entry: &OrderEntry) -> Duration {
-    let until = if entry.order.is_stop { Duration::ZERO } else { entry.order.until };
-    entry.order.ends.as_ref().map_or(until, |ends| ends.kept.max(until))
+    let Order { is_stop, made, until, ends, .. } = &entry.order;
+    match (ends, is_stop) {
+        (Some(ends), true) => ends.kept,
+        (Some(ends), false) => ends.kept.max(*until),
+        // A halt of release 0.2.0 does not show whether it has replaced a longer one.
+        (None, true) => made.saturating_add(ORDER_LASTS_MAX),
+        (None, false) => *until,
+    }
 }
 
 pub(super) fn named(entry: &OrderEntry) -> impl Iterator<Item = &OrderId> {
