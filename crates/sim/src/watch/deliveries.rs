@@ -132,6 +132,8 @@ impl World {
                 let known = watch.deliveries.known.get(&(*slot, (*region).clone()));
                 known.is_some_and(|(_, since)| *since <= asked.at)
                     && !has_reason(record, region, &asked.whom)
+                    // A halt keeps a request from following a node that was believed to be local.
+                    && (record.local.is_empty() || !watch.halts.have_stopped_clients())
             })
         };
         let (node, region) = unreached.iter().find(is_unexplained)?;

@@ -39,6 +39,11 @@ impl Halts {
         self.seen.retain(|(host, _), _| *host != slot);
     }
 
+    /// Returns true if an operator has ever halted the caller of the simulated clients.
+    pub(super) fn have_stopped_clients(&self) -> bool {
+        self.given.iter().any(stops_clients)
+    }
+
     /// Returns true if no operator has given an order that could end the one at this position.
     fn is_unchallenged(&self, position: usize, halt: &OrderEntry) -> bool {
         let mut others = self.given.iter().enumerate().filter(|(other, _)| *other != position);
@@ -72,11 +77,7 @@ impl World {
                 );
             }
         } else if let Action::Publish { subject, .. } = action {
-            let is_halt = |entry: &&OrderEntry| {
-                matches!(&entry.order.stop, Stop::Caller { caller } if caller.matches(CALLER))
-                    && entry.order.is_stop
-            };
-            let mut halts = self.watch().halts.given.iter().filter(is_halt);
+            let mut halts = self.watch().halts.given.iter().filter(|it| stops_clients(it));
             if halts.any(|halt| self.effect(slot, halt) == Some(OrderEffect::InForce))
                 && matches!(
                     Subject::parse(subject),
@@ -134,8 +135,14 @@ impl World {
             let peers =
                 links.filter_map(|link| views.iter().find(|it| it.1.gateway == link.gateway));
             for (_, theirs) in peers {
-                // The halts of a spoke do not reach the other spokes.
-                let is_shared = |view: &&OrderView| !spokes.contains(&view.region);
+                // The halts of a spoke do not reach the other spokes, and its lifts count only there.
+                let is_lifted = |stop: &Stop| {
+                    let mut own = ours.orders.iter().filter(|it| it.region == ours.region);
+                    spokes.contains(&ours.region)
+                        && own.any(|it| it.order.stop == *stop && !it.order.is_stop)
+                };
+                let is_shared =
+                    |it: &&OrderView| !spokes.contains(&it.region) && !is_lifted(&it.order.stop);
                 let mut missing = holding(theirs).filter(is_shared).map(|view| &view.order.stop);
                 if let Some(stop) =
                     missing.find(|it| !holding(ours).any(|our| our.order.stop == **it))
@@ -173,6 +180,10 @@ impl World {
         let (now, what) = (self.now().mono, format!("{} {what}", self.name(slot)));
         self.watch_mut().violated(now, Invariant::Halts, what);
     }
+}
+
+fn stops_clients(OrderEntry { order, .. }: &OrderEntry) -> bool {
+    order.is_stop && matches!(&order.stop, Stop::Caller { caller } if caller.matches(CALLER))
 }
 
 fn holding(view: &Snapshot) -> impl Iterator<Item = &OrderView> {

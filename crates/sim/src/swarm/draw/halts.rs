@@ -35,11 +35,11 @@ impl Draw {
                 _ => resume(at, by, &caller),
             });
         }
+        // Some scenarios with harsh lines expect early answers, because they had no restart or halt.
+        for [from, _] in scenario.expect.iter_mut().flat_map(|it| &mut it.get_mut().complete) {
+            *from = (*from).max(Span(RESUMED + Duration::from_secs(20)));
+        }
         if self.chance.happens(0.5) {
-            // Some scenarios with harsh lines expect answers before the halt is lifted.
-            for [from, _] in scenario.expect.iter_mut().flat_map(|it| &mut it.get_mut().complete) {
-                *from = (*from).max(Span(RESUMED + Duration::from_secs(20)));
-            }
             steps.push(halt(self.moment(), self.either(), CALLER, None));
             let regions = scenario.regions.iter().filter(|(name, _)| *name != LOST);
             let gateways = regions.flat_map(|(name, spec)| {
