@@ -43,6 +43,7 @@ const DAY_SECONDS: u64 = 24 * 3600;
 pub(crate) struct OrderStore {
     ours: RegionId,
     spokes: Spokes,
+    sites: BTreeSet<RegionId>,
     matters: BTreeMap<Stop, Matter>,
     forwarding: Forwarding,
     /// The time of the last review, since 1970-01-01 UTC. The other fields below are its result.
@@ -71,6 +72,7 @@ impl OrderStore {
         Self {
             ours,
             spokes: Spokes::default(),
+            sites: BTreeSet::new(),
             matters: BTreeMap::new(),
             forwarding: Forwarding::new(unix),
             unix,
@@ -81,6 +83,11 @@ impl OrderStore {
 
     pub(crate) fn set_spokes(&mut self, spokes: &Spokes) {
         self.spokes.clone_from(spokes);
+    }
+
+    /// Takes the spokes of other hubs. Returns true if they have changed.
+    pub(crate) fn set_sites(&mut self, sites: BTreeSet<RegionId>) -> bool {
+        std::mem::replace(&mut self.sites, sites) != self.sites
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -191,7 +198,8 @@ impl OrderStore {
     pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
         self.unix = unix;
         self.forwarding.on_clock(unix);
-        let following = Following { ours: &self.ours, policy, spokes: &self.spokes };
+        let following =
+            Following { ours: &self.ours, policy, spokes: &self.spokes, sites: &self.sites };
         self.matters.values_mut().for_each(|matter| matter.review(following, unix));
         self.force = self.following(policy);
         let mut checksums = BTreeMap::new();
@@ -272,7 +280,7 @@ impl OrderStore {
     }
 
     fn settings<'a>(&'a self, policy: &'a Policy) -> Following<'a> {
-        Following { ours: &self.ours, policy, spokes: &self.spokes }
+        Following { ours: &self.ours, policy, spokes: &self.spokes, sites: &self.sites }
     }
 
     /// Returns the orders that operators see as in force: the newest about the matter, or the newest

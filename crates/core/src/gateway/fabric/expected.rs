@@ -247,6 +247,8 @@ impl Gateway {
             let is_linked = linked.contains_key(region);
             due = due.into_iter().chain(is_linked.then(|| self.now.mono + LINKED_AFTER)).min();
         }
+        let sites = regions.iter().filter(|(_, expected)| !expected.hubs.is_empty());
+        self.rules.orders.set_sites(sites.map(|(region, _)| region.clone()).collect());
         self.adverts.roster_mut().regions = regions;
         self.adverts.roster_mut().due = due;
         if self.absent_spokes() != before {

@@ -85,6 +85,11 @@ impl OrderState {
         self.stale = true;
     }
 
+    /// Takes the spokes of other hubs, whose lifts end only their own halts.
+    pub(crate) fn set_sites(&mut self, sites: BTreeSet<RegionId>) {
+        self.stale |= self.store.set_sites(sites);
+    }
+
     /// Notes the date of an advert that a peer in another region has just made.
     pub(crate) fn witness(&mut self, made: Duration, now: Duration) {
         self.clock.witness(made, now);

@@ -163,6 +163,24 @@ fn halt_of_a_spoke_reaches_the_hub_and_no_other_spoke() {
 }
 
 #[test]
+fn lift_of_a_spoke_ends_no_halt_at_the_hub_or_behind_it() {
+    let mut net = Net::default();
+    let spokes = Spokes { regions: ["s*".parse().unwrap()].into(), ..Spokes::default() };
+    net.start("hub", |config| config.spokes = spokes);
+    net.start("dc", |_| {});
+    net.link("hub", "dc");
+    net.handle("hub", halt("all"));
+    // Without a link, the site does not know yet that it is a spoke.
+    net.start("s1", |_| {});
+    net.handle("s1", Event::OrdersRestored { orders: net.gateways["hub"].stored_orders() });
+    net.handle("s1", lift("all"));
+    net.link("hub", "s1");
+    net.run(100);
+    assert!(halted(&net.gateways["s1"]).is_empty());
+    assert_eq!(["hub", "dc"].map(|at| halted(&net.gateways[at])), [["all"], ["all"]]);
+}
+
+#[test]
 fn starting_gateway_carries_no_request_until_all_linked_peers_have_answered() {
     let (second, halt) = (LinkId(2), halt_of("ap"));
     let mut bench = Bench::unlinked(config("eu", "eu-1"));

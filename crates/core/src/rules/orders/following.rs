@@ -1,5 +1,7 @@
 //! The regions whose orders count at one gateway.
 
+use std::collections::BTreeSet;
+
 use crate::{
     Spokes,
     model::{
@@ -16,6 +18,8 @@ pub(super) struct Following<'a> {
     pub(super) policy: &'a Policy,
     /// The spokes of this hub.
     pub(super) spokes: &'a Spokes,
+    /// The spokes of other hubs.
+    pub(super) sites: &'a BTreeSet<RegionId>,
 }
 
 impl Following<'_> {
@@ -46,7 +50,7 @@ impl Following<'_> {
     pub(super) fn lifts_for_all(self, entry: &OrderEntry) -> bool {
         self.is_shared(&entry.order.stop)
             && self.follows(entry)
-            && !entry.sources().any(|region| self.spokes.contains(region))
+            && !entry.sources().any(|it| self.spokes.contains(it) || self.sites.contains(it))
     }
 
     /// Returns true if the orders of all regions about this matter count together.
