@@ -123,7 +123,7 @@ impl Gateway {
     }
 
     pub(crate) fn send_digest(&mut self, link: LinkId) {
-        self.actions.extend(self.peers.at(link).and_then(|peer| self.adverts.digest(peer)));
+        self.actions.extend(self.peers.at(link).and_then(|it| self.adverts.digest(it, self.now)));
     }
 
     pub(crate) fn on_digest(&mut self, link: LinkId, digest: &[(AdvertKey, Stamp)]) {
@@ -146,8 +146,8 @@ impl Gateway {
         if self.peers.at(link).is_some_and(|peer| self.adverts.admits_checksum(peer, self.now.mono))
         {
             self.hasten_presence();
-            self.actions
-                .extend(self.peers.at(link).and_then(|it| self.adverts.on_checksum(it, theirs)));
+            let peer = self.peers.at(link);
+            self.actions.extend(peer.and_then(|it| self.adverts.on_checksum(it, theirs, self.now)));
         }
     }
 

@@ -230,7 +230,7 @@ impl Gateway {
             self.announce_spokes();
             // Adverts that this gateway has ignored until now may have come from any peer.
             if was_spoke {
-                self.actions.extend(self.adverts.digests(&self.peers));
+                self.actions.extend(self.adverts.digests(&self.peers, self.now));
             }
         }
     }

@@ -88,7 +88,7 @@ impl Gateway {
         self.adverts.follow_clock(self.now);
         self.hints.follow_clock(self.now);
         self.advertise_again();
-        self.actions.extend(self.adverts.digests(&self.peers));
+        self.actions.extend(self.adverts.digests(&self.peers, self.now));
     }
 
     /// Gives our adverts a higher incarnation if others know a newer one in our name. This gateway

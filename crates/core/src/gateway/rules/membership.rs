@@ -236,7 +236,7 @@ impl Gateway {
         self.enter_listed_members();
         self.reconfigure_dialing();
         // Adverts of a new region may have arrived before its entry, and have been rejected.
-        self.actions.extend(self.adverts.digests(&self.peers));
+        self.actions.extend(self.adverts.digests(&self.peers, self.now));
     }
 
     /// Returns the reason if the list forbids a link with this peer.

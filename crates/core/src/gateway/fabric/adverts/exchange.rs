@@ -19,7 +19,9 @@ use std::{
 use crate::{
     ADVERTS_MAX, Action, Advert, AdvertContent, AdvertDraft, AdvertKey, Control, GatewayId, LinkId,
     Now, Stamp,
-    gateway::fabric::{adverts::Adverts, links::send, peer::Peer, peers::Peers},
+    gateway::fabric::{
+        adverts::Adverts, links::send, peer::Peer, peers::Peers, stamps::is_too_far_ahead,
+    },
     model::hash::fnv1a_of,
 };
 
@@ -123,15 +125,16 @@ impl Adverts {
         self.exchanges.get(peer)?.answer_by
     }
 
-    /// Asks a peer for the adverts that this gateway lacks.
-    pub(crate) fn digest(&self, peer: &Peer) -> Option<Action> {
+    /// Asks a peer for the adverts that this gateway lacks. Those that only a wrong clock has let in
+    /// count as lacking, because their successors have lower stamps.
+    pub(crate) fn digest(&self, peer: &Peer, now: Now) -> Option<Action> {
         let link = peer.link.as_ref()?.id;
-        let digest = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp)).collect();
-        Some(send(link, Control::Digest(digest)))
+        let sound = self.shared_with(peer).filter(|it| !is_too_far_ahead(it.stamp, now));
+        Some(send(link, Control::Digest(sound.map(|draft| (draft.key(), draft.stamp)).collect())))
     }
 
-    pub(crate) fn digests(&self, peers: &Peers) -> Vec<Action> {
-        peers.values().filter_map(|peer| self.digest(peer)).collect()
+    pub(crate) fn digests(&self, peers: &Peers, now: Now) -> Vec<Action> {
+        peers.values().filter_map(|peer| self.digest(peer, now)).collect()
     }
 
     /// Answers a peer's digest with the adverts that the peer lacks.
@@ -142,7 +145,7 @@ impl Adverts {
         peers: &Peers,
         now: Now,
     ) -> Vec<Action> {
-        self.doubt_higher_incarnations(&peer.hello.gateway, digest);
+        self.review_doubts(&peer.hello.gateway, digest);
         let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
         let ours = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp));
         let lacking = ours.filter(|(key, stamp)| theirs.get(key).is_none_or(|known| known < stamp));
@@ -208,10 +211,10 @@ impl Adverts {
     }
 
     /// Sends a digest if the peer has other adverts.
-    pub(crate) fn on_checksum(&mut self, peer: &Peer, theirs: u64) -> Option<Action> {
+    pub(crate) fn on_checksum(&mut self, peer: &Peer, theirs: u64, now: Now) -> Option<Action> {
         let difference = self.checksum(peer)?.wrapping_sub(theirs);
         let exchange = self.exchanges.get_mut(&peer.hello.gateway)?;
-        if exchange.needs_digest(difference) { self.digest(peer) } else { None }
+        if exchange.needs_digest(difference) { self.digest(peer, now) } else { None }
     }
 
     /// Ends the pauses between digests, because this gateway may now accept what it has refused.

@@ -37,11 +37,11 @@ pub(super) struct Presences {
 /// The reason why an advert is doubted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doubt {
-    /// It is outdated or no longer verifies. Only a valid advert ends this doubt.
+    /// It no longer verifies. Only a valid advert ends this doubt.
     Invalid,
-    /// A digest has listed a lower incarnation. Adverts may have overtaken that digest, so a later
-    /// one ends this doubt too.
-    Restarted,
+    /// A peer has another one, which this gateway cannot take. That may be the older of the two, so
+    /// this doubt also ends when the peer on the way to the creator lists ours.
+    Superseded,
 }
 
 impl Presences {
@@ -89,34 +89,27 @@ impl Adverts {
     }
 
     /// Handles an advert that is refused for its date. If it is newer than the known one, that one
-    /// is outdated.
+    /// may be outdated.
     pub(crate) fn on_refused(&mut self, draft: &AdvertDraft) {
         let key = draft.key();
         let known = self.get(&key).map(|known| &known.draft);
         if known.is_some_and(|known| known.region == draft.region && known.stamp < draft.stamp) {
-            self.presences.doubt(key, Doubt::Invalid);
+            self.presences.doubt(key, Doubt::Superseded);
         }
     }
 
     /// Doubts the gateways for which the peer on the way to them lists a lower incarnation. Such a
     /// gateway has restarted with an earlier clock, and no neighbour remembers its former adverts, so
-    /// it cannot learn which stamps it has to exceed.
-    pub(super) fn doubt_higher_incarnations(
-        &mut self,
-        peer: &GatewayId,
-        digest: &[(AdvertKey, Stamp)],
-    ) {
-        for (key, theirs) in digest.iter().filter(|(key, _)| key.kind == AdvertKind::Topology) {
-            let ours = self.database.stamp(&key.gateway, key.kind);
-            let is_lower = ours.is_some_and(|ours| ours.incarnation > theirs.incarnation);
-            let is_doubted = self.presences.doubted.get(key) == Some(&Doubt::Restarted);
-            if is_lower == is_doubted || self.presences.next_hop(&key.gateway) != Some(peer) {
-                continue;
-            }
+    /// it cannot learn which stamps it has to exceed. Ends the doubts about adverts that it confirms.
+    pub(super) fn review_doubts(&mut self, peer: &GatewayId, digest: &[(AdvertKey, Stamp)]) {
+        for (key, theirs) in digest {
+            let ours =
+                self.get(key).filter(|_| self.presences.next_hop(&key.gateway) == Some(peer));
+            let Some(ours) = ours.map(|it| it.draft.stamp) else { continue };
             let presences = &mut self.presences;
-            if is_lower {
-                presences.doubt(key.clone(), Doubt::Restarted);
-            } else {
+            if key.kind == AdvertKind::Topology && ours.incarnation > theirs.incarnation {
+                presences.doubt(key.clone(), Doubt::Superseded);
+            } else if ours == *theirs && presences.doubted.get(key) == Some(&Doubt::Superseded) {
                 presences.doubted.remove(key);
                 presences.changes = None;
             }

@@ -80,7 +80,7 @@ impl Node {
         } else if let Control::Renew(keys) = message {
             actions = adverts.on_renew(peer, keys, peers, now);
         } else if let Control::Checksum(checksum) = message {
-            actions.extend(adverts.on_checksum(peer, checksum));
+            actions.extend(adverts.on_checksum(peer, checksum, now));
         } else if let Control::Adverts { adverts: sent, .. } = message {
             for advert in
                 sent.iter().filter(|it| it.draft.gateway != adverts.me).collect::<Vec<_>>()
@@ -155,7 +155,7 @@ impl Network {
             let peer = peers.enter(&name(there), |_| Peer::new(hello, Epoch(1), now));
             peer.link = Some(Link::new(link, None, Phase::Open, now));
             adverts.on_link_up(name(there), link, now);
-            let digest = Vec::from_iter(adverts.digest(peer));
+            let digest = Vec::from_iter(adverts.digest(peer, at(self.seconds)));
             self.carry_out(here, digest);
         }
     }
@@ -231,7 +231,9 @@ fn topology_is_relayed_only_to_peers_without_a_link_to_its_creator() {
     for (a, b) in (0..GATEWAYS).flat_map(|a| (0..a).map(move |b| (a, b))) {
         network.apply(&Step::Toggle(a, b));
     }
-    network.apply(&Step::Wait(2));
+    // No checksum is due yet, which would cause digests.
+    network.apply(&Step::Wait(1));
+    network.deliver(10_000);
     let news = network.news;
     network.apply(&Step::Toggle(0, 1));
     network.deliver(10_000);
