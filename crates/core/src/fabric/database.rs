@@ -254,6 +254,18 @@ impl Database {
         keys.iter().for_each(|key| drop(self.remove(key)));
     }
 
+    /// Returns the spokes of other hubs. The topology of a hub lists only its links with other regions.
+    pub(crate) fn review_sites(&mut self) -> BTreeSet<RegionId> {
+        let mut roster = std::mem::take(&mut self.roster);
+        let sites = roster.review_sites(|site, hub| {
+            let mut topologies = self.gateways_of(hub).filter_map(|it| self.topology(it));
+            topologies
+                .any(|(_, it)| self.gateways_of(site).any(|to| it.adjacencies.contains_key(to)))
+        });
+        self.roster = roster;
+        sites
+    }
+
     /// Returns the gateway and the region of each advert.
     pub(crate) fn gateways(&self) -> impl Iterator<Item = (&GatewayId, &RegionId)> {
         self.entries.iter().map(|(key, entry)| (&key.gateway, &entry.advert.draft.region))

@@ -24,8 +24,12 @@ pub(crate) const LOST_FOR: Duration = Duration::from_secs(72 * HOUR_SECS);
 pub(crate) struct Roster {
     pub(crate) regions: BTreeMap<RegionId, Expected>,
     pub(crate) regions_max: usize,
-    /// The regions that an operator has just forgotten. Peers still hold their adverts.
-    pub(crate) forgotten: ExpiringMap<RegionId, ()>,
+    /// The regions that an operator has just forgotten, with the date of their last advert. Peers still
+    /// hold those adverts.
+    pub(crate) forgotten: ExpiringMap<RegionId, Option<Duration>>,
+    /// The spokes of other hubs, each with one of its hubs. They stay here when they restart or are
+    /// forgotten, because their lifts would otherwise end halts. Limit: `regions_max`.
+    pub(super) sites: BTreeMap<RegionId, RegionId>,
     /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
     pub(crate) outage: Option<Duration>,
     /// The time of the next review, even if no route changes.
@@ -78,6 +82,22 @@ impl Roster {
                 Expected { gateways, offer, native, hubs, absence, until, ..Expected::default() };
         }
         self.due = Some(now);
+    }
+
+    /// Returns the spokes of other hubs. A region ceases to be one if `is_peer` of it and its hub holds.
+    pub(super) fn review_sites(
+        &mut self,
+        is_peer: impl Fn(&RegionId, &RegionId) -> bool,
+    ) -> BTreeSet<RegionId> {
+        for (region, expected) in &mut self.regions {
+            expected.hubs.retain(|hub| !is_peer(region, hub));
+            if let Some(hub) = expected.hubs.first().filter(|_| self.sites.len() < self.regions_max)
+            {
+                self.sites.insert(region.clone(), hub.clone());
+            }
+        }
+        self.sites.retain(|site, hub| !is_peer(site, hub));
+        self.sites.keys().cloned().collect()
     }
 
     /// Returns the regions in the form that survives a restart.

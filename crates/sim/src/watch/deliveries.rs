@@ -133,7 +133,7 @@ impl World {
                 known.is_some_and(|(_, since)| *since <= asked.at)
                     && !has_reason(record, region, &asked.whom)
                     // A halt keeps a request from following a node that was believed to be local.
-                    && (record.local.is_empty() || !watch.halts.have_stopped_clients())
+                    && (record.local.is_empty() || !watch.halts.stopped_clients(*slot, asked.at, AGE))
             })
         };
         let (node, region) = unreached.iter().find(is_unexplained)?;

@@ -7,7 +7,7 @@ use antiphon_core::{
 };
 use antiphon_wire::Subject;
 
-use super::Invariant;
+use super::{Invariant, Watch};
 use crate::{
     message::CALLER,
     world::{Slot, World},
@@ -25,6 +25,8 @@ pub(crate) struct Halts {
     seen: BTreeMap<(Slot, usize), Seen>,
     /// The halt that each host has accepted, and has not signed yet.
     unsigned: BTreeMap<Slot, Stop>,
+    /// The first and the last inspection at which each host halted the simulated clients.
+    stopped: BTreeMap<Slot, (Duration, Duration)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,9 +41,9 @@ impl Halts {
         self.seen.retain(|(host, _), _| *host != slot);
     }
 
-    /// Returns true if an operator has ever halted the caller of the simulated clients.
-    pub(super) fn have_stopped_clients(&self) -> bool {
-        self.given.iter().any(stops_clients)
+    /// Returns true if a host has halted the simulated clients within this time of a moment.
+    pub(super) fn stopped_clients(&self, slot: Slot, at: Duration, within: Duration) -> bool {
+        self.stopped.get(&slot).is_some_and(|(from, to)| *from <= at + within && at <= *to + within)
     }
 
     /// Returns true if no operator has given an order that could end the one at this position.
@@ -107,7 +109,16 @@ impl World {
         if !halt.order.is_forever() {
             return;
         }
-        let halts = &mut self.watch_mut().halts;
+        let now = self.now().mono;
+        // A gateway that has just started carries no requests, and does not know the sites yet.
+        let has_compared = self.current_gateway(slot).is_some_and(Gateway::has_compared_list);
+        let Watch { halts, spokes, .. } = self.watch_mut();
+        let is_lifted_by_site = halts.given.iter().any(|it| {
+            !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
+        });
+        if effect == OrderEffect::InForce && stops_clients(halt) {
+            halts.stopped.entry(slot).or_insert((now, now)).1 = now;
+        }
         let seen = halts.seen.get(&(slot, position)).copied();
         let is_unchallenged = halts.is_unchallenged(position, halt);
         let stop = &halt.order.stop;
@@ -119,7 +130,7 @@ impl World {
         } else if seen == Some(Seen::InForce) && is_unchallenged {
             halts.seen.remove(&(slot, position));
             self.violate_halts(slot, &format!("has lost the halt of {stop}"));
-        } else if effect == OrderEffect::Ended {
+        } else if effect == OrderEffect::Ended && (has_compared || !is_lifted_by_site) {
             halts.seen.insert((slot, position), Seen::Lifted);
         }
     }

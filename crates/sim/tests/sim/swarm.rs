@@ -3,7 +3,7 @@
 use antiphon_sim::{Scenario, gateway, swarm};
 
 /// Seeds that revealed a defect, with its description. They use scenarios of the default size.
-const FOUND: [(u64, &str); 20] = [
+const FOUND: [(u64, &str); 23] = [
     (13, "a request for a service was dropped while the only link to it was suspect"),
     (25, "a federated request was expected to follow a node that had moved"),
     (34, "clients sent more than small windows can carry while reachability was checked"),
@@ -33,6 +33,9 @@ const FOUND: [(u64, &str); 20] = [
         9854,
         "a renewal at the moment when the clock was corrected brought back the withdrawn advert",
     ),
+    (6806, "an advert that two wrong clocks had let in was not replaced after their correction"),
+    (7982, "a withdrawn advert that a third gateway relayed made the valid one expire"),
+    (3729, "a site that restarted could lift the halt of another region behind its hub"),
 ];
 
 #[test]

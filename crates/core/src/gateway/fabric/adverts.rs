@@ -10,7 +10,10 @@ pub(crate) mod sharing;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use self::{
     exchange::{Exchange, Request},
@@ -121,6 +124,10 @@ impl Adverts {
     /// decides them.
     pub(crate) const fn roster_mut(&mut self) -> &mut Roster {
         &mut self.database.roster
+    }
+
+    pub(crate) fn review_sites(&mut self) -> BTreeSet<RegionId> {
+        self.database.review_sites()
     }
 
     pub(crate) const fn task(&self) -> &Task {

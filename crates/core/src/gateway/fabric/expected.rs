@@ -115,12 +115,14 @@ impl Gateway {
             self.forget_peer(gateway);
             self.members.forget_of_region(gateway, &region);
         }
+        let adverts = gateways.iter().flat_map(|it| self.adverts.database().adverts_by(it));
+        let newest = adverts.filter_map(|advert| advert.draft.made).max();
         self.on_distrusted(&gateways);
         let roster = self.adverts.roster_mut();
         roster.forgotten.expire(self.now.mono);
         if roster.regions.remove(&region).is_some() {
             let until = self.now.mono + self.config.periods.advert_expiry * 2;
-            roster.forgotten.insert(region, (), until);
+            roster.forgotten.insert(region, newest, until);
         }
         self.fabric.stale.ours = true;
     }
@@ -187,6 +189,7 @@ impl Gateway {
         if new.gateways.is_empty() || *region == self.me.region {
             return;
         }
+        self.adverts.roster_mut().forgotten.remove(region);
         let Some(known) = self.adverts.roster_mut().enter(region) else { return };
         if known.gateways.is_empty() {
             self.fabric.stale.mark(gateway);
@@ -224,6 +227,7 @@ impl Gateway {
         let before = self.absent_spokes();
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
+        self.rules.orders.set_sites(self.adverts.review_sites());
         let mut regions = std::mem::take(&mut self.adverts.roster_mut().regions);
         let peers =
             self.peers.values().filter(|it| it.is_adjacent() && !it.is_suspect() && !it.draining);
@@ -247,8 +251,6 @@ impl Gateway {
             let is_linked = linked.contains_key(region);
             due = due.into_iter().chain(is_linked.then(|| self.now.mono + LINKED_AFTER)).min();
         }
-        let sites = regions.iter().filter(|(_, expected)| !expected.hubs.is_empty());
-        self.rules.orders.set_sites(sites.map(|(region, _)| region.clone()).collect());
         self.adverts.roster_mut().regions = regions;
         self.adverts.roster_mut().due = due;
         if self.absent_spokes() != before {
@@ -349,7 +351,9 @@ impl Gateway {
                 table.and_then(|it| it.gateway(hub)).is_some_and(|it| !it.is_suspect());
             let is_trusted = is_reached && self.is_wanted(of) && !self.config.spokes.contains(of);
             let Some(report) = database.spoke_report(hub).filter(|_| is_trusted) else { continue };
-            let spokes = report.links.keys().filter_map(|spoke| {
+            // A site that has just lost its power still advertises its link with the hub.
+            let off = report.absent.iter().flat_map(|it| database.gateways_of(&it.region));
+            let spokes = report.links.keys().chain(off).filter_map(|spoke| {
                 let (region, topology) = database.topology(spoke)?;
                 // A region with a link to this gateway has to report itself that it is a spoke.
                 let is_spoke = self

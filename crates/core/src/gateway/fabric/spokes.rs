@@ -123,7 +123,8 @@ impl Gateway {
         let forgotten = self.adverts.roster().forgotten.get(&draft.region, self.now.mono);
         (self.adverts.sharing().is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
             || self.is_apart(&draft.region)
-            || (forgotten.is_some() && !self.peers.contains(&draft.gateway))
+            || (forgotten.is_some_and(|newest| draft.made <= *newest)
+                && !self.peers.contains(&draft.gateway))
     }
 
     /// Sends a notice over a link if one end is a spoke, or was until now. Returns true if it did.

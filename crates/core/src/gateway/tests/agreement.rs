@@ -178,6 +178,36 @@ fn lift_of_a_spoke_ends_no_halt_at_the_hub_or_behind_it() {
     net.run(100);
     assert!(halted(&net.gateways["s1"]).is_empty());
     assert_eq!(["hub", "dc"].map(|at| halted(&net.gateways[at])), [["all"], ["all"]]);
+
+    net.cut("s1");
+    net.gateways.remove("s1");
+    for at in ["hub", "dc"] {
+        net.run(10);
+        net.handle(at, Event::Forget { region: "s1".parse().unwrap() });
+    }
+    net.run(300);
+    assert!(net.gateways["dc"].absence(&"s1".parse().unwrap()).is_none());
+    assert_eq!(halted(&net.gateways["dc"]), ["all"]);
+}
+
+#[test]
+fn region_that_is_no_longer_a_spoke_lifts_halts_behind_its_hub() {
+    let mut net = Net::default();
+    let spokes = Spokes { regions: ["s*".parse().unwrap()].into(), ..Spokes::default() };
+    net.start("hub", |config| config.spokes = spokes);
+    ["dc", "s1"].into_iter().for_each(|other| {
+        net.start(other, |_| {});
+        net.link("hub", other);
+    });
+    net.run(10);
+    net.cut("hub");
+    net.start("hub", |_| {});
+    ["dc", "s1"].into_iter().for_each(|other| net.link("hub", other));
+    net.handle("dc", halt("all"));
+    net.run(10);
+    net.handle("s1", lift("all"));
+    net.run(10);
+    assert!(net.gateways.values().all(|gateway| halted(gateway).is_empty()));
 }
 
 #[test]

@@ -111,6 +111,30 @@ fn site_is_forgotten_at_its_hub_first() {
 }
 
 #[test]
+fn forgotten_site_that_returns_is_reached_at_once() {
+    let mut net = star(hub);
+    kill(&mut net, "s1");
+    for at in ["hub", "dc"] {
+        net.handle(at, Event::Forget { region: region("s1") });
+        net.run(5);
+    }
+    net.start("s1", |_| {});
+    net.link("hub", "s1");
+    net.run(5);
+    assert_eq!(["hub", "dc"].map(|at| state(&net, at, "s1")), ["reached"; 2]);
+}
+
+#[test]
+fn gateway_that_starts_just_after_a_site_has_lost_its_power_finds_it_away() {
+    let mut net = star(hub);
+    kill(&mut net, "s1");
+    net.start("new", |_| {});
+    net.link("hub", "new");
+    net.run(10);
+    assert_eq!(state(&net, "new", "s1"), "away");
+}
+
+#[test]
 fn gateway_that_never_saw_a_site_learns_its_collectives_from_the_hub() {
     let mut net = star(hub);
     let shops: std::collections::BTreeSet<_> = ["shops".parse().unwrap()].into();
