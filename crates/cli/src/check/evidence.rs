@@ -88,17 +88,18 @@ impl Spokes<'_> {
 impl Evidence {
     /// Takes the sites that are away out of the reports, so that no check misses them.
     pub fn set_aside_absent(&mut self) {
-        let Some(first) = self.asked.first().map(|asked| &asked.report.core) else { return };
-        let mut first = (!absence::lines(first).is_empty()).then(|| first.clone());
         // Only the gateway that has refused a site knows that it runs.
         let views = self.reports().flat_map(|report| &report.core.regions);
         let is_refused =
             |it: &&RegionView| it.absence.is_some_and(|it| it.cause == AbsenceCause::Refused);
         let refused: BTreeMap<_, _> =
-            views.filter(is_refused).map(|it| (&it.region, it.absence)).collect();
-        for view in first.iter_mut().flat_map(|core| &mut core.regions).filter(|it| it.is_away()) {
+            views.filter(is_refused).map(|it| (it.region.clone(), it.absence)).collect();
+        let views = self.asked.iter_mut().flat_map(|asked| &mut asked.report.core.regions);
+        for view in views.filter(|it| it.is_away()) {
             view.absence = refused.get(&view.region).copied().unwrap_or(view.absence);
         }
+        let first = self.reports().next().map(|report| &report.core);
+        let first = first.filter(|core| !absence::lines(core).is_empty()).cloned();
         let away = first.as_ref().map(Snapshot::away).unwrap_or_default();
         for member in first.iter().flat_map(|core| &core.gateways) {
             if away.contains(&member.region) {
@@ -258,7 +259,10 @@ impl Evidence {
 
     /// Returns true if the gateway that the command asked knows this region as a spoke.
     pub(super) fn is_spoke(&self, region: &RegionId) -> bool {
-        self.asked.first().is_some_and(|asked| asked.report.core.spokes.contains(region))
+        self.reports().next().is_some_and(|Report { core, .. }| {
+            core.spokes.contains(region)
+                || core.regions.iter().any(|it| it.spoke && it.region == *region)
+        })
     }
 
     /// Returns true if the command runs at a spoke and this is the name of another one, or if the

@@ -91,8 +91,10 @@ fn headline(state: &State, paint: Paint) -> Line<'static> {
             Detail::Whole => human::list(silent),
             Detail::Summary => names(silent).unwrap_or_default(),
         };
-        spans.push(Span::styled(format!("  silent: {silent}"), paint.tone(Tone::Problem)));
+        spans.push(Span::styled(format!("  lost: {silent}"), paint.tone(Tone::Problem)));
     }
+    let away = first.and_then(|report| antiphon_client::away_line(report.core.away()));
+    spans.extend(away.map(|line| Span::raw(format!("  {line}"))));
     Line::from(spans)
 }
 

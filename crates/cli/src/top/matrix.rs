@@ -62,7 +62,7 @@ pub struct Crossing {
 pub struct Matrix {
     /// The regions with a gateway that answered.
     pub from: Vec<RegionId>,
-    /// All regions.
+    /// All regions that are not away.
     pub to: Vec<RegionId>,
     cells: BTreeMap<(RegionId, RegionId), Crossing>,
 }
@@ -82,7 +82,8 @@ impl Matrix {
         let from: BTreeSet<RegionId> =
             reports.iter().map(|report| report.core.region.clone()).collect();
         let regions = reports.iter().flat_map(|report| &report.core.regions);
-        let to: BTreeSet<RegionId> = regions.map(|region| region.region.clone()).collect();
+        let to: BTreeSet<_> =
+            regions.filter(|it| !it.is_away()).map(|it| it.region.clone()).collect();
         let mut cells: BTreeMap<Key, Crossing> = BTreeMap::new();
         for report in reports {
             let earlier = before.and_then(|view| view.same_incarnation(report));
@@ -140,9 +141,9 @@ pub(super) fn per_second(rate: f64) -> String {
 
 fn add(report: &Report, earlier: Option<&Report>, cells: &mut BTreeMap<Key, Crossing>) {
     let from = &report.core.region;
-    for region in report.core.regions.iter().filter(|region| !region.ours) {
+    for region in report.core.regions.iter().filter(|region| !region.ours && !region.is_away()) {
         let cell = cells.entry((from.clone(), region.region.clone())).or_default();
-        cell.cut |= region.route.is_none() && !region.is_away();
+        cell.cut |= region.route.is_none();
         let now = counts(report, &region.region);
         if let Some(earlier) = earlier {
             let before = counts(earlier, &region.region);

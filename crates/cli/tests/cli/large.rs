@@ -119,10 +119,18 @@ fn a_lost_region_stays_a_problem_in_the_picture_after_its_adverts_expire() {
 }
 
 #[test]
+fn check_knows_the_spokes_without_the_configuration_of_their_hub() {
+    let mut evidence = Star::new(2, 0).evidence();
+    evidence.asked[0].report.core.spokes.regions.clear();
+    assert_eq!(findings(&evidence), [""; 0]);
+}
+
+#[test]
 fn check_reports_the_same_sites_if_they_are_no_spokes() {
     let mut evidence = Star::new(2, 0).evidence();
     for asked in &mut evidence.asked {
         asked.report.core.spokes.regions.clear();
+        asked.report.core.regions.iter_mut().for_each(|view| view.spoke = false);
     }
     let found = findings(&evidence);
     let codes: BTreeSet<&str> = found.iter().filter_map(|text| text.split(' ').next()).collect();

@@ -70,11 +70,11 @@ fn eu(state: &State) -> String {
 #[test]
 fn the_matrix_shows_rate_round_trip_and_loss() {
     let mut state = state();
-    assert_eq!(eu(&state), "eu · 0/s cut 10/s");
+    assert_eq!(eu(&state), "eu · 0/s lost 10/s");
     press(&mut state, "m");
-    assert_eq!(eu(&state), "eu · - cut 85ms");
+    assert_eq!(eu(&state), "eu · - lost 85ms");
     press(&mut state, "m");
-    assert_eq!(eu(&state), "eu · - cut 5.0%");
+    assert_eq!(eu(&state), "eu · - lost 5.0%");
 }
 
 #[test]

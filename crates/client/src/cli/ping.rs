@@ -147,10 +147,14 @@ impl PingArgs {
         if is_enough || names_only(&filter, &answered) {
             return Ok((outcome, Reach::default()));
         }
-        let is_silent = |name: &String| !name.starts_with('/') && !answered.contains(name.as_str());
-        let lacks_named = filter.identity.iter().any(is_silent);
+        let is_silent =
+            |name: &&String| !name.starts_with('/') && !answered.contains(name.as_str());
+        let lacking = filter.identity.iter().find(is_silent);
         let mut reach = inquiry.finish(answered.into_iter(), client, console).await;
-        reach.needs_away = lacks_named;
+        reach.needs_away = lacking.is_some();
+        if let Some(name) = lacking.filter(|_| !reach.missing.away.is_empty()) {
+            console.warn(&format!("{name} did not answer, and may be in a site that is away"));
+        }
         Ok((outcome, reach))
     }
 

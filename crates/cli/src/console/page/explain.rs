@@ -70,7 +70,9 @@ fn brief(mut part: Table, url: &PageUrl) -> Table {
 
 fn from<'a>(fabric: &'a Fabric, url: &'a PageUrl) -> &'a str {
     let named = url.get("from").filter(|name| fabric.region(name).is_some());
-    named.or_else(|| Some(fabric.regions.first()?.name.as_str())).unwrap_or_default()
+    let usual =
+        fabric.regions.iter().min_by_key(|it| it.gateways.iter().all(|it| it.silent.is_some()));
+    named.or_else(|| Some(usual?.name.as_str())).unwrap_or_default()
 }
 
 fn collectives(fabric: &Fabric) -> BTreeSet<&str> {

@@ -41,6 +41,7 @@ pub(super) async fn page(poller: &Arc<Poller>, now: &Now) -> Page {
     };
     let parts = vec![
         ("checks", inner),
+        ("absent", html! { @for line in &now.fabric.absent { p class="none" { (line) } } }),
         ("orders", orders(&poller.commands, now)),
         ("observed", observed(now)),
         ("certificates", certificates(&now.fabric)),
