@@ -97,10 +97,9 @@ impl KeySupport {
 
 impl RejectedValues {
     fn holds(self, value: &str) -> bool {
-        let on = matches!(value.to_lowercase().as_str(), "1" | "yes" | "true" | "y" | "t");
         match self {
             Self::Set => true,
-            Self::On => on,
+            Self::On => crate::parse_boolean(value) == Some(true),
         }
     }
 }

@@ -7,10 +7,10 @@
 //! support, and must not ignore a key that forbids, restricts or authenticates something: see
 //! [`KeySupport`].
 
-mod duration;
 mod file;
 mod keys;
+mod values;
 
-pub use duration::parse_duration;
 pub use file::{LIST_SYNTAX, ReadError, Setting, Settings};
 pub use keys::{Key, KeySupport, Reader, Refusal, keys};
+pub use values::{parse_boolean, parse_duration};

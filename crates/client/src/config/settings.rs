@@ -130,29 +130,21 @@ impl<'e> Settings<'e> {
 
     /// Returns a boolean, in any of Choria's notations.
     pub(super) fn boolean(&mut self, key: &str, default: bool) -> bool {
-        let Some(text) = self.text(key) else { return default };
-        match text.to_lowercase().as_str() {
-            "1" | "yes" | "true" | "y" | "t" => true,
-            "0" | "no" | "false" | "n" | "f" => false,
-            _ => {
-                let wrong = format!(" is {text:?}; it must be true or false");
-                self.problem(key, &wrong);
-                default
-            }
-        }
+        self.parsed(key, antiphon_settings::parse_boolean, "true or false").unwrap_or(default)
     }
 
     /// Returns a duration in whole seconds, or with a unit (`2s`, `500ms`).
     pub(super) fn duration(&mut self, key: &str, default: Duration) -> Duration {
-        let Some(text) = self.text(key) else { return default };
-        match parse_duration(text) {
-            Some(duration) => duration,
-            None => {
-                let wrong = format!(" is {text:?}; it must be a duration, such as 5 or 500ms");
-                self.problem(key, &wrong);
-                default
-            }
+        self.parsed(key, parse_duration, "a duration, such as 5 or 500ms").unwrap_or(default)
+    }
+
+    fn parsed<T>(&mut self, key: &str, parse: fn(&str) -> Option<T>, form: &str) -> Option<T> {
+        let text = self.text(key)?;
+        let (parsed, wrong) = (parse(text), format!(" is {text:?}; it must be {form}"));
+        if parsed.is_none() {
+            self.problem(key, &wrong);
         }
+        parsed
     }
 }
 

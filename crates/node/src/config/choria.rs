@@ -73,9 +73,10 @@ fn read(keys: &Keys, path: &Path, problems: &mut Problems) -> Option<NodeConfig>
     let authorization = authorization(keys, path, problems);
     let audit = audit(keys, problems);
     let status_interval =
-        keys.seconds("plugin.choria.status_update_interval", STATUS_INTERVAL, problems);
-    let connect_timeout =
-        keys.duration("plugin.choria.network.connect_timeout", CONNECT_TIMEOUT_DEFAULT, problems);
+        keys.seconds("plugin.choria.status_update_interval", problems).unwrap_or(STATUS_INTERVAL);
+    let connect_timeout = keys
+        .duration("plugin.choria.network.connect_timeout", problems)
+        .unwrap_or(CONNECT_TIMEOUT_DEFAULT);
     let handshake_first = keys.flag("plugin.antiphon.handshake_first", false, problems);
     let legacy_certificates = security::legacy_certificates(keys, problems);
     let common = BrokerSection { servers, handshake_first, legacy_certificates, auth: auth(keys) };
@@ -250,7 +251,7 @@ fn registration(
         None => main_collective.cloned(),
     };
     Some(Registration {
-        interval: keys.seconds("registerinterval", REGISTRATION_INTERVAL, problems),
+        interval: keys.seconds("registerinterval", problems).unwrap_or(REGISTRATION_INTERVAL),
         target: keys.text(&key("target")).map(str::to_owned),
         compress: keys.flag(&key("compression"), true, problems),
         content: content?,

@@ -9,6 +9,9 @@ use antiphon_text::UNDECODABLE;
 
 use super::super::Problems;
 
+/// The parser of a value, and the message if it fails.
+type Form<'a, T> = (fn(&str) -> Option<T>, &'a str);
+
 /// Parts of key names that mark a value as secret.
 const SECRET: [&str; 3] = ["pass", "secret", "credentials"];
 
@@ -72,43 +75,31 @@ impl Keys {
 
     /// Returns a boolean, in any of the forms that Choria accepts.
     pub(super) fn flag(&self, key: &str, default: bool, problems: &mut Problems) -> bool {
-        match self.text(key).map(str::to_lowercase).as_deref() {
-            None => default,
-            Some("1" | "yes" | "true" | "y" | "t") => true,
-            Some("0" | "no" | "false" | "n" | "f") => false,
-            Some(_) => {
-                problems.add(key, "must be yes or no");
-                default
-            }
-        }
+        let parse = antiphon_settings::parse_boolean;
+        self.parsed(key, (parse, "must be yes or no"), problems).unwrap_or(default)
     }
 
     /// Returns a number of seconds, at least one.
-    pub(super) fn seconds(
-        &self,
-        key: &str,
-        default: Duration,
-        problems: &mut Problems,
-    ) -> Duration {
-        let Some(text) = self.text(key) else { return default };
-        super::whole_seconds(text).unwrap_or_else(|| {
-            problems.add(key, "must be a number of seconds, at least 1");
-            default
-        })
+    pub(super) fn seconds(&self, key: &str, problems: &mut Problems) -> Option<Duration> {
+        self.parsed(
+            key,
+            (super::whole_seconds, "must be a number of seconds, at least 1"),
+            problems,
+        )
     }
 
     /// Returns a duration of more than zero, such as `5` (in seconds) or `1m30s`.
-    pub(super) fn duration(
-        &self,
-        key: &str,
-        default: Duration,
-        problems: &mut Problems,
-    ) -> Duration {
-        let Some(text) = self.text(key) else { return default };
-        parse_duration(text).filter(|duration| !duration.is_zero()).unwrap_or_else(|| {
-            problems.add(key, "must be a duration, such as 5 or 1m30s");
-            default
-        })
+    pub(super) fn duration(&self, key: &str, problems: &mut Problems) -> Option<Duration> {
+        let parse = |text: &str| parse_duration(text).filter(|duration| !duration.is_zero());
+        self.parsed(key, (parse, "must be a duration, such as 5 or 1m30s"), problems)
+    }
+
+    fn parsed<T>(&self, key: &str, form: Form<'_, T>, problems: &mut Problems) -> Option<T> {
+        let parsed = form.0(self.text(key)?);
+        if parsed.is_none() {
+            problems.add(key, form.1);
+        }
+        parsed
     }
 
     /// Returns the names between `begin` and `end` in keys whose value is no.
