@@ -1,7 +1,7 @@
 //! The RPC layer: the bodies of requests to agents, and of their answers.
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
 use crate::processor::Accepted;
@@ -121,6 +121,21 @@ struct Body {
 }
 
 impl Call {
+    /// Returns the request for the program of an agent, with the keys that only its kind has.
+    pub(crate) fn for_program<const N: usize>(&self, own: [(&str, Value); N]) -> Value {
+        let common = [
+            ("agent", json!(self.request.agent)),
+            ("action", json!(self.action)),
+            ("requestid", json!(self.request.id)),
+            ("senderid", json!(self.request.sender)),
+            ("callerid", json!(self.request.caller)),
+            ("collective", json!(self.request.collective)),
+            ("ttl", json!(self.request.ttl.as_secs())),
+            ("msgtime", json!(self.request.time.as_secs())),
+        ];
+        common.into_iter().chain(own).collect()
+    }
+
     /// Parses the body of a request.
     pub fn read(request: Accepted) -> Result<Self, Answer> {
         let body: Body = serde_json::from_slice(&request.payload).map_err(|error| {

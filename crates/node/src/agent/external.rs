@@ -222,18 +222,6 @@ impl External {
 }
 
 fn request(call: &Call) -> Value {
-    let request = &call.request;
-    json!({
-        "$schema": "https://choria.io/schemas/mcorpc/external/v1/rpc_request.json",
-        "protocol": RPC,
-        "agent": request.agent,
-        "action": call.action,
-        "requestid": request.id,
-        "senderid": request.sender,
-        "callerid": request.caller,
-        "collective": request.collective,
-        "ttl": request.ttl.as_secs(),
-        "msgtime": request.time.as_secs(),
-        "data": call.data,
-    })
+    let schema = json!("https://choria.io/schemas/mcorpc/external/v1/rpc_request.json");
+    call.for_program([("$schema", schema), ("protocol", json!(RPC)), ("data", json!(call.data))])
 }

@@ -169,21 +169,8 @@ impl Ruby {
 }
 
 fn request(call: &Call) -> Value {
-    let request = &call.request;
-    json!({
-        "agent": request.agent,
-        "action": call.action,
-        "requestid": request.id,
-        "senderid": request.sender,
-        "callerid": request.caller,
-        "collective": request.collective,
-        "ttl": request.ttl.as_secs(),
-        "msgtime": request.time.as_secs(),
-        "body": {
-            "agent": request.agent,
-            "action": call.action,
-            "data": call.data,
-            "caller": request.caller,
-        },
-    })
+    let (agent, caller) = (&call.request.agent, &call.request.caller);
+    let body =
+        json!({ "agent": agent, "action": call.action, "data": call.data, "caller": caller });
+    call.for_program([("body", body)])
 }
