@@ -162,6 +162,7 @@ impl Gateway {
     }
 
     /// Handles a message whose sender is known, as far as that is possible.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`addressing` lists all that is relayed")]
     fn on_message_from(&mut self, message: Control, sender: Sender) {
         match message {
             Control::Receipts(receipts) => {
@@ -171,29 +172,7 @@ impl Gateway {
             Control::Answer(answer) => self.on_answer(answer),
             Control::NodeQuery(call) => self.on_node_query(call),
             Control::NodeQueryAnswer(answer) => self.on_node_query_answer(answer),
-            // Two peers exchange these directly, so other gateways never relay them.
-            Control::Open(_)
-            | Control::Accept(_)
-            | Control::Ack(_)
-            | Control::Digest(_)
-            | Control::Adverts { .. }
-            | Control::Checksum(_)
-            | Control::Renew(_)
-            | Control::Pace(_)
-            | Control::Probe(_)
-            | Control::DrainRequest
-            | Control::LastFrame { .. }
-            | Control::Undrain
-            | Control::Goodbye
-            | Control::Registered(_)
-            | Control::Arrived(_)
-            | Control::ArrivedAck
-            | Control::List(_)
-            | Control::Orders(_)
-            | Control::Spokes(_)
-            | Control::Unheard(_)
-            | Control::Expected(_)
-            | Control::Relayed(_) => {}
+            _ => {}
         }
     }
 
@@ -264,6 +243,7 @@ impl Control {
             Self::Question(question) => (&question.to, &question.asked.from),
             Self::Answer(answer) => (&answer.asked.from, &answer.from),
             Self::NodeQuery(call) | Self::NodeQueryAnswer(call) => (&call.to, &call.from),
+            // Two peers exchange these directly, so other gateways never relay them.
             Self::Open(_)
             | Self::Accept(_)
             | Self::Ack(_)
