@@ -37,9 +37,13 @@ fn read(reader: &mut Reader, root: &yaml::Node) -> Option<Playbook> {
     version(reader, &mut table);
     let name = table.required(reader, "name").and_then(|field| reader.word(&field, is_name, NAME));
     let about = table.take("about").and_then(|field| reader.plain(&field)).unwrap_or_default();
-    let inputs = table.take("inputs").map(|field| inputs::read(reader, &field)).unwrap_or_default();
+    let inputs = table
+        .take("inputs")
+        .map(|field| variables(reader, &field, inputs::input))
+        .unwrap_or_default();
     reader.names = names(&inputs);
-    let nodes = table.take("nodes").map(|field| nodes::read(reader, &field)).unwrap_or_default();
+    let nodes =
+        table.take("nodes").map(|field| variables(reader, &field, nodes::set)).unwrap_or_default();
     reader.sets = nodes.keys().cloned().collect();
     let lock = table.take("lock").and_then(|field| reader.word(&field, is_name, NAME));
     let main = step::Place::default();
@@ -93,11 +97,24 @@ fn is_name(text: &str) -> bool {
         && text.starts_with(|first: char| first.is_ascii_lowercase() || first.is_ascii_digit())
 }
 
-const VARIABLE: &str = "lower-case letters, digits and _, starting with a letter";
-
-fn is_variable(text: &str) -> bool {
-    text.starts_with(|first: char| first.is_ascii_lowercase())
-        && text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+/// Reads a map from the names of variables to their definitions. Invalid definitions are kept too, so
+/// that references to them are not reported as unknown.
+fn variables<T: Default>(
+    reader: &mut Reader,
+    field: &Field<'_>,
+    read: fn(&mut Reader, &Field<'_>) -> Option<T>,
+) -> BTreeMap<String, T> {
+    const VARIABLE: &str = "lower-case letters, digits and _, starting with a letter";
+    let mut all = BTreeMap::new();
+    for (name, field) in reader.entries(field) {
+        let is_valid = name.starts_with(|first: char| first.is_ascii_lowercase())
+            && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
+        if !is_valid {
+            reader.problem(&field, format!("{name:?} is not a valid name: use {VARIABLE}"));
+        }
+        all.insert(name.to_owned(), read(reader, &field).unwrap_or_default());
+    }
+    all
 }
 
 /// Keys of other tools, with the corresponding key of a playbook.

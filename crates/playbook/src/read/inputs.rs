@@ -1,13 +1,8 @@
 //! The parser of `inputs`.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
-use super::{
-    VARIABLE, is_variable,
-    table::{Field, Reader},
-};
+use super::table::{Field, Reader};
 use crate::{Input, InputKind, Origin, inputs::whole};
 
 const KINDS: &[(&str, InputKind)] = &[
@@ -18,19 +13,7 @@ const KINDS: &[(&str, InputKind)] = &[
     ("list", InputKind::List),
 ];
 
-pub(super) fn read(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, Input> {
-    let mut inputs = BTreeMap::new();
-    for (name, field) in reader.entries(field) {
-        if !is_variable(name) {
-            reader.problem(&field, format!("{name:?} is not a valid name: use {VARIABLE}"));
-        }
-        // Invalid inputs are kept too, so that references to them are not reported as unknown.
-        inputs.insert(name.to_owned(), input(reader, &field).unwrap_or_default());
-    }
-    inputs
-}
-
-fn input(reader: &mut Reader, field: &Field<'_>) -> Option<Input> {
+pub(super) fn input(reader: &mut Reader, field: &Field<'_>) -> Option<Input> {
     if crate::yaml::characters(field.node) == Some("") {
         return Some(Input::default());
     }

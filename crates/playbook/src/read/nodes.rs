@@ -1,12 +1,7 @@
 //! The parser of `nodes`.
 
-use std::collections::BTreeMap;
-
 use super::step::texts_by_name;
-use super::{
-    VARIABLE, is_variable,
-    table::{Field, Reader},
-};
+use super::table::{Field, Reader};
 use crate::{Count, NodeSet, NodeSource};
 
 /// The sources that can evaluate filters, by the names of their discovery methods.
@@ -17,18 +12,7 @@ const SOURCES: [(&str, NodeSource); 4] = [
     ("inventory", NodeSource::Inventory),
 ];
 
-pub(super) fn read(reader: &mut Reader, field: &Field<'_>) -> BTreeMap<String, NodeSet> {
-    let mut sets = BTreeMap::new();
-    for (name, field) in reader.entries(field) {
-        if !is_variable(name) {
-            reader.problem(&field, format!("{name:?} is not a valid name: use {VARIABLE}"));
-        }
-        sets.insert(name.to_owned(), set(reader, &field).unwrap_or_default());
-    }
-    sets
-}
-
-fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
+pub(super) fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
     let mut table = reader.table(field)?;
     let mut texts = |reader: &mut Reader, key| {
         table.take(key).map(|field| reader.texts(&field)).unwrap_or_default()
