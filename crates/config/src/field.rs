@@ -107,8 +107,6 @@ impl<'f, K: Ord> Field<'f, BTreeMap<K, String>> {
 
 /// Returns the path if its file can be opened.
 pub fn readable(path: PathBuf) -> Result<PathBuf, String> {
-    match fs::File::open(&path) {
-        Ok(_) => Ok(path),
-        Err(error) => Err(format!("{} cannot be read: {error}", path.display())),
-    }
+    fs::File::open(&path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
+    Ok(path)
 }

@@ -106,9 +106,7 @@ async fn open(address: SocketAddr, tls: Option<Tls>) -> io::Result<Stream> {
 impl Tls {
     /// Makes the handshake over an open connection.
     pub(crate) async fn start(self, stream: impl Duplex + 'static) -> io::Result<Stream> {
-        match self.connector.connect(self.name, stream).await {
-            Ok(stream) => Ok(Box::new(stream)),
-            Err(error) => Err(io::Error::other(format!("TLS: {}", plain(&error)))),
-        }
+        let failed = |error| io::Error::other(format!("TLS: {}", plain(&error)));
+        Ok(Box::new(self.connector.connect(self.name, stream).await.map_err(failed)?))
     }
 }

@@ -164,10 +164,7 @@ impl Process {
             Some(ended) => Some(Err(ended)),
             None => probe().await.map(Ok),
         });
-        match found.await {
-            Some(found) => found,
-            None => Err(self.late(limit, missing)),
-        }
+        found.await.unwrap_or_else(|| Err(self.late(limit, missing)))
     }
 
     /// Returns the name of the process in messages.

@@ -51,20 +51,8 @@ pub use relayed::relayed_text;
 pub use single_connection::SingleConnection;
 pub use statement::{CHAIN_MAX, Statement, StatementBody};
 
-/// The protocol of the link between two gateways, version 1.
-#[allow(
-    missing_docs,
-    unreachable_pub,
-    clippy::all,
-    clippy::allow_attributes_without_reason,
-    clippy::large_futures,
-    reason = "generated"
-)]
-pub mod v1 {
-    tonic::include_proto!("antiphon.link.v1");
-}
+pub use generated::{admin_v1, v1};
 
-/// The admin API of a gateway, version 1.
 #[allow(
     missing_docs,
     unreachable_pub,
@@ -73,8 +61,16 @@ pub mod v1 {
     clippy::large_futures,
     reason = "generated"
 )]
-pub mod admin_v1 {
-    tonic::include_proto!("antiphon.admin.v1");
+mod generated {
+    /// The protocol of the link between two gateways, version 1.
+    pub mod v1 {
+        tonic::include_proto!("antiphon.link.v1");
+    }
+
+    /// The admin API of a gateway, version 1.
+    pub mod admin_v1 {
+        tonic::include_proto!("antiphon.admin.v1");
+    }
 }
 
 /// Length of the longest name of a collective, agent or node, in bytes.

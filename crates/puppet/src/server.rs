@@ -285,10 +285,5 @@ fn busy_for(answer: &Response<Body>) -> Option<Duration> {
 
 /// Percent-encodes a value for a query.
 fn encoded(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    let encode = |byte| match plain(byte) {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encode).collect()
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }

@@ -44,10 +44,8 @@ impl Writer {
                 Ok(entry) => entry,
                 Err(_) => {
                     self.file.flush()?;
-                    match entries.recv() {
-                        Ok(entry) => entry,
-                        Err(_) => break,
-                    }
+                    let Ok(entry) = entries.recv() else { break };
+                    entry
                 }
             };
             self.shared.waiting.fetch_sub(entry.bytes, Ordering::Relaxed);

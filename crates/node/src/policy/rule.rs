@@ -63,10 +63,7 @@ impl Rule {
         groups: &Groups,
     ) -> Option<bool> {
         let is_caller = |name: &Name| any([name.fits(caller), group(name, caller, groups)]);
-        let is_action = |name: &String| match is_action_name(name) {
-            true => Some(name == action),
-            false => None,
-        };
+        let is_action = |name: &String| is_action_name(name).then_some(name == action);
         let callers = self.callers.as_ref().map(|names| any(names.iter().map(is_caller)));
         let actions = self.actions.as_ref().map(|names| any(names.iter().map(is_action)));
         let (callers, actions) = (callers.unwrap_or(Some(true)), actions.unwrap_or(Some(true)));

@@ -94,10 +94,7 @@ impl Watcher for Screen {
         if !self.draws {
             return;
         }
-        let picture = match self.picture.take() {
-            Some(picture) => picture,
-            None => self.new_picture(),
-        };
+        let picture = self.picture.take().unwrap_or_else(|| self.new_picture());
         let (regions, position) = draw(run, columns());
         picture.set_message(regions);
         picture.set_prefix(position);

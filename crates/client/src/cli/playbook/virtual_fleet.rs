@@ -44,10 +44,8 @@ impl FromStr for Groups {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (region, count) = text.split_once('=').map_or((None, text), |(a, b)| (Some(a), b));
-        match count.parse() {
-            Ok(count) => Ok(Self { region: region.map(str::to_owned), count }),
-            Err(_) => Err(format!("{count:?} is not a number of groups: write 10 or eu=4")),
-        }
+        let wrong = |_| format!("{count:?} is not a number of groups: write 10 or eu=4");
+        Ok(Self { region: region.map(str::to_owned), count: count.parse().map_err(wrong)? })
     }
 }
 
