@@ -149,10 +149,10 @@ impl PingArgs {
         }
         let is_silent =
             |name: &&String| !name.starts_with('/') && !answered.contains(name.as_str());
-        let lacking = filter.identity.iter().find(is_silent);
+        let lacking: Vec<_> = filter.identity.iter().filter(is_silent).collect();
         let mut reach = inquiry.finish(answered.into_iter(), client, console).await;
-        reach.needs_away = lacking.is_some();
-        if let Some(name) = lacking.filter(|_| !reach.missing.away.is_empty()) {
+        reach.needs_away = !lacking.is_empty();
+        for name in lacking.into_iter().filter(|_| !reach.missing.away.is_empty()) {
             console.warn(&format!("{name} did not answer, and may be in a site that is away"));
         }
         Ok((outcome, reach))
