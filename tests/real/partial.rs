@@ -234,7 +234,7 @@ async fn with_a_lost_region(fabric: &Fabric, task: &str) {
         assert!(is_named && codes == (Some(2), Some(2)), "{line}:\n{text:#?}\n{json:#?}");
     }
     let (screen, page) = tokio::join!(top(fabric), console(fabric));
-    assert!(screen.contains("silent:") && screen.contains("us-1"), "{screen}");
+    assert!(screen.contains("lost:") && screen.contains("us-1"), "{screen}");
     assert!(page.contains("region us is lost"), "{page}");
     for line in ["archive all.gz", "trace us --timeout 1s", "explain mcollective.broadcast.agent.x"]
     {
