@@ -28,7 +28,7 @@ pub(crate) struct Roster {
     /// hold those adverts.
     pub(crate) forgotten: ExpiringMap<RegionId, Option<Duration>>,
     /// The spokes of other hubs, each with one of its hubs. They stay here when they restart or are
-    /// forgotten, because their lifts would otherwise end halts. Limit: `regions_max`.
+    /// forgotten, and are stored, because their lifts would otherwise end halts. Limit: `regions_max`.
     pub(super) sites: BTreeMap<RegionId, RegionId>,
     /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
     pub(crate) outage: Option<Duration>,
@@ -68,6 +68,10 @@ impl Roster {
     /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
     pub(crate) fn merge(&mut self, other: ExpectedRegion, unseen: Absence, now: Duration) {
         let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
+        if let (0, None, Some(hub)) = (hours, absence, hubs.first()) {
+            self.sites.insert(region, hub.clone());
+            return;
+        }
         let absence = Some(absence.unwrap_or(unseen));
         let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
         if let Some(known) = self.regions.get_mut(&region) {
@@ -102,7 +106,8 @@ impl Roster {
 
     /// Returns the regions in the form that survives a restart.
     pub(crate) fn stored(&self, now: Duration) -> impl Iterator<Item = ExpectedRegion> {
-        self.regions.iter().map(move |(region, it)| {
+        let forgotten = self.sites.iter().filter(|(site, _)| !self.regions.contains_key(*site));
+        let expected = self.regions.iter().map(move |(region, it)| {
             let left = if it.absence.is_some() { it.until.saturating_sub(now) } else { LOST_FOR };
             ExpectedRegion {
                 region: region.clone(),
@@ -113,7 +118,8 @@ impl Roster {
                 hubs: it.hubs.clone(),
                 absence: it.absence,
             }
-        })
+        });
+        expected.chain(forgotten.map(|(site, hub)| ExpectedRegion::forgotten(site, hub)))
     }
 
     /// Returns the regions that are away or lost.

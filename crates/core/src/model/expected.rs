@@ -38,15 +38,18 @@ pub struct ExpectedRegion {
 impl ExpectedRegion {
     /// Returns an absent region of which only the collectives are known.
     pub fn absent(region: RegionId, absence: Absence, collectives: BTreeSet<Collective>) -> Self {
-        Self {
-            region,
-            gateways: [].into(),
-            offer: Offer { collectives, ..Offer::default() },
-            native: [].into(),
-            hours: 0,
-            hubs: [].into(),
-            absence: Some(absence),
-        }
+        let offer = Offer { collectives, ..Offer::default() };
+        Self { offer, absence: Some(absence), ..Self::named(region) }
+    }
+
+    /// Returns a spoke of another hub that is no longer expected: it has no hours, and no absence.
+    pub(crate) fn forgotten(site: &RegionId, hub: &RegionId) -> Self {
+        Self { hubs: [hub.clone()].into(), ..Self::named(site.clone()) }
+    }
+
+    fn named(region: RegionId) -> Self {
+        let (gateways, offer, native, hubs) = Default::default();
+        Self { region, gateways, offer, native, hours: 0, hubs, absence: None }
     }
 }
 

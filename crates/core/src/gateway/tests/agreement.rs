@@ -188,6 +188,17 @@ fn lift_of_a_spoke_ends_no_halt_at_the_hub_or_behind_it() {
     net.run(300);
     assert!(net.gateways["dc"].absence(&"s1".parse().unwrap()).is_none());
     assert_eq!(halted(&net.gateways["dc"]), ["all"]);
+
+    let before = &net.gateways["dc"];
+    let (regions, orders) = (before.expected_regions(), before.stored_orders());
+    net.cut("dc");
+    net.start("dc", |_| {});
+    net.handle("dc", Event::RegionsRestored { regions });
+    net.handle("dc", Event::OrdersRestored { orders });
+    net.link("hub", "dc");
+    net.run(10);
+    assert!(net.gateways["dc"].absence(&"s1".parse().unwrap()).is_none());
+    assert_eq!(halted(&net.gateways["dc"]), ["all"]);
 }
 
 #[test]
