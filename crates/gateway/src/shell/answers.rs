@@ -149,10 +149,8 @@ impl Shell {
         body: &Bytes,
     ) -> Option<Event> {
         tracing::debug!(from = %asked.from, topic, "asked");
-        match self.prepare(&asked, topic, body) {
-            Ok(trace) => trace,
-            Err(reason) => Some(Event::Answer { asked, answer: Err(reason) }),
-        }
+        let prepared = self.prepare(&asked, topic, body);
+        prepared.unwrap_or_else(|reason| Some(Event::Answer { asked, answer: Err(reason) }))
     }
 
     /// Copies the data for an answer, and has it packed by a task. Returns the event that the question

@@ -1,16 +1,19 @@
 //! Queries to the shell, from the admin service, the HTTP endpoints and signals.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::{Question, Report};
 use antiphon_core::{AskFailure, GatewayId, OrderGiven, QuestionKey};
 use bytes::Bytes;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use super::{Shell, answers::unpack, orders::OrderResult};
 
 /// Limit for queued queries. Callers wait while the queue is full.
 const QUERIES_LEN_MAX: usize = 64;
+/// Most open questions of all operators together. Further ones wait, within the limits of the admin
+/// service. The core takes a few more, because a question stays open there when its caller has left.
+const ASKED_MAX: usize = 56;
 
 /// A query to the shell.
 pub(crate) enum Query {
@@ -63,12 +66,13 @@ pub struct ShellGone;
 #[derive(Clone, Debug)]
 pub struct ShellHandle {
     queries: mpsc::Sender<Query>,
+    places: Arc<Semaphore>,
 }
 
 impl ShellHandle {
     pub(crate) fn new() -> (Self, mpsc::Receiver<Query>) {
         let (queries, receiver) = mpsc::channel(QUERIES_LEN_MAX);
-        (Self { queries }, receiver)
+        (Self { queries, places: Arc::new(Semaphore::new(ASKED_MAX)) }, receiver)
     }
 
     pub(super) async fn send(&self, query: Query) -> Result<(), ShellGone> {
@@ -99,6 +103,7 @@ impl ShellHandle {
         &self,
         question: EncodedQuestion,
     ) -> Result<Result<Vec<u8>, AskFailure>, ShellGone> {
+        let _place = self.places.acquire().await;
         let (sender, answer) = oneshot::channel();
         self.send(Query::Ask { question, answer: sender }).await?;
         let packed = answer.await.map_err(|_| ShellGone)?;
