@@ -16,7 +16,7 @@ pub use self::{
     outcome::{Outcome, Problem, ProblemKind, RegionOutcome, Sent},
 };
 use crate::output::{
-    human,
+    human, summary,
     table::{Cell, Column, Table, Tone},
 };
 
@@ -68,7 +68,7 @@ fn regions(outcome: &Outcome) -> String {
     let reached: BTreeSet<&RegionId> = outcome.reached().collect();
     let observed = outcome.observed().filter(|region| !reached.contains(region));
     let observed = observed.map(|region| format!("({region})"));
-    human::list(reached.iter().map(ToString::to_string).chain(observed))
+    human::list(summary::names(reached.iter().map(ToString::to_string).chain(observed)))
 }
 
 /// Returns the number of answers that crossed regions, or `-` if there are none: those inside the
