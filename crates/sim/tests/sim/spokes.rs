@@ -11,15 +11,17 @@ const SECOND: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;
 
 /// Returns a fabric that has come to rest. `site-1` is on a metered line, `site-2` has two gateways,
-/// and `site-3` dials whatever it learns of.
-fn hub_and_spokes(sites: usize) -> World {
+/// and `site-3` dials whatever it learns of. Above `site-{unmetered}`, all are on metered lines.
+fn hub_and_spokes(sites: usize, unmetered: usize) -> World {
     let mut text = String::from(
         "about = ''\nseeds = [1]\nrun_for = '1h'\ngateway = { poll = '2m' }\n[regions]\n\
          hub = { nodes = 1, spokes = ['site-*'] }\ndc = { nodes = 1, gateways = 1, transit = false }\n",
     );
     for number in 1..=sites {
         let keys = match number {
-            1 => "gateways = 1, peers = ['hub'], reach = 'siblings', ping = '15s'",
+            _ if number == 1 || number > unmetered => {
+                "gateways = 1, peers = ['hub'], reach = 'siblings', ping = '15s'"
+            }
             2 => "gateways = 2, peers = ['hub'], reach = 'siblings'",
             3 => "gateways = 1",
             _ => "gateways = 1, peers = ['hub'], reach = 'siblings'",
@@ -98,7 +100,7 @@ fn assert_restart_loses_nothing(world: &mut World) {
 }
 
 fn assert_layout_works(sites: usize) {
-    let mut world = hub_and_spokes(sites);
+    let mut world = hub_and_spokes(sites, sites);
     assert_eq!(answers(&mut world, "hub"), sites + 2);
     assert_eq!(answers(&mut world, "dc"), sites + 2);
     assert_eq!(answers(&mut world, "site-3"), 3, "its own node, the hub and the data centre");
@@ -177,7 +179,8 @@ fn missed(world: &mut World, from: &str, sites: usize) -> [usize; 2] {
 /// Runs three days. Each night, four of five sites are off: most stop in order, and some lose their
 /// power. `site-4` stays off after the first evening.
 fn assert_nights_are_recorded(sites: usize, hour: Duration) {
-    let mut world = hub_and_spokes(sites);
+    // Three days of pings at the default rate would take an hour for a thousand sites.
+    let mut world = hub_and_spokes(sites, 10);
     world.fold_pings();
     world.set_away(&region("hub"), hour * 30);
     let closing = (3..=sites).filter(|number| number % 5 != 0);
@@ -233,7 +236,7 @@ fn records_name_the_sites_that_are_off_among_a_thousand_in_three_nights() {
 
 #[test]
 fn spokes_part_and_meet_again_at_a_reload() {
-    let mut world = hub_and_spokes(5);
+    let mut world = hub_and_spokes(5, 5);
     let sites = Spokes { regions: ["site-*".parse().unwrap()].into(), ..Spokes::default() };
     world.set_spokes(&region("hub"), Spokes::default());
     wait(&mut world, SECOND * 15);
