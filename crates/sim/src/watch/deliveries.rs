@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_core::{Incarnation, RegionId, RegionUnits, RequestView, RequestsQuery, Snapshot};
 use antiphon_wire::Identity;
 
-use super::{Invariant, Recipients, SentRequest, Watch};
+use super::{Invariant, Recipients, SentRequest, Watch, halts};
 use crate::{
     message::id_of,
     world::{Slot, World},
@@ -51,7 +51,11 @@ impl Watch {
         self.deliveries.clusters.insert(region.clone(), from);
     }
 
-    fn note_known_regions(&mut self, at: Duration, slot: Slot, view: &Snapshot) {
+    /// Notes which regions a gateway knows, and whether it halts the simulated clients.
+    fn note_view(&mut self, at: Duration, slot: Slot, view: &Snapshot) {
+        if halts::holding(view).any(|it| halts::stops_clients(&it.order)) {
+            self.halts.stopped.entry(slot).or_insert((at, at)).1 = at;
+        }
         let known = &mut self.deliveries.known;
         known.retain(|(of, _), (incarnation, _)| *of != slot || *incarnation == view.incarnation);
         for region in &view.regions {
@@ -101,7 +105,7 @@ impl World {
             return;
         }
         for (slot, view) in living {
-            watch.note_known_regions(now, *slot, view);
+            watch.note_view(now, *slot, view);
         }
         let due = watch.asked.partition_point(|asked| asked.at + AGE <= now) as u64;
         let checked = std::mem::replace(&mut watch.deliveries.checked, due);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{
-    Action, Gateway, OrderEffect, OrderEntry, OrderGiven, OrderView, Release, Snapshot, Stop,
+    Action, Gateway, Order, OrderEffect, OrderEntry, OrderGiven, OrderView, Release, Snapshot, Stop,
 };
 use antiphon_wire::Subject;
 
@@ -25,8 +25,8 @@ pub(crate) struct Halts {
     seen: BTreeMap<(Slot, usize), Seen>,
     /// The halt that each host has accepted, and has not signed yet.
     unsigned: BTreeMap<Slot, Stop>,
-    /// The first and the last inspection at which each host halted the simulated clients.
-    stopped: BTreeMap<Slot, (Duration, Duration)>,
+    /// The first and the last inspection at which each host, of any release, halted the simulated clients.
+    pub(super) stopped: BTreeMap<Slot, (Duration, Duration)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +79,7 @@ impl World {
                 );
             }
         } else if let Action::Publish { subject, .. } = action {
-            let mut halts = self.watch().halts.given.iter().filter(|it| stops_clients(it));
+            let mut halts = self.watch().halts.given.iter().filter(|it| stops_clients(&it.order));
             if halts.any(|halt| self.effect(slot, halt) == Some(OrderEffect::InForce))
                 && matches!(
                     Subject::parse(subject),
@@ -109,16 +109,12 @@ impl World {
         if !halt.order.is_forever() {
             return;
         }
-        let now = self.now().mono;
         // A gateway that has just started carries no requests, and does not know the sites yet.
         let has_compared = self.current_gateway(slot).is_some_and(Gateway::has_compared_list);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.given.iter().any(|it| {
             !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
         });
-        if effect == OrderEffect::InForce && stops_clients(halt) {
-            halts.stopped.entry(slot).or_insert((now, now)).1 = now;
-        }
         let seen = halts.seen.get(&(slot, position)).copied();
         let is_unchallenged = halts.is_unchallenged(position, halt);
         let stop = &halt.order.stop;
@@ -193,10 +189,10 @@ impl World {
     }
 }
 
-fn stops_clients(OrderEntry { order, .. }: &OrderEntry) -> bool {
+pub(super) fn stops_clients(order: &Order) -> bool {
     order.is_stop && matches!(&order.stop, Stop::Caller { caller } if caller.matches(CALLER))
 }
 
-fn holding(view: &Snapshot) -> impl Iterator<Item = &OrderView> {
+pub(super) fn holding(view: &Snapshot) -> impl Iterator<Item = &OrderView> {
     view.orders.iter().filter(|view| view.holds && view.order.stop.is_halt())
 }
