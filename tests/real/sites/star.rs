@@ -260,13 +260,19 @@ impl Star {
         assert!(found.is_some(), "{at}: {}", status().await);
     }
 
-    /// Waits until the hub and the data centre have routes to this number of other regions.
+    /// Waits until the hub and the data centre have routes to this number of other regions, and each
+    /// gateway of the hub has a link with all of them and with its sibling.
     pub(super) async fn until_reached(&self, others: usize) {
         for at in [HUBS[0], HUBS[1], "eu-1"] {
             let is_reached = |line: &str| {
                 line.starts_with("regions") && line.contains(&format!(" {others} of "))
             };
             self.until_status(at, |text| text.lines().any(is_reached)).await;
+        }
+        let links = format!(" {} of ", others + 1);
+        let is_linked = |line: &str| line.starts_with("links") && line.contains(&links);
+        for hub in HUBS {
+            self.until_status(hub, |text| text.lines().any(is_linked)).await;
         }
     }
 
