@@ -83,8 +83,8 @@ pub use model::policy;
 pub use model::priority::Priority;
 pub use model::probe::{PROBE_HOPS_MAX, Probe, ProbeEnd, ProbeHop, Trace};
 pub use model::question::{
-    Answer, AnswerPart, AskFailure, PART_BYTES_MAX, PARTS_MAX, QUESTION_BYTES_MAX, Question,
-    QuestionKey, TOPIC_BYTES_MAX,
+    Answer, AnswerPart, AskFailure, PART_BYTES_MAX, PARTS_MAX, QUESTION_BYTES_MAX, QUESTIONS_MAX,
+    Question, QuestionKey, TOPIC_BYTES_MAX,
 };
 pub use model::regions;
 pub use model::release::Release;

@@ -15,6 +15,8 @@ pub const QUESTION_BYTES_MAX: usize = 16 << 10;
 pub const PART_BYTES_MAX: usize = 64 << 10;
 /// Limit on the parts of an answer: 4 MiB in total.
 pub const PARTS_MAX: u32 = 64;
+/// Limit on the open questions of a gateway.
+pub const QUESTIONS_MAX: usize = 64;
 
 /// The key of a question: the gateway that asks, its incarnation, and a number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use super::{Shell, answers::unpack, orders::OrderResult};
 const QUERIES_LEN_MAX: usize = 64;
 /// Most open questions of all operators together. Further ones wait, within the limits of the admin
 /// service. The core takes a few more, because a question stays open there when its caller has left.
-const ASKED_MAX: usize = 56;
+const ASKED_MAX: usize = antiphon_core::QUESTIONS_MAX - 8;
 
 /// A query to the shell.
 pub(crate) enum Query {

@@ -13,14 +13,12 @@ use bytes::Bytes;
 
 use crate::{
     Action, Answer, AnswerPart, AskFailure, Config, Control, Gateway, GatewayId, PART_BYTES_MAX,
-    PARTS_MAX, Question, QuestionKey, RegionId, TOPIC_BYTES_MAX, gateway::fabric::relay::Sender,
-    model::expiring_map::ExpiringMap, rules::share,
+    PARTS_MAX, QUESTIONS_MAX, Question, QuestionKey, RegionId, TOPIC_BYTES_MAX,
+    gateway::fabric::relay::Sender, model::expiring_map::ExpiringMap, rules::share,
 };
 
 /// The topic of questions for the list of nodes.
 const NODES_TOPIC: &str = "nodes";
-/// Limit on open questions of this gateway.
-const OPEN_MAX: usize = 64;
 /// Longest time that such a question waits.
 const PATIENCE_MAX: Duration = Duration::from_secs(30);
 /// Limit on questions of other gateways that are being answered, or whose answer is fetched in
@@ -31,7 +29,7 @@ const ANSWERS_OF_ONE_MAX: usize = 8;
 /// Time for which an answer is kept while its parts are fetched.
 const KEEP: Duration = Duration::from_secs(10);
 
-/// Open questions. Limits: [`OPEN_MAX`] of this gateway, and [`ANSWERS_MAX`] of others,
+/// Open questions. Limits: [`QUESTIONS_MAX`] of this gateway, and [`ANSWERS_MAX`] of others,
 /// each with an answer of at most [`PARTS_MAX`] parts. They expire after their timeout, and after
 /// [`KEEP`].
 #[derive(Debug, Default)]
@@ -203,7 +201,7 @@ impl Gateway {
     /// Sends a question of an operator, or has it answered here if it is for this gateway.
     pub(crate) fn on_ask(&mut self, ask: Ask) {
         let Ask { ticket, to, topic, body, timeout } = ask;
-        if self.questions.open.len() >= OPEN_MAX {
+        if self.questions.open.len() >= QUESTIONS_MAX {
             return self.actions.push(ended(ticket, Err(AskFailure::Busy)));
         }
         if let Some(region) = self.region_of(&to).filter(|region| self.rules.shuts_out(region)) {
