@@ -25,8 +25,6 @@ pub(crate) struct Halts {
     seen: BTreeMap<(Slot, usize), Seen>,
     /// The halt that each host has accepted, and has not signed yet.
     unsigned: BTreeMap<Slot, Stop>,
-    /// The first and the last inspection at which each host, of any release, halted the simulated clients.
-    pub(super) stopped: BTreeMap<Slot, (Duration, Duration)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,11 +37,6 @@ impl Halts {
     /// Forgets what a host has shown, because its files were replaced.
     pub(crate) fn forget(&mut self, slot: Slot) {
         self.seen.retain(|(host, _), _| *host != slot);
-    }
-
-    /// Returns true if a host has halted the simulated clients within this time of a moment.
-    pub(super) fn stopped_clients(&self, slot: Slot, at: Duration, within: Duration) -> bool {
-        self.stopped.get(&slot).is_some_and(|(from, to)| *from <= at + within && at <= *to + within)
     }
 
     /// Returns true if no operator has given an order that could end the one at this position.
