@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use antiphon_settings::{Key, KeySupport, ReadError, Reader, Settings, parse_duration};
+use antiphon_settings::{
+    Key, KeySupport, ReadError, Reader, Settings, parse_boolean, parse_duration,
+};
 use antiphon_text::UNDECODABLE;
 
 use super::super::Problems;
-
-/// The parser of a value, and the message if it fails.
-type Form<'a, T> = (fn(&str) -> Option<T>, &'a str);
 
 /// Parts of key names that mark a value as secret.
 const SECRET: [&str; 3] = ["pass", "secret", "credentials"];
@@ -75,31 +74,33 @@ impl Keys {
 
     /// Returns a boolean, in any of the forms that Choria accepts.
     pub(super) fn flag(&self, key: &str, default: bool, problems: &mut Problems) -> bool {
-        let parse = antiphon_settings::parse_boolean;
-        self.parsed(key, (parse, "must be yes or no"), problems).unwrap_or(default)
+        let parse = |text: &str| parse_boolean(text).ok_or("must be yes or no");
+        self.parsed(key, parse, problems).unwrap_or(default)
     }
 
     /// Returns a number of seconds, at least one.
     pub(super) fn seconds(&self, key: &str, problems: &mut Problems) -> Option<Duration> {
-        self.parsed(
-            key,
-            (super::whole_seconds, "must be a number of seconds, at least 1"),
-            problems,
-        )
+        let form = "must be a number of seconds, at least 1";
+        self.parsed(key, |text| super::whole_seconds(text).ok_or(form), problems)
     }
 
     /// Returns a duration of more than zero, such as `5` (in seconds) or `1m30s`.
     pub(super) fn duration(&self, key: &str, problems: &mut Problems) -> Option<Duration> {
         let parse = |text: &str| parse_duration(text).filter(|duration| !duration.is_zero());
-        self.parsed(key, (parse, "must be a duration, such as 5 or 1m30s"), problems)
+        self.parsed(
+            key,
+            |text| parse(text).ok_or("must be a duration, such as 5 or 1m30s"),
+            problems,
+        )
     }
 
-    fn parsed<T>(&self, key: &str, form: Form<'_, T>, problems: &mut Problems) -> Option<T> {
-        let parsed = form.0(self.text(key)?);
-        if parsed.is_none() {
-            problems.add(key, form.1);
-        }
-        parsed
+    fn parsed<T>(
+        &self,
+        key: &str,
+        parse: impl Fn(&str) -> Result<T, &'static str>,
+        problems: &mut Problems,
+    ) -> Option<T> {
+        parse(self.text(key)?).map_err(|form| problems.add(key, form)).ok()
     }
 
     /// Returns the names between `begin` and `end` in keys whose value is no.
