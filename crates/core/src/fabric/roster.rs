@@ -67,11 +67,11 @@ impl Roster {
 
     /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
     pub(crate) fn merge(&mut self, other: ExpectedRegion, unseen: Absence, now: Duration) {
-        let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
-        if let (0, None, Some(hub)) = (hours, absence, hubs.first()) {
-            self.sites.insert(region, hub.clone());
-            return;
+        if let Some(hub) = other.hub_if_forgotten() {
+            let has_room = self.sites.len() < self.regions_max;
+            return self.sites.extend(has_room.then(|| (other.region.clone(), hub.clone())));
         }
+        let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
         let absence = Some(absence.unwrap_or(unseen));
         let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
         if let Some(known) = self.regions.get_mut(&region) {

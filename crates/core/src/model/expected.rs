@@ -47,6 +47,11 @@ impl ExpectedRegion {
         Self { hubs: [hub.clone()].into(), ..Self::named(site.clone()) }
     }
 
+    /// Returns the hub of a region that [`Self::forgotten`] has made.
+    pub(crate) fn hub_if_forgotten(&self) -> Option<&RegionId> {
+        self.hubs.first().filter(|_| self.hours == 0 && self.absence.is_none())
+    }
+
     fn named(region: RegionId) -> Self {
         let (gateways, offer, native, hubs) = Default::default();
         Self { region, gateways, offer, native, hours: 0, hubs, absence: None }
