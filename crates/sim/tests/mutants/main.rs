@@ -9,14 +9,16 @@ mod defects;
 mod halts;
 mod liar;
 mod list;
+mod mutant;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use antiphon_core::{Config, DropReason, Gateway, Now, Outcome};
 use antiphon_sim::{Machine, Make, Scenario, gateway, run, swarm};
 
-use defects::{Defect, Mutant};
+use defects::Defect;
 use liar::{LIARS, Liar};
+use mutant::Mutant;
 
 /// The number of seeds within which a defect must be detected.
 const SEEDS: u64 = 200;
