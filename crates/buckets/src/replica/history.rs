@@ -34,12 +34,13 @@ pub(super) fn has_lost(index: &Index, doubted: Span, entries: &[Entry], answer: 
     let mut unknown = Vec::new();
     for entry in entries.iter().filter(|entry| entry.kind() != Kind::Missing) {
         let slot = index.keys.get(&entry.key);
-        if slot.and_then(|slot| slot.version).is_some_and(|own| entry.is(own)) {
+        // The marker of a key without a value here is never written, so it is no news, however old it
+        // is. The key may also have been copied as missing, and then has a higher revision here.
+        let is_removed = entry.kind() == Kind::Deleted && slot.is_none_or(|slot| !slot.has_value);
+        if is_removed || slot.and_then(|slot| slot.version).is_some_and(|own| entry.is(own)) {
             continue;
         }
-        // The marker of a key can be copied as missing first, and then has a higher revision here.
-        let is_removed = entry.kind() == Kind::Deleted && slot.is_some_and(|slot| !slot.has_value);
-        if !is_removed && slot.and_then(trusted).is_some_and(|own| entry.revision <= own.revision) {
+        if slot.and_then(trusted).is_some_and(|own| entry.revision <= own.revision) {
             return true;
         }
         unknown.push(entry);

@@ -325,6 +325,12 @@ fn copies_converge_although_messages_are_lost_late_or_misdirected() {
     converges(2, unreliable());
 }
 
+/// An old marker has a later time than the puts after it, because the next leader's clock was behind.
+#[test]
+fn purged_key_disappears_although_clocks_of_leaders_differ() {
+    converges(10, unreliable());
+}
+
 #[test]
 fn restored_home_turns_no_key_back_and_copies_report_it() {
     survives_restore(1);
