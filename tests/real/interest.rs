@@ -123,10 +123,8 @@ async fn is_complete(gateway: &antiphon_lab::Gateway, regions: usize, nodes: usi
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directed_request_goes_where_its_node_is() {
-    let fabric = Fabric::up(|options| {
-        options.gateway_settings = toml::from_str("[hints]\npoll = '1s'").unwrap();
-    })
-    .await;
+    // Hints are complete for two polls, so with a short poll a late reading would rule out no region.
+    let fabric = Fabric::up(|_| {}).await;
     for gateway in fabric.gateways() {
         let known = wait::until(PATIENCE, async || is_complete(gateway, 3, 2).await.then_some(()));
         assert!(known.await.is_some(), "{}: {:?}", gateway.name(), collectives(gateway).await);
@@ -148,10 +146,10 @@ async fn a_directed_request_goes_where_its_node_is() {
     let first = us.message(deadline).await.expect("the request goes to region us");
     assert!(first.subject.ends_with(&identity), "{}", first.subject);
     client.publish("mcollective.node.nobody.example.net", request).await;
-    for spy in [&mut *us, &mut *ap] {
+    for (region, spy) in [("us", &mut *us), ("ap", &mut *ap)] {
         let next =
             spy.message(deadline).await.expect("a request for an unknown node goes everywhere");
-        assert!(next.subject.ends_with("nobody.example.net"), "{}", next.subject);
+        assert!(next.subject.ends_with("nobody.example.net"), "{region}: {}", next.subject);
     }
     fabric.conserved().await;
     // By then, everything that was published is confirmed. A surplus copy would already be on its
