@@ -52,12 +52,9 @@ fn load(paths: &[PathBuf], options: &Options) -> Result<Vec<NodeConfig>, ConfigE
     let mut configs = Vec::new();
     let mut problems = Vec::new();
     if paths.is_empty() || (options.emulate.is_some() && paths.len() > 1) {
-        problems.push(Problem {
-            file: paths.first().cloned().unwrap_or_default(),
-            line: None,
-            key: "--config".to_owned(),
-            reason: "requires a file, and only one with --emulate".to_owned(),
-        });
+        let file = paths.first().cloned().unwrap_or_default();
+        let reason = "requires a file, and only one with --emulate";
+        problems.push(Problem::new(&file, "--config", reason));
     }
     for path in paths {
         match NodeConfig::load(path) {

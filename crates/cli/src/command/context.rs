@@ -123,13 +123,11 @@ fn add(contexts: &mut Contexts, args: AddArgs) -> Result<String, Failure> {
     let replaced = contexts.all.insert(name.clone(), context).is_some();
     let current = contexts.current.get_or_insert_with(|| name.clone());
     let done = if replaced { "replaced" } else { "saved" };
-    Ok(match *current == name {
-        true => format!("{name}: {done}, and in use"),
-        false => {
-            let change = CommandLine::new("antiphon context use").value(&name);
-            format!("{name}: {done}; {current} is still in use, change with: {change}")
-        }
-    })
+    if *current == name {
+        return Ok(format!("{name}: {done}, and in use"));
+    }
+    let change = CommandLine::new("antiphon context use").value(&name);
+    Ok(format!("{name}: {done}; {current} is still in use, change with: {change}"))
 }
 
 /// Returns the absolute path, which is valid in every folder. Fails if the file does not exist.

@@ -166,12 +166,11 @@ impl FileLoader {
                 Some(v1::Verifier::new(Arc::new(bundle), lists.clone()))
             }
         };
-        let v2 = match callers.speaks_v2() {
-            false => None,
-            true => {
-                let issuers = self.good(&format!("{key}.issuers"), callers::issuers(trust))?;
-                Some(v2::Verifier::new(issuers))
-            }
+        let v2 = if callers.speaks_v2() {
+            let issuers = self.good(&format!("{key}.issuers"), callers::issuers(trust))?;
+            Some(v2::Verifier::new(issuers))
+        } else {
+            None
         };
         let known = CallerGroup {
             trust: Trust { v1, v2, services: lists },
