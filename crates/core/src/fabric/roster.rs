@@ -29,6 +29,7 @@ pub(crate) struct Roster {
     pub(crate) forgotten: ExpiringMap<RegionId, Option<Duration>>,
     /// The spokes of other hubs, each with one of its hubs. They stay here when they restart or are
     /// forgotten, and are stored, because their lifts would otherwise end halts. Limit: `regions_max`.
+    /// Beyond it, each review removes those that are no longer expected.
     pub(super) sites: BTreeMap<RegionId, RegionId>,
     /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
     pub(crate) outage: Option<Duration>,
@@ -68,8 +69,7 @@ impl Roster {
     /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
     pub(crate) fn merge(&mut self, other: ExpectedRegion, unseen: Absence, now: Duration) {
         if let Some(hub) = other.hub_if_forgotten() {
-            let has_room = self.sites.len() < self.regions_max;
-            return self.sites.extend(has_room.then(|| (other.region.clone(), hub.clone())));
+            return drop(self.sites.insert(other.region.clone(), hub.clone()));
         }
         let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
         let absence = Some(absence.unwrap_or(unseen));
@@ -95,12 +95,14 @@ impl Roster {
     ) -> BTreeSet<RegionId> {
         for (region, expected) in &mut self.regions {
             expected.hubs.retain(|hub| !is_peer(region, hub));
-            if let Some(hub) = expected.hubs.first().filter(|_| self.sites.len() < self.regions_max)
-            {
+            if let Some(hub) = expected.hubs.first() {
                 self.sites.insert(region.clone(), hub.clone());
             }
         }
         self.sites.retain(|site, hub| !is_peer(site, hub));
+        let excess = self.sites.len().saturating_sub(self.regions_max);
+        let gone = self.sites.extract_if(.., |site, _| !self.regions.contains_key(site));
+        gone.take(excess).for_each(drop);
         self.sites.keys().cloned().collect()
     }
 
@@ -131,5 +133,25 @@ impl Roster {
     pub(crate) fn is_in_outage(&self, absence: Absence) -> bool {
         matches!(absence.cause, AbsenceCause::Unreachable | AbsenceCause::Unseen)
             && self.outage.is_some_and(|from| absence.since >= from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn live_site_displaces_a_forgotten_one() {
+        let [hub, live, first, second] = ["hub", "live", "a", "b"].map(|it| it.parse().unwrap());
+        let mut roster = Roster { regions_max: 2, ..Roster::default() };
+        let unseen = Absence { since: Duration::ZERO, cause: AbsenceCause::Unseen, is_away: false };
+        for site in [&first, &second] {
+            roster.merge(ExpectedRegion::forgotten(site, &hub), unseen, Duration::ZERO);
+        }
+        assert_eq!(roster.review_sites(|_, _| false), [first, second.clone()].into());
+
+        roster.enter(&live).unwrap().hubs.insert(hub);
+
+        assert_eq!(roster.review_sites(|_, _| false), [second, live].into());
     }
 }
