@@ -67,11 +67,14 @@ impl Pair {
     }
 
     fn page(&mut self) -> Bytes {
+        self.page_of(|key| Entry::found(key, 5, 9, Some("v".into())))
+    }
+
+    fn page_of(&mut self, entry: impl Fn(String) -> Entry) -> Bytes {
         let pull = Input::Message { from: gateway("us"), payload: self.pull.clone() };
         let mut outputs = self.home.handle(pull, self.now);
         if let Some(Output::Read(keys)) = outputs.pop() {
-            let entries = keys.into_iter().map(|key| Entry::found(key, 5, 9, Some("v".into())));
-            let values = Values { entries: entries.collect(), last: 5 };
+            let values = Values { entries: keys.into_iter().map(entry).collect(), last: 5 };
             outputs = self.home.handle(Input::Read(Ok(values)), self.now);
         }
         sent(outputs).unwrap()
@@ -144,6 +147,30 @@ fn revision_and_time_decide_and_creation_time_does_not() {
             assert_eq!(writes, expected, "{created} {revision} {time}");
         }
     }
+}
+
+#[test]
+fn new_home_with_only_a_marker_and_the_same_revision_removes_no_key() {
+    let mut pair = Pair::new().current();
+    pair.replica.handle(stored(1, Some(5)), pair.now);
+    let Input::Stored(old) = stored(5, None) else { unreachable!() };
+    let marker = Stored { key: "x".to_owned(), time: 30, has_value: false, ..old };
+    let opened = Opened { created: 20, ..Opened::default() };
+    for input in [Input::Opened(opened), Input::Stored(marker), Input::Loaded] {
+        pair.home.handle(input, pair.now);
+    }
+    let entry = |key: String| {
+        if key == "x" { Entry::found(key, 5, 30, None) } else { Entry::missing(key) }
+    };
+
+    for _ in 0..4 {
+        pair.next_pull();
+        let page = pair.page_of(entry);
+        assert!(pair.writes(page).is_empty());
+    }
+
+    let difference = pair.replica.status(pair.now).difference.unwrap();
+    assert!(difference.starts_with("k is missing in a restored or new home"), "{difference}");
 }
 
 #[test]

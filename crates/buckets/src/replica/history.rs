@@ -22,13 +22,12 @@ pub(super) fn has_lost(index: &Index, doubted: Span, entries: &[Entry], answer: 
     let value = |key: &String| index.keys.get(key).filter(|slot| slot.has_value).and_then(trusted);
     let latest = index.by_sequence.values().rev().filter_map(value).take(LATEST);
     let top = latest.max_by_key(|own| own.revision);
-    // Servers also report a later creation time for a bucket that has lost nothing. If its revision
-    // has not moved either, a loss would show in the entries.
-    let is_recreated = |top: Version| {
-        let created = answer.head.created;
-        created != index.created && created > top.time && answer.last > top.revision
-    };
-    if top.is_some_and(is_recreated) {
+    // Servers also report a later creation time for a bucket that has lost nothing. So that time counts
+    // only if something has been stored since.
+    let created = answer.head.created;
+    let is_new = |entry: &Entry| entry.kind() != Kind::Missing && entry.time >= created;
+    let is_used = |top: Version| answer.last > top.revision || entries.iter().any(is_new);
+    if created != index.created && top.is_some_and(|top| created > top.time && is_used(top)) {
         return true;
     }
     let mut unknown = Vec::new();
