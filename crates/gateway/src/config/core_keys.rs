@@ -60,6 +60,9 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     admin::answer(&root.section("admin").section("answer"), teams, core);
 
     root.section("services").each("remote").assign(&mut core.hints.remote_services);
+    if !core.hints.monitors && !core.hints.remote_services.is_empty() {
+        root.section("services").warn("remote", "has no effect without broker.monitors");
+    }
     link(&root.section("link"), core);
     core.spokes = spokes(&root.section("spokes")).around(&core.region);
     core.away = root.section("spokes").duration("away").optional();
