@@ -27,7 +27,13 @@ pub fn rows(report: &Report) -> Table {
         Column::words("REASON").at_most(TEXT_WIDTH),
     ];
     let rows = standing(&report.core).map(|view| row(view, report));
-    Table::new(columns).or_say("nothing is halted, and no link is held down").with_rows(rows)
+    let usual = "nothing is halted, and no link is held down";
+    Table::new(columns).or_say(doubt(&report.core).unwrap_or(usual)).with_rows(rows)
+}
+
+/// Returns the words for a gateway without halts, if it may have missed some.
+pub(crate) fn doubt(core: &Snapshot) -> Option<&'static str> {
+    core.is_uncompared.then_some("no halt is known, but this gateway has reached no other yet")
 }
 
 /// Returns the orders that are in force here or that our region does not follow. Orders that were

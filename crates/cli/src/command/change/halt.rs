@@ -19,7 +19,7 @@ use crate::{
         human,
         screen::{Screen, message},
     },
-    resource::{Held, Resource, finding::Finding},
+    resource::{Held, Resource, finding::Finding, halts::doubt},
     source::{
         admin::{AdminArgs, AdminConnection},
         target::Target,
@@ -179,12 +179,12 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
         let wanted = "nothing to resume: add --collective, --caller, --between or --all";
         return Err(Failure::usage(anyhow!(wanted)));
     }
-    let orders = args.admin.connect().await?.report().await?.core.orders;
-    let halts = orders.into_iter().filter(|view| view.holds && view.order.stop.is_halt());
-    let halted: BTreeSet<_> = halts.map(|view| view.order.stop).collect();
+    let core = args.admin.connect().await?.report().await?.core;
+    let halts = core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
+    let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
     if lifts.is_empty() {
-        message("nothing is halted");
+        message(doubt(&core).unwrap_or("nothing is halted"));
     }
     give(&args.admin, lifts, args.wait.wait).await
 }
