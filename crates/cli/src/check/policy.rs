@@ -156,8 +156,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No operator has halted anything",
         meaning: "An operator has halted a collective, a caller or the requests between two \
                   regions, or has taken links out of use. Halted requests are dropped as halted; \
-                  messages for unused links take other routes. Such an order expires by itself, \
-                  after a month at the latest.",
+                  messages for unused links take other routes. Such an order expires within a \
+                  month, unless it was given with --forever.",
         next: Advice::hint(
             "run antiphon resume, or antiphon link up REGION, once the reason is gone",
         ),
