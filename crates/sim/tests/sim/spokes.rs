@@ -109,7 +109,7 @@ fn assert_layout_works(sites: usize) {
     let [idle, metered] = bytes_of_30_s(&mut world, ["site-4-1", "site-1-1"]);
     let [a_day, metered_a_day] = [idle, metered].map(|bytes| bytes * 24 * 120);
     println!("{sites} sites: {a_day} bytes a day each, {metered_a_day} with a ping of 15 s");
-    assert!(a_day <= 70 * MB && metered_a_day <= 15 * MB);
+    assert!(a_day <= 40 * MB && metered_a_day <= 4 * MB);
 
     let other = host(&world, "site-5-1");
     world.kill(other, Ending::Silent);
