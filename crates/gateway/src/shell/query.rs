@@ -14,6 +14,8 @@ const QUERIES_LEN_MAX: usize = 64;
 /// Most open questions of all operators together. Further ones wait, within the limits of the admin
 /// service. The core takes a few more, because a question stays open there when its caller has left.
 const ASKED_MAX: usize = antiphon_core::QUESTIONS_MAX - 8;
+/// Longest wait of a further question. A command fails as a whole 5 s after a question's timeout.
+const WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// A query to the shell.
 pub(crate) enum Query {
@@ -103,7 +105,9 @@ impl ShellHandle {
         &self,
         question: EncodedQuestion,
     ) -> Result<Result<Vec<u8>, AskFailure>, ShellGone> {
-        let _place = self.places.acquire().await;
+        let Ok(_place) = tokio::time::timeout(WAIT_MAX, self.places.acquire()).await else {
+            return Ok(Err(AskFailure::Busy));
+        };
         let (sender, answer) = oneshot::channel();
         self.send(Query::Ask { question, answer: sender }).await?;
         let packed = answer.await.map_err(|_| ShellGone)?;
