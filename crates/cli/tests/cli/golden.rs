@@ -98,6 +98,18 @@ fn drawn(resource: &Resource, width: u16) -> String {
 }
 
 #[test]
+fn gateway_that_has_not_compared_does_not_deny_halts() {
+    let mut report = report();
+    report.core.orders.clear();
+    for (is_uncompared, words) in [(false, "nothing is halted"), (true, "has reached no other")] {
+        report.core.is_uncompared = is_uncompared;
+        let screen = Screen { width: Some(160), colour: false };
+        let drawn = render::table(&resource::halts::rows(&report), screen);
+        assert!(drawn.contains(words), "{drawn}");
+    }
+}
+
+#[test]
 fn every_table_is_as_recorded_and_fits_its_width() {
     for (name, resource) in resources() {
         for width in [80, 160] {

@@ -40,6 +40,12 @@ fn a_gateway_that_can_neither_dial_nor_be_dialled_is_reported() {
 }
 
 #[test]
+fn remote_services_without_monitors_are_reported() {
+    let found = warnings("[services]\nremote = [\"aaa_signer\"]\n", &[]);
+    assert!(found.len() == 1 && found[0].contains("services.remote: has no effect"), "{found:?}");
+}
+
+#[test]
 fn a_regular_expression_in_double_quotes_is_reported() {
     let found = warnings("[policy]\ncallers = { ca = \"ca.pem\", allow = [\"\\bops$\"] }\n", &[]);
     assert!(found.len() == 1 && found[0].contains("policy.callers.allow: contains"), "{found:?}");
