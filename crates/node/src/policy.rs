@@ -122,15 +122,14 @@ pub(crate) fn check_file(path: &Path) -> Vec<Unreadable> {
         Ok(text) => text,
         Err(error) => return vec![unreadable(None, format!("cannot be read: {error}"))],
     };
-    let problems = match path.ends_with("groups") {
-        true => Groups::parse(&text).1,
-        false => {
-            let (policy, mut problems) = Policy::parse(path, &text);
-            let groups = path.with_file_name("groups");
-            let groups = read_text(&groups).map(|text| Groups::parse(&text).0).unwrap_or_default();
-            problems.extend(policy.unknown_groups(&groups));
-            problems
-        }
+    let problems = if path.ends_with("groups") {
+        Groups::parse(&text).1
+    } else {
+        let (policy, mut problems) = Policy::parse(path, &text);
+        let groups = path.with_file_name("groups");
+        let groups = read_text(&groups).map(|text| Groups::parse(&text).0).unwrap_or_default();
+        problems.extend(policy.unknown_groups(&groups));
+        problems
     };
     problems.into_iter().map(|problem| unreadable(Some(problem.line), problem.reason)).collect()
 }

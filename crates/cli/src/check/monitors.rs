@@ -404,11 +404,10 @@ fn interest(evidence: &Evidence) -> Outcome {
     let readers: Vec<_> = readers.collect();
     if readers.is_empty() {
         let begins = evidence.reports().any(|report| report.core.interest.monitors);
-        return Outcome::unknown(match begins {
-            true => {
-                "gateways have not been connected to their brokers for long enough to list the nodes"
-            }
-            false => "no gateway reads a broker's monitoring ports",
+        return Outcome::unknown(if begins {
+            "gateways have not been connected to their brokers for long enough to list the nodes"
+        } else {
+            "no gateway reads a broker's monitoring ports"
         });
     }
     let late = readers.iter().filter(|report| !report.core.interest.complete).map(|report| {

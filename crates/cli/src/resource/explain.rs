@@ -36,15 +36,10 @@ pub fn tables(explanation: &Explanation, supposed: &[String]) -> Vec<Table> {
 }
 
 fn head(explanation: &Explanation, supposed: &[String]) -> Table {
-    let entry = match explanation.first_hand {
-        true => format!("{}, taken by {}", explanation.from, explanation.entry),
-        false => {
-            let Explanation { from, entry, .. } = explanation;
-            format!(
-                "{from}, taken by {entry} (judged by its adverts; its own rules are not known here)"
-            )
-        }
-    };
+    let mut entry = format!("{}, taken by {}", explanation.from, explanation.entry);
+    if !explanation.first_hand {
+        entry += " (judged by its adverts; its own rules are not known here)";
+    }
     let mut pairs = vec![("message", explanation.subject.as_str().into())];
     let named = [("caller", &explanation.caller), ("request", &explanation.request)];
     let named =

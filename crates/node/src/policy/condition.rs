@@ -71,12 +71,8 @@ impl Condition {
             Self::Always => Some(true),
             Self::Fact(filter) => {
                 let fact = lookup(&filter.fact, profile.facts);
-                match profile.unknown.fact_may_differ(&filter.fact, fact.is_some()) {
-                    true => None,
-                    false => {
-                        Some(fact.is_some_and(|f| compare(&f, &filter.operator, &filter.value)))
-                    }
-                }
+                let is_known = !profile.unknown.fact_may_differ(&filter.fact, fact.is_some());
+                is_known.then(|| fact.is_some_and(|f| compare(&f, &filter.operator, &filter.value)))
             }
             Self::Class(wanted) => {
                 let has = |class: &String| match Pattern::of(wanted) {
