@@ -103,9 +103,8 @@ fn gateway_that_has_not_compared_does_not_deny_halts() {
     report.core.orders.clear();
     for (is_uncompared, words) in [(false, "nothing is halted"), (true, "has reached no other")] {
         report.core.is_uncompared = is_uncompared;
-        let screen = Screen { width: Some(160), colour: false };
-        let drawn = render::table(&resource::halts::rows(&report), screen);
-        assert!(drawn.contains(words), "{drawn}");
+        let sentence = resource::halts::rows(&report).empty.unwrap();
+        assert!(sentence.contains(words), "{sentence}");
     }
 }
 
