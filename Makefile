@@ -69,7 +69,7 @@ build: ## build: Build the antiphon command: target/debug/antiphon
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes some 8 minutes of processor time."
+	  || echo "Building Antiphon. The first time, this takes some 14 minutes of processor time."
 	$(WITH_NATS) && $(CARGO) build $(FIRST_COMMAND) && target/debug/antiphon lab demo
 
 # The tests with real brokers that `make test` runs: one for each of the main promises.
