@@ -142,7 +142,7 @@ impl Gateway {
     /// link is gone.
     #[must_use]
     pub fn round_trip(&self, link: LinkId) -> Option<Duration> {
-        self.peers.at(link)?.line.rtt()
+        self.peers.at(link)?.line().rtt()
     }
 
     fn on_event(&mut self, event: Event) {

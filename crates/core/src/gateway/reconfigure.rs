@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use crate::{Config, Gateway, GatewayId, gateway::fabric::health::request_pace};
+use crate::{Config, Gateway, GatewayId, gateway::fabric::peer::health::request_pace};
 
 impl Gateway {
     /// Returns the signed topology advert of each other gateway. After a change of trust, the driver
@@ -35,7 +35,7 @@ impl Gateway {
         self.traffic.fallbacks.set_limit(self.config.limits.queue_bytes_max);
         self.adverts.recheck_agreement();
         if self.config.periods != before.periods {
-            let links = self.peers.values().filter_map(|peer| Some(peer.link.as_ref()?.id));
+            let links = self.peers.current_links().into_iter();
             self.actions.extend(links.filter_map(|link| request_pace(link, &self.config.periods)));
         }
         if self.config.audit != before.audit {
@@ -44,7 +44,7 @@ impl Gateway {
             self.traffic.account.records_mut().set_audit(self.config.audit);
         }
         if self.config.costs != before.costs {
-            self.peers.next_cost_review = self.now.mono;
+            self.peers.on_costs_changed(self.now.mono);
         }
         // Routes, queue groups and adverts follow from our place in the topology.
         self.fabric.stale.ours = true;

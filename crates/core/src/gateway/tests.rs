@@ -224,7 +224,7 @@ impl Bench {
 
     /// Acknowledges all frames that were sent over [`LINK`], and grants ample credit.
     fn acknowledge(&mut self) -> Vec<Action> {
-        let outbox = &self.gateway.peers.at(LINK).unwrap().outbox;
+        let outbox = self.gateway.peers.at(LINK).unwrap().outbox();
         let ack =
             crate::Ack { epoch: outbox.epoch(), next: outbox.next_number(), granted: 1 << 40 };
         self.handle(Event::Link(LinkFact::FromPeer { link: LINK, message: Control::Ack(ack) }))

@@ -41,7 +41,9 @@ impl Gateway {
 
     pub(crate) fn on_adverts(&mut self, link: LinkId, adverts: Vec<Advert>, answered: bool) {
         let Some((gateway, peer)) = self.peers.of(link) else { return };
-        peer.synchronised |= answered;
+        if answered {
+            peer.on_synchronised();
+        }
         if answered {
             self.local.joining.wake();
             self.gossip.task.wake();
@@ -130,7 +132,7 @@ impl Gateway {
         self.hasten_presence();
         let Some(peer) = self.peers.at(link) else { return };
         self.actions.extend(self.adverts.on_digest(peer, digest, &self.peers, self.now));
-        let gateway = peer.hello.gateway.clone();
+        let gateway = peer.hello().gateway.clone();
         if let Some(due) = self.adverts.answer_deadline(&gateway) {
             self.peers.arm(&gateway, due);
         }
@@ -155,8 +157,10 @@ impl Gateway {
     pub(crate) fn presence(&self) -> Presence {
         let contact = self.config.contact.clone();
         let is_bystander = self.is_bystander();
-        let unrouted =
-            self.peers.iter().filter(|(_, peer)| peer.works() && (peer.disabled || is_bystander));
+        let unrouted = self
+            .peers
+            .iter()
+            .filter(|(_, peer)| peer.works() && (peer.is_disabled() || is_bystander));
         let unrouted = unrouted.map(|(gateway, _)| gateway.clone()).collect();
         Presence { contact, reach: self.config.reach, unrouted, gossips: self.gossip.is_on() }
     }

@@ -139,7 +139,7 @@ impl Gateway {
         for link in self.peers.current_links() {
             let is_open =
                 self.fabric.comparisons.links.get(&link).is_some_and(|it| it.list.is_open());
-            let Some(Peer { hello, .. }) = self.peers.at(link).filter(|_| is_open) else {
+            let Some(hello) = self.peers.at(link).map(Peer::hello).filter(|_| is_open) else {
                 continue;
             };
             if changed.contains(&hello.region) {
@@ -172,7 +172,7 @@ impl Gateway {
     }
 
     pub(crate) fn on_list_message(&mut self, link: LinkId, message: ListMessage) {
-        let Some(peer) = self.peers.at(link).map(|peer| peer.hello.clone()) else { return };
+        let Some(peer) = self.peers.at(link).map(|peer| peer.hello().clone()) else { return };
         let is_sibling = peer.region == self.me.region;
         // The peer is remembered even if this gateway uses no list, because a reload may change that.
         let arrived = self.compare(link, |it| it.list.on_message(message)).flatten();
@@ -197,7 +197,7 @@ impl Gateway {
     }
 
     pub(crate) fn on_orders_message(&mut self, link: LinkId, message: OrdersMessage) {
-        let Some(supplier) = self.peers.at(link).map(|peer| peer.hello.region.clone()) else {
+        let Some(supplier) = self.peers.at(link).map(|peer| peer.region().clone()) else {
             return;
         };
         let arrived = self.compare(link, |it| it.orders.on_message(message)).flatten();
@@ -219,9 +219,9 @@ impl Gateway {
 
     /// Returns true if this gateway has all orders and entries that a linked peer had for it.
     pub(crate) fn has_compared(&self, peer: &Peer) -> bool {
-        let state = peer.link.as_ref().and_then(|link| self.fabric.comparisons.links.get(&link.id));
+        let state = peer.link().and_then(|link| self.fabric.comparisons.links.get(&link.id));
         // The peer's summaries precede its answer to our digest, which has the orders of 0.2.0.
-        peer.synchronised
+        peer.is_synchronised()
             && state.is_some_and(|it| {
                 it.orders.is_done() && (self.config.regions.is_none() || it.list.is_done())
             })
@@ -231,17 +231,16 @@ impl Gateway {
     /// out cannot cause such a fault.
     pub(crate) fn disagreements(&self, now: Duration) -> Vec<Disagreement> {
         let of_link = |(link, state): (&LinkId, &LinkComparisons)| {
-            let peer =
-                self.peers.at(*link).filter(|peer| !self.rules.shuts_out(&peer.hello.region))?;
+            let peer = self.peers.at(*link).filter(|peer| !self.rules.shuts_out(peer.region()))?;
             let list = state.list.differences(&self.rules.membership, now);
             let list = list.map(|(region, why)| (format!("a list entry of region {region}"), why));
             let orders = OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer);
             let mut orders = state.orders.differences(&orders, now).peekable();
-            let is_foreign_list = orders.peek().is_none() && peer.hello.region != self.me.region;
+            let is_foreign_list = orders.peek().is_none() && *peer.region() != self.me.region;
             let list = list.filter(|_| self.config.regions.is_some());
             let mut all = list.chain(orders.map(|(key, why)| (key.to_string(), why)));
             let (about, reason) = all.next()?;
-            let gateway = peer.hello.gateway.clone();
+            let gateway = peer.hello().gateway.clone();
             Some(Disagreement {
                 gateway,
                 about,

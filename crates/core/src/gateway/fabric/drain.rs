@@ -63,14 +63,14 @@ impl Drain {
     fn has_all_frames(&self, peers: &Peers) -> bool {
         let all_in = self.last.iter().all(|(gateway, last)| {
             let Some(peer) = peers.get(gateway) else { return true };
-            let inbox = peer.inbox.as_ref().map(|inbox| (inbox.epoch(), inbox.next_number()));
+            let inbox = peer.inbox().map(|inbox| (inbox.epoch(), inbox.next_number()));
             match (last, inbox) {
                 (Some((epoch, next)), Some((open, got))) => *epoch != open || got >= *next,
                 (Some((_, next)), None) => *next == 0,
-                (None, _) => peer.link.is_none(),
+                (None, _) => peer.link().is_none(),
             }
         });
-        all_in && peers.values().all(|peer| peer.outbox.is_empty())
+        all_in && peers.values().all(|peer| peer.outbox().is_empty())
     }
 }
 
@@ -103,7 +103,7 @@ impl Gateway {
         }
         let lasts = self.drain.take().map(|drain| drain.last).unwrap_or_default();
         for gateway in lasts.keys() {
-            let link = self.peers.get(gateway).and_then(|peer| peer.link.as_ref());
+            let link = self.peers.get(gateway).and_then(|peer| peer.link());
             self.actions.extend(link.map(|link| send(link.id, Control::Undrain)));
         }
         self.members.dialing.wake();
@@ -111,18 +111,10 @@ impl Gateway {
         self.set_state(GatewayState::Starting);
     }
 
-    /// Handles a peer that has cancelled its drain and accepts frames again.
-    pub(crate) fn on_peer_undrains(&mut self, link: LinkId) {
-        let Some((_, peer)) = self.peers.of(link) else { return };
-        self.fabric.stale.ours |= std::mem::take(&mut peer.draining);
-    }
-
     /// Handles a peer that drains: sends it no more frames, and reports which frame was the last.
     pub(crate) fn on_drain_request(&mut self, link: LinkId) {
         let Some((_, peer)) = self.peers.of(link) else { return };
-        peer.draining = true;
-        let (epoch, next) = (peer.outbox.epoch(), peer.outbox.next_number());
-        self.actions.push(send(link, Control::LastFrame { epoch, next }));
+        self.actions.push(send(link, peer.on_drain()));
         self.reroute();
     }
 
@@ -160,7 +152,7 @@ impl Gateway {
         let links: Vec<(GatewayId, LinkId)> = self
             .peers
             .iter()
-            .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link.as_ref()?.id)))
+            .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link_id()?)))
             .collect();
         let Some(drain) = &mut self.drain else { return };
         drain.stage = stage;

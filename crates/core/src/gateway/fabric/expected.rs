@@ -62,7 +62,7 @@ impl Gateway {
             listed.filter(|it| !self.adverts.database().knows(it)).collect();
         let seen = self.members.iter().filter(|(_, known)| known.is_seen());
         let seen = seen.map(|(_, known)| &known.member.region);
-        for region in seen.chain(self.peers.values().map(|peer| &peer.hello.region)) {
+        for region in seen.chain(self.peers.values().map(|peer| peer.region())) {
             unknown.remove(region);
         }
         unknown.into_iter().cloned().collect()
@@ -85,8 +85,7 @@ impl Gateway {
 
     /// Checks that an operator may forget a region.
     pub fn may_forget(&self, region: &RegionId) -> Result<(), &'static str> {
-        let is_linked =
-            self.peers.values().any(|it| it.hello.region == *region && it.link.is_some());
+        let is_linked = self.peers.values().any(|it| it.region() == region && it.link().is_some());
         let known = self.adverts.roster().regions.get(region);
         if self.region_list().member(region).is_some() {
             Err("the list has this region: use antiphon region remove")
@@ -107,7 +106,7 @@ impl Gateway {
             return;
         }
         let members = self.members.iter().map(|(gateway, known)| (gateway, &known.member.region));
-        let peers = self.peers.iter().map(|(gateway, peer)| (gateway, &peer.hello.region));
+        let peers = self.peers.iter().map(|(gateway, peer)| (gateway, peer.region()));
         let all = members.chain(peers).chain(self.adverts.database().gateways());
         let gateways: Vec<_> =
             all.filter(|(_, of)| **of == region).map(|(gateway, _)| gateway.clone()).collect();
@@ -229,10 +228,9 @@ impl Gateway {
         let claims = self.follow_hubs();
         self.rules.orders.set_sites(self.adverts.review_sites());
         let mut regions = std::mem::take(&mut self.adverts.roster_mut().regions);
-        let peers =
-            self.peers.values().filter(|it| it.is_adjacent() && !it.is_suspect() && !it.draining);
+        let peers = self.peers.values().filter(|it| it.works() && !it.is_draining());
         let linked: BTreeMap<_, _> =
-            peers.filter_map(|it| Some((&it.hello.region, it.link.as_ref()?.since))).collect();
+            peers.filter_map(|it| Some((it.region(), it.link()?.since))).collect();
         regions.retain(|region, expected| {
             let has_link =
                 linked.get(region).is_some_and(|since| *since + LINKED_AFTER <= self.now.mono);
@@ -302,7 +300,7 @@ impl Gateway {
                 || self.members.get(gateway).is_some_and(|known| known.leaves())
         };
         let answers = |gateway: &GatewayId| {
-            self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && !peer.is_suspect())
+            self.peers.get(gateway).is_some_and(|peer| peer.works())
                 || table.and_then(|table| table.gateway(gateway)).is_some_and(|it| !it.is_suspect())
         };
         let before = expected.absence.map(|absence| absence.cause);

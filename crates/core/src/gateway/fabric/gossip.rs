@@ -77,11 +77,11 @@ impl Adverts {
     /// count, because the configuration may have changed. After a corrected clock, the current one may
     /// look earlier too.
     fn gossips_with(&self, peer: &Peer) -> bool {
-        let gateway = &peer.hello.gateway;
+        let gateway = &peer.hello().gateway;
         let stamp = self.database().stamp(gateway, AdvertKind::Topology);
-        let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello.incarnation);
+        let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello().incarnation);
         self.database().topology(gateway).is_some_and(|(_, topology)| topology.gossips())
-            && (is_new || peer.synchronised)
+            && (is_new || peer.is_synchronised())
             && self.sharing().is_link_without_spoke(peer)
     }
 }
@@ -176,7 +176,7 @@ impl Gateway {
         let partners =
             self.peers.iter().filter(|(_, peer)| is_on && self.adverts.gossips_with(peer));
         let partners: BTreeMap<_, _> = partners
-            .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link.as_ref()?.id)))
+            .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link_id()?)))
             .collect();
         if partners != self.gossip.partners {
             self.gossip.partners.clone_from(&partners);

@@ -4,24 +4,15 @@ use std::time::Duration;
 
 use crate::{
     Accept, Action, Alarm, Connection, Control, DialFailure, DialTarget, Gateway, GatewayId,
-    GatewayState, Hello, LinkFact, LinkId, LinkOrder, Open, Outcome,
-    delivery::{
-        peer_clock::PeerClock,
-        session::{Breach, Inbox},
-    },
+    GatewayState, Hello, LinkFact, LinkId, LinkOrder, Outcome,
+    delivery::session::Breach,
     gateway::fabric::{
-        health::request_pace,
         line::Segments,
         names::{NAME_TAKEN, NameUse},
-        peer::{Link, Peer, Phase},
+        peer::{Link, Peer, health::request_pace},
         spokes::BOTH_SPOKES,
     },
 };
-
-/// The reason for closing a link that another one replaces.
-const REPLACED: &str = "replaced by another link";
-/// The time for which data of a process may still arrive after its successor has dialled.
-const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 impl Gateway {
     /// Handles an event from an established link.
@@ -43,7 +34,7 @@ impl Gateway {
     pub(crate) fn on_link_up(&mut self, link: LinkId, hello: Hello, dialed: Option<DialTarget>) {
         self.members.dialing.wake();
         self.fabric.role.task.wake();
-        if let Some(rejection) = self.link_rejection(&hello) {
+        if let Some(rejection) = self.check_link(&hello) {
             self.on_rejected(&hello, dialed.as_ref(), rejection);
             return self.actions.push(close(link, rejection));
         }
@@ -52,36 +43,22 @@ impl Gateway {
             self.members.dialer.on_linked(target, &hello.gateway);
         }
         if !self.peers.prefers(&self.me.gateway, &hello, dialed.is_some()) {
-            self.note_rival(&hello);
+            let peer = self.peers.get_mut(&hello.gateway);
+            if peer.is_some_and(|peer| peer.note_rival(hello.incarnation, self.now.mono)) {
+                let alarm = Alarm::duplicate_gateway(hello.gateway, None);
+                self.actions.extend(self.alarms.raise_transient(alarm, self.now.mono));
+            }
             return self.actions.push(close(link, "another link to this gateway is kept"));
         }
         if self.is_suspect(&hello.gateway) {
             self.abandon_dials(&hello.gateway);
         }
-        let phase = self.replace_link(&hello);
-        self.open_session(link, hello, dialed, phase);
-    }
-
-    /// Raises an alarm if two processes with one name run. A gateway that has restarted with an earlier
-    /// clock looks the same at first, but its old link is never heard again.
-    fn note_rival(&mut self, hello: &Hello) {
-        let peer = self.peers.get_mut(&hello.gateway);
-        let peer = peer.filter(|peer| peer.hello.incarnation != hello.incarnation);
-        let Some(link) = peer.and_then(|peer| peer.link.as_mut()) else { return };
-        link.rival.take_if(|(rival, _)| *rival != hello.incarnation);
-        let (_, first) = *link.rival.get_or_insert((hello.incarnation, self.now.mono));
-        if link.health.last_heard() > first + IN_FLIGHT {
-            let alarm = Alarm::duplicate_gateway(hello.gateway.clone(), None);
-            self.actions.extend(self.alarms.raise_transient(alarm, self.now.mono));
-        }
+        self.open_session(link, hello, dialed);
     }
 
     /// Reports that a link with this gateway is rejected.
     fn on_rejected(&mut self, hello: &Hello, dialed: Option<&DialTarget>, rejection: &str) {
         self.on_region_refused(&hello.region);
-        if rejection == NAME_TAKEN {
-            self.raise_name_alarm(&hello.gateway, &hello.region);
-        }
         if let Some(target) = dialed {
             // The next attempt would fail in the same way.
             let failure = DialFailure::Refused { reason: rejection.to_owned() };
@@ -89,73 +66,28 @@ impl Gateway {
         }
     }
 
-    /// Ends the current link with a peer that has a new one, or keeps it until the peer has moved.
-    /// Returns the phase in which the new link begins.
-    fn replace_link(&mut self, hello: &Hello) -> Phase {
-        let now = self.now.mono;
-        let peer = self.peers.enter(&hello.gateway, |epoch| Peer::new(hello.clone(), epoch, now));
-        // The peer has not restarted, and its old link is still open: the session goes on.
-        let handover = peer.is_adjacent() && hello.incarnation == peer.hello.incarnation;
-        if peer.is_adjacent() && !handover {
-            self.fabric.damping.on_flap(&hello.gateway, self.now.mono);
-        }
-        let old = peer.link.take();
-        if let Some(old) = &old {
-            if old.health.is_silent() {
-                peer.line.on_silence_ended(now);
-            }
-            // Only an open link may still deliver frames that the peer sent before it knew of the
-            // new link.
-            if handover && old.phase == Phase::Open {
-                self.actions.extend(peer.close_previous(REPLACED));
-                peer.previous = Some(old.id);
-                // After a silence, TCP may still have to repeat receipts. They cannot be sent again
-                // on the new link, because an account would count some of them twice.
-                let wait = old.health.was_suspect().then_some(self.config.periods.link_close);
-                peer.previous_until = now + wait.unwrap_or_default();
-            } else {
-                peer.closed = Some(old.id);
-                self.actions.push(close(old.id, REPLACED));
-            }
-        }
-        if !handover {
-            self.actions.extend(peer.close_previous(REPLACED));
-        }
-        if let Some(old) = old {
-            self.peers.unlink(old.id);
-        }
-        if handover { Phase::Handover } else { Phase::Opening }
-    }
-
     /// Opens the session with a peer over its new link.
-    fn open_session(
-        &mut self,
-        link: LinkId,
-        hello: Hello,
-        dialed: Option<DialTarget>,
-        phase: Phase,
-    ) {
+    fn open_session(&mut self, link: LinkId, hello: Hello, dialed: Option<DialTarget>) {
+        let now = self.now.mono;
         let gateway = hello.gateway.clone();
-        let Some(peer) = self.peers.get_mut(&gateway) else { return };
-        if hello.incarnation != peer.hello.incarnation {
-            peer.inbox = None;
-            peer.draining = false;
+        let peer = self.peers.enter(&gateway, |epoch| Peer::new(hello.clone(), epoch, now));
+        if peer.is_adjacent() && hello.incarnation != peer.hello().incarnation {
+            self.fabric.damping.on_flap(&gateway, now);
         }
-        peer.disabled = self.rules.avoids_links_with(&hello.region);
-        peer.hello = hello;
-        peer.synchronised &= phase == Phase::Handover;
-        peer.down_since = None;
-        peer.clock = PeerClock::default();
-        peer.link = Some(Link::new(link, dialed, phase, self.now.mono));
-        self.adverts.on_link_up(gateway.clone(), link, self.now.mono);
-        let open = peer.outbox.open();
-        self.peers.arm(&gateway, self.now.mono);
+        peer.set_disabled(self.rules.avoids_links_with(&hello.region));
+        let old = peer.link_id();
+        let new = Link::new(link, dialed, now);
+        self.actions.extend(peer.on_link_up(new, hello, &self.config.periods));
+        if let Some(old) = old {
+            self.peers.unlink(old);
+        }
+        self.adverts.on_link_up(gateway.clone(), link, now);
+        self.peers.arm(&gateway, now);
         if let Some(member) = self.members.get_mut(&gateway) {
             member.down = None;
         }
         self.peers.link(link, gateway);
         self.fabric.stale.ours = true;
-        self.actions.push(send(link, Control::Open(open)));
         self.actions.extend(request_pace(link, &self.config.periods));
         self.send_spoke_notice(link);
         self.send_digest(link);
@@ -166,12 +98,13 @@ impl Gateway {
         self.send_expected(link);
     }
 
-    /// Returns the reason if a link with this peer has to be rejected.
-    fn link_rejection(&self, hello: &Hello) -> Option<&'static str> {
+    /// Returns the reason if a link with this peer has to be rejected. A taken name also raises an alarm.
+    fn check_link(&mut self, hello: &Hello) -> Option<&'static str> {
         let known = self.peers.contains(&hello.gateway);
         if hello.gateway == self.me.gateway {
             Some("the peer has the same name as this gateway")
         } else if self.name_conflict(&hello.gateway, &hello.region, NameUse::Link).is_some() {
+            self.raise_name_alarm(&hello.gateway, &hello.region);
             Some(NAME_TAKEN)
         } else if self.is_apart(&hello.region) {
             Some(BOTH_SPOKES)
@@ -186,11 +119,9 @@ impl Gateway {
         let Some(gateway) = self.peers.unlink(link) else { return };
         self.adverts.on_link_down(&gateway);
         let peer = self.peers.get(&gateway);
-        let delay =
-            peer.map_or(Duration::ZERO, |peer| self.dial_delay(&gateway, &peer.hello.region));
+        let delay = peer.map_or(Duration::ZERO, |peer| self.dial_delay(&gateway, peer.region()));
         let not_before = self.now.mono + delay;
-        let link = peer.and_then(|peer| peer.link.as_ref());
-        let lived = link.map_or(Duration::ZERO, |link| self.now.mono.saturating_sub(link.since));
+        let lived = peer.map_or(Duration::ZERO, |peer| peer.link_age(self.now.mono));
         self.members.dialing.wake();
         self.members.dialer.on_lost(&gateway, lived, not_before);
         self.fabric.role.task.wake();
@@ -199,13 +130,7 @@ impl Gateway {
             if peer.is_adjacent() {
                 self.fabric.damping.on_flap(&gateway, self.now.mono);
             }
-            // An operator has seen a suspect link as down since it became suspect.
-            let suspected = peer.link.take().and_then(|link| link.health.suspect_since());
-            peer.failed_since = suspected.unwrap_or(self.now.mono);
-            self.actions.extend(peer.close_previous("the link that replaced it is down"));
-            peer.down_since = Some(self.now.mono);
-            peer.down_reason = reason;
-            peer.synchronised = false;
+            self.actions.extend(peer.on_link_down(reason, self.now.mono));
             self.peers.arm(&gateway, self.now.mono + self.config.periods.resume);
         }
     }
@@ -213,12 +138,16 @@ impl Gateway {
     pub(crate) fn on_control(&mut self, link: LinkId, message: Control) {
         self.on_heard(link, Connection::Control);
         match message {
-            Control::Open(open) => self.on_open(link, open),
+            Control::Open(open) => {
+                let Some(peer) = self.peers.at_mut(link) else { return };
+                let accept = peer.on_open(open, self.config.limits.window());
+                self.actions.push(send(link, Control::Accept(accept)));
+            }
             Control::Accept(accept) => self.on_accept(link, accept),
             Control::Ack(ack) => {
                 self.on_acknowledged(link, ack.epoch, ack.next);
                 let Some((gateway, peer)) = self.peers.of(link) else { return };
-                if let Err(breach) = peer.outbox.on_ack(ack) {
+                if let Err(breach) = peer.on_ack(ack) {
                     self.on_breach(link, gateway, breach);
                 }
             }
@@ -240,10 +169,12 @@ impl Gateway {
             Control::DrainRequest => self.on_drain_request(link),
             Control::LastFrame { epoch, next } => {
                 if let Some((drain, peer)) = self.drain.as_mut().zip(self.peers.at(link)) {
-                    drain.on_last_frame(&peer.hello.gateway, epoch, next);
+                    drain.on_last_frame(&peer.hello().gateway, epoch, next);
                 }
             }
-            Control::Undrain => self.on_peer_undrains(link),
+            Control::Undrain => {
+                self.fabric.stale.ours |= self.peers.at_mut(link).is_some_and(Peer::on_undrain);
+            }
             Control::Goodbye => self.on_goodbye(link),
             Control::Registered(received) => self.on_registered(link, received),
             Control::Arrived(requests) => self.on_arrived(link, &requests),
@@ -259,53 +190,21 @@ impl Gateway {
         }
     }
 
-    fn on_open(&mut self, link: LinkId, open: Open) {
-        let window = self.config.limits.window();
-        let Some((_, peer)) = self.peers.of(link) else { return };
-        if open.fresh && peer.inbox.as_ref().is_none_or(|inbox| inbox.epoch() != open.epoch) {
-            peer.inbox = Some(Inbox::new(open.epoch, window));
-        }
-        let accept = match &mut peer.inbox {
-            Some(inbox) if inbox.epoch() == open.epoch && open.base <= inbox.next_number() => {
-                inbox.accept()
-            }
-            Some(_) | None => Accept { epoch: open.epoch, next: None, granted: 0 },
-        };
-        self.actions.push(send(link, Control::Accept(accept)));
-    }
-
     fn on_accept(&mut self, link: LinkId, accept: Accept) {
         if let Some(next) = accept.next {
             self.on_acknowledged(link, accept.epoch, next);
         }
         let Some((gateway, peer)) = self.peers.of(link) else { return };
-        let again = match peer.outbox.on_accept(accept) {
-            Ok(Some(again)) => again,
+        match peer.on_accept(accept, &self.config, self.now.mono) {
+            Ok(Some(actions)) => self.actions.extend(actions),
             Ok(None) => {
                 self.end_epoch(&gateway);
                 let Some((_, peer)) = self.peers.of(link) else { return };
-                let open = peer.outbox.open();
+                let open = peer.outbox().open();
                 return self.actions.push(send(link, Control::Open(open)));
             }
             Err(breach) => return self.on_breach(link, gateway, breach),
-        };
-        if let Some(link) = &mut peer.link {
-            link.phase = Phase::Open;
-            // The first cost is known before routes use the link.
-            if peer.line.rtt().is_none() {
-                peer.line.round_trip.on_handshake(self.now.mono.saturating_sub(link.since));
-                peer.review_cost(&self.config.costs, self.now.mono);
-            }
         }
-        if peer.is_previous_over(self.now.mono) {
-            self.actions.extend(peer.close_previous(REPLACED));
-        }
-        self.actions.extend(
-            again
-                .into_iter()
-                .map(|sequenced| LinkOrder::Send { link, sequenced })
-                .map(Action::Link),
-        );
         self.fabric.stale.ours = true;
         self.report_drain(link);
     }
@@ -348,9 +247,7 @@ impl Gateway {
         for gateway in self.peers.due(self.now.mono) {
             self.update_link(&gateway);
         }
-        if self.peers.next_cost_review <= self.now.mono {
-            self.fabric.stale.ours |= self.peers.review_costs(&self.config, self.now.mono);
-        }
+        self.fabric.stale.ours |= self.peers.review_costs(&self.config, self.now.mono);
     }
 
     /// Updates routes and adverts at once if links have changed our topology.
@@ -365,23 +262,17 @@ impl Gateway {
     fn update_link(&mut self, gateway: &GatewayId) {
         self.peers.disarm(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
-        if peer.forget_at(&self.config.periods).is_some_and(|at| at <= self.now.mono) {
-            let since = peer.failed_since;
-            let reason = std::mem::take(&mut peer.down_reason);
+        if let Some(down) = peer.given_up(&self.config.periods, self.now.mono) {
             if let Some(member) = self.members.get_mut(gateway) {
-                member.down = Some((since, reason));
+                member.down = Some(down);
             }
             return self.forget_peer(gateway);
         }
         self.update_health(gateway);
         let Some(peer) = self.peers.get_mut(gateway) else { return };
         self.actions.extend(self.adverts.poll(peer, self.now.mono));
-        if peer.is_previous_over(self.now.mono) {
-            self.actions.extend(peer.close_previous(REPLACED));
-        }
-        if let Some((link, ack)) = peer.take_ack(self.now.mono) {
-            self.actions.push(send(link, Control::Ack(ack)));
-        }
+        self.actions.extend(peer.end_handover(self.now.mono));
+        self.actions.extend(peer.take_ack(self.now.mono));
         let answer = self.adverts.answer_deadline(gateway);
         if let Some(due) = peer.next_deadline(&self.config.periods).into_iter().chain(answer).min()
         {
@@ -391,10 +282,8 @@ impl Gateway {
 
     /// Closes the link of a peer that has broken the protocol, and raises an alarm.
     pub(crate) fn on_breach(&mut self, link: LinkId, gateway: GatewayId, breach: Breach) {
-        // The frame numbers of this peer cannot be trusted, so a new epoch begins when it
-        // reconnects.
         if let Some(peer) = self.peers.get_mut(&gateway) {
-            peer.inbox = None;
+            peer.on_breach();
         }
         self.actions.push(close(link, breach.0));
         let alarm = Alarm::PeerMisbehaves { gateway: gateway.clone(), what: breach.0.to_owned() };
@@ -406,7 +295,7 @@ impl Gateway {
 
     /// Closes the link with a peer, if it has one, and ends the session for good.
     pub(crate) fn end_session(&mut self, gateway: &GatewayId, reason: &str) {
-        if let Some(link) = self.peers.get(gateway).and_then(|peer| Some(peer.link.as_ref()?.id)) {
+        if let Some(link) = self.peers.get(gateway).and_then(Peer::link_id) {
             self.actions.push(close(link, reason));
             self.on_link_down(link, reason.to_owned());
         }

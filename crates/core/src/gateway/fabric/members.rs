@@ -269,7 +269,7 @@ impl Gateway {
         }
         // A peer with a suspect link is dialled as if it had none.
         let working =
-            self.peers.iter().filter(|(_, peer)| peer.link.is_some() && !peer.is_suspect());
+            self.peers.iter().filter(|(_, peer)| peer.link().is_some() && !peer.is_suspect());
         let linked: BTreeSet<GatewayId> = working.map(|(gateway, _)| gateway.clone()).collect();
         let endpoint =
             |gateway: &GatewayId| known.get(gateway).map(|member| &member.member.endpoint);
@@ -307,7 +307,7 @@ impl Gateway {
     #[must_use]
     pub fn is_sibling(&self, gateway: &GatewayId) -> bool {
         let region = self.region_of_member(gateway);
-        let region = region.or_else(|| self.peers.get(gateway).map(|peer| &peer.hello.region));
+        let region = region.or_else(|| self.peers.get(gateway).map(|peer| peer.region()));
         region == Some(self.region())
     }
 }

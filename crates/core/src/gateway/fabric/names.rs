@@ -83,10 +83,10 @@ impl ReservedNames {
 
     /// Reserves the name of a peer whose session has ended.
     pub(crate) fn on_ended(&mut self, peer: &Peer, max: usize, now: Duration) {
-        let used = peer.down_since.unwrap_or(now).saturating_sub(peer.since);
+        let used = peer.time_in_use(now);
         let reservation =
-            Reservation { region: peer.hello.region.clone(), until: now + used.min(RESERVED_MAX) };
-        self.reserve(&peer.hello.gateway, reservation, max, now);
+            Reservation { region: peer.region().clone(), until: now + used.min(RESERVED_MAX) };
+        self.reserve(&peer.hello().gateway, reservation, max, now);
     }
 }
 
@@ -101,7 +101,7 @@ impl Gateway {
         if region == self.region() {
             return None;
         }
-        let linked = self.peers.get(gateway).map(|peer| &peer.hello.region);
+        let linked = self.peers.get(gateway).map(|peer| peer.region());
         let reserved = || self.fabric.reserved_names.region_of(gateway, self.now.mono);
         let linked = linked.or_else(reserved);
         let name_use = if linked == Some(region) { NameUse::Link } else { name_use };
@@ -130,7 +130,7 @@ impl Gateway {
     /// everything that is known about its gateway, and raises an alarm.
     pub(crate) fn assign_name(&mut self, gateway: &GatewayId, region: &RegionId) {
         let other = |user: &RegionId| (user != region).then(|| user.clone());
-        let linked = self.peers.get(gateway).and_then(|peer| other(&peer.hello.region));
+        let linked = self.peers.get(gateway).and_then(|peer| other(peer.region()));
         let advertised = self.adverts.database().region_of(gateway).and_then(other);
         let hinted = self.adverts.hints().region_of(gateway).and_then(other);
         if linked.is_some() {

@@ -1,17 +1,30 @@
 //! Another gateway that this one has, or recently had, a link with.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+pub(crate) mod health;
+mod session;
 
+use std::{collections::BTreeMap, time::Duration};
+
+use self::health::Health;
+use super::{
+    line::Line,
+    links::{close, send},
+    spokes::SpokeLink,
+};
 use crate::{
-    Ack, Action, DialTarget, Epoch, Frame, Hello, LinkId, Periods, RegionId, Sequenced,
+    Action, Control, DialTarget, Epoch, GatewayId, Hello, Incarnation, LinkId, LinkStatus,
+    LinkView, Periods, RegionId,
     delivery::{
         peer_clock::PeerClock,
         send_window::SendWindow,
         session::{Inbox, Outbox},
     },
-    gateway::fabric::{health::Health, line::Line, links::close, spokes::SpokeLink},
 };
 
+/// The reason for closing a link that another one replaces.
+const REPLACED: &str = "replaced by another link";
+/// The time for which data of a process may still arrive after its successor has dialled.
+const IN_FLIGHT: Duration = Duration::from_secs(1);
 /// Round trips until a new link has resumed a session: six for its two connections, one to open
 /// the session, and one in reserve.
 const RESUME_TRIPS: u32 = 8;
@@ -19,42 +32,42 @@ const RESUME_TRIPS: u32 = 8;
 /// A peer and the session with it, which outlives the link for a while.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    pub(crate) hello: Hello,
+    hello: Hello,
     /// When the session began, with the first link.
-    pub(crate) since: Duration,
-    pub(crate) link: Option<Link>,
+    since: Duration,
+    link: Option<Link>,
     /// The open link that the current one replaces. No more frames are sent over it, but receipts
     /// still arrive. It is closed once the new link is open and `previous_until` has passed, or
     /// together with the new link.
-    pub(crate) previous: Option<LinkId>,
-    pub(crate) previous_until: Duration,
+    previous: Option<LinkId>,
+    previous_until: Duration,
     /// The link that was closed last. Messages that the peer sent before it noticed still arrive.
-    pub(crate) closed: Option<LinkId>,
-    pub(crate) outbox: Outbox,
+    closed: Option<LinkId>,
+    outbox: Outbox,
     /// The limit on the frames that are on the link. It outlives a link, as the line does.
-    pub(crate) window: SendWindow,
-    pub(crate) clock: PeerClock,
+    window: SendWindow,
+    clock: PeerClock,
     /// `None` until the peer has opened its sending direction.
-    pub(crate) inbox: Option<Inbox>,
+    inbox: Option<Inbox>,
     /// When the link was lost; `None` while there is one.
-    pub(crate) down_since: Option<Duration>,
+    down_since: Option<Duration>,
     /// When the link that was lost last had stopped working. It may have been suspect for a while.
-    pub(crate) failed_since: Duration,
-    pub(crate) down_reason: String,
+    failed_since: Duration,
+    down_reason: String,
     /// True if the peer drains and must not get more frames.
-    pub(crate) draining: bool,
+    draining: bool,
     /// True if an operator has taken links with the peer's region out of use. Routes then avoid
     /// this link as if it were down. It stays up, so that frames on it still arrive and control
     /// messages pass.
-    pub(crate) disabled: bool,
+    disabled: bool,
     /// True if adverts have been exchanged since the link came up.
-    pub(crate) synchronised: bool,
-    pub(crate) line: Line,
+    synchronised: bool,
+    line: Line,
     /// Numbers of frames received from the peer and sent to it, over all links so far.
-    pub(crate) frames_in: u64,
-    pub(crate) frames_out: u64,
+    frames_in: u64,
+    frames_out: u64,
     /// When the peer next needs attention; kept by [`Peers`](super::peers::Peers).
-    pub(crate) due: Option<Duration>,
+    pub(super) due: Option<Duration>,
 }
 
 /// The phase of a link.
@@ -66,7 +79,7 @@ pub(crate) struct Peer {
 ///                                              Handover ──LinkDown──▶ (no link)
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Phase {
+enum Phase {
     /// The epoch of the session has been offered to the peer.
     Opening,
     /// Like `Opening`, while an older link is still open ([`Peer::previous`]). The adjacency stays
@@ -77,28 +90,27 @@ pub(crate) enum Phase {
     Open,
 }
 
-/// A link to a peer.
+/// A link to a peer. Only its [`Peer`] changes it.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) id: LinkId,
     /// The target that this gateway dialled; `None` if the peer dialled.
     pub(crate) dialed: Option<DialTarget>,
-    pub(crate) phase: Phase,
+    phase: Phase,
     pub(crate) since: Duration,
     pub(crate) health: Health,
     pub(crate) spokes: SpokeLink,
-
     /// Another process under the peer's name whose link was closed for this one, and when that first
     /// happened.
-    pub(crate) rival: Option<(crate::Incarnation, Duration)>,
+    rival: Option<(Incarnation, Duration)>,
 }
 
 impl Link {
-    pub(crate) fn new(id: LinkId, dialed: Option<DialTarget>, phase: Phase, now: Duration) -> Self {
+    pub(crate) fn new(id: LinkId, dialed: Option<DialTarget>, now: Duration) -> Self {
         Self {
             id,
             dialed,
-            phase,
+            phase: Phase::Opening,
             since: now,
             health: Health::new(now),
             spokes: SpokeLink::default(),
@@ -133,16 +145,140 @@ impl Peer {
         }
     }
 
-    /// Closes the link that the current one replaced.
-    pub(crate) fn close_previous(&mut self, reason: &str) -> Option<Action> {
+    pub(crate) fn hello(&self) -> &Hello {
+        &self.hello
+    }
+
+    pub(crate) fn region(&self) -> &RegionId {
+        &self.hello.region
+    }
+
+    pub(crate) fn line(&self) -> &Line {
+        &self.line
+    }
+
+    pub(crate) fn link(&self) -> Option<&Link> {
+        self.link.as_ref()
+    }
+
+    pub(crate) fn link_id(&self) -> Option<LinkId> {
+        self.link().map(|link| link.id)
+    }
+
+    /// Returns how long the current link has been up, or zero if there is none.
+    pub(crate) fn link_age(&self, now: Duration) -> Duration {
+        self.link().map_or(Duration::ZERO, |link| now.saturating_sub(link.since))
+    }
+
+    /// Returns the time from the first link of the session to the end of the last one.
+    pub(crate) fn time_in_use(&self, now: Duration) -> Duration {
+        self.down_since.unwrap_or(now).saturating_sub(self.since)
+    }
+
+    pub(super) fn spoke_link(&mut self) -> Option<&mut SpokeLink> {
+        Some(&mut self.link.as_mut()?.spokes)
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        self.draining
+    }
+
+    pub(crate) fn is_disabled(&self) -> bool {
+        self.disabled
+    }
+
+    pub(crate) fn set_disabled(&mut self, disabled: bool) {
+        self.disabled = disabled;
+    }
+
+    pub(crate) fn is_synchronised(&self) -> bool {
+        self.synchronised
+    }
+
+    pub(crate) fn on_synchronised(&mut self) {
+        self.synchronised = true;
+    }
+
+    /// Opens the session over a new link. The current link ends, or stays until the peer has moved.
+    pub(crate) fn on_link_up(
+        &mut self,
+        link: Link,
+        hello: Hello,
+        periods: &Periods,
+    ) -> Vec<Action> {
+        let mut actions = Vec::new();
+        let has_restarted = hello.incarnation != self.hello.incarnation;
+        let is_handover = self.is_adjacent() && !has_restarted;
+        if self.is_silent() {
+            self.line.on_silence_ended(link.since);
+        }
+        if let Some(old) = self.link.take() {
+            // Only an open link may still deliver frames that the peer sent before it knew of the
+            // new link.
+            if is_handover && old.phase == Phase::Open {
+                actions.extend(self.close_previous(REPLACED));
+                self.previous = Some(old.id);
+                // After a silence, TCP may still have to repeat receipts. They cannot be sent again
+                // on the new link, because an account would count some of them twice.
+                let wait = old.health.was_suspect().then_some(periods.link_close);
+                self.previous_until = link.since + wait.unwrap_or_default();
+            } else {
+                self.closed = Some(old.id);
+                actions.push(close(old.id, REPLACED));
+            }
+        }
+        if !is_handover {
+            actions.extend(self.close_previous(REPLACED));
+            self.synchronised = false;
+        }
+        if has_restarted {
+            self.inbox = None;
+            self.draining = false;
+        }
+        self.hello = hello;
+        self.down_since = None;
+        self.clock = PeerClock::default();
+        actions.push(send(link.id, Control::Open(self.outbox.open())));
+        self.link = Some(if is_handover { Link { phase: Phase::Handover, ..link } } else { link });
+        actions
+    }
+
+    pub(crate) fn on_link_down(&mut self, reason: String, now: Duration) -> Option<Action> {
+        // An operator has seen a suspect link as down since it became suspect.
+        let suspected = self.link.take().and_then(|link| link.health.suspect_since());
+        self.failed_since = suspected.unwrap_or(now);
+        self.down_since = Some(now);
+        self.down_reason = reason;
+        self.synchronised = false;
+        self.close_previous("the link that replaced it is down")
+    }
+
+    /// Notes a link that was closed in favour of the current one. Returns true if two processes with
+    /// the peer's name run. A gateway that has restarted with an earlier clock looks the same at
+    /// first, but its old link is never heard again.
+    pub(crate) fn note_rival(&mut self, incarnation: Incarnation, now: Duration) -> bool {
+        let is_other = incarnation != self.hello.incarnation;
+        let Some(link) = self.link.as_mut().filter(|_| is_other) else { return false };
+        link.rival.take_if(|(rival, _)| *rival != incarnation);
+        let (_, first) = *link.rival.get_or_insert((incarnation, now));
+        link.health.last_heard() > first + IN_FLIGHT
+    }
+
+    /// Returns true if this is an earlier link, over which messages may still arrive.
+    pub(crate) fn had_link(&self, link: LinkId) -> bool {
+        [self.previous, self.closed].contains(&Some(link))
+    }
+
+    /// Closes the link that the current one replaced, if it is no longer needed.
+    pub(crate) fn end_handover(&mut self, now: Duration) -> Option<Action> {
+        let is_over = self.open_link().is_some() && self.previous_until <= now;
+        if is_over { self.close_previous(REPLACED) } else { None }
+    }
+
+    fn close_previous(&mut self, reason: &str) -> Option<Action> {
         let old = self.previous.take()?;
         self.closed = Some(old);
         Some(close(old, reason))
-    }
-
-    /// Returns true if the link that the current one replaced is no longer needed.
-    pub(crate) fn is_previous_over(&self, now: Duration) -> bool {
-        self.open_link().is_some() && self.previous_until <= now
     }
 
     /// Returns the link if frames may be sent over it.
@@ -175,15 +311,14 @@ impl Peer {
     }
 
     /// Returns when the session is given up, or `None` while it has a link.
-    pub(crate) fn forget_at(&self, periods: &Periods) -> Option<Duration> {
+    fn forget_at(&self, periods: &Periods) -> Option<Duration> {
         let setup = self.line.round_trip.estimate().unwrap_or_default() * RESUME_TRIPS;
         self.down_since.map(|since| since + periods.resume + setup)
     }
 
-    /// Returns the acknowledgement that has to be sent now, and its link.
-    pub(crate) fn take_ack(&mut self, now: Duration) -> Option<(LinkId, Ack)> {
-        let (link, inbox) = (self.link.as_ref()?, self.inbox.as_mut()?);
-        inbox.next_ack(now).is_some_and(|due| due <= now).then(|| (link.id, inbox.ack()))
+    /// Returns when and why the last link failed, if the session can no longer be resumed.
+    pub(crate) fn given_up(&self, periods: &Periods, now: Duration) -> Option<(Duration, String)> {
+        (self.forget_at(periods)? <= now).then(|| (self.failed_since, self.down_reason.clone()))
     }
 
     /// Returns when this peer next needs attention, if nothing happens before.
@@ -194,38 +329,60 @@ impl Peer {
         [link, ack, self.forget_at(periods)].into_iter().flatten().min()
     }
 
-    /// Numbers a frame that is sent now, and retains it until the peer acknowledges it.
-    pub(crate) fn send(
-        &mut self,
-        frame: Arc<Frame>,
-        weight: u64,
-        now: Duration,
-    ) -> Sequenced<Arc<Frame>> {
-        self.window.on_sent(self.outbox.next_number(), weight, now);
-        self.frames_out += 1;
-        self.outbox.send(frame, weight)
-    }
-
-    /// Ends the sending epoch, and returns the frames that were not acknowledged.
-    pub(crate) fn abandon(&mut self, epoch: Epoch) -> Vec<Arc<Frame>> {
-        self.window.clear();
-        self.outbox.abandon(epoch)
-    }
-
     /// Updates the cost of the adjacency. Returns true if it has changed. This is called when the
     /// session opens, at the first answer to a ping, and in the regular review of all links.
     pub(crate) fn review_cost(&mut self, costs: &BTreeMap<RegionId, u32>, now: Duration) -> bool {
         self.line.review_cost(costs.get(&self.hello.region).copied(), now)
     }
 
-    /// Adds one measured round trip.
-    pub(crate) fn measure(&mut self, sample: Duration, now: Duration) {
-        self.line.round_trip.measure(sample, now);
-        self.window.on_round_trip(sample);
-    }
-
     /// Returns true if adverts pass between this gateway and the peer.
     pub(crate) fn works(&self) -> bool {
         self.is_adjacent() && !self.is_suspect()
     }
+
+    /// Returns the link as operators see it. Its queue and its damping belong to other parts.
+    pub(crate) fn view(&self, us: &GatewayId, now: Duration) -> LinkView {
+        let gateway = &self.hello.gateway;
+        let state = match self.link().filter(|_| !self.is_suspect()).map(|link| link.phase) {
+            Some(Phase::Opening) => LinkStatus::Opening,
+            // For an operator the link has been up all the time.
+            Some(Phase::Open | Phase::Handover) => LinkStatus::Up,
+            None => LinkStatus::Down,
+        };
+        let link = self.link.as_ref();
+        let since = self.out_since().or(link.map(|link| link.since)).unwrap_or(now);
+        let dialed = link.map_or("", |link| if link.dialed.is_some() { "us" } else { "them" });
+        let reason = match link.filter(|_| self.is_suspect()) {
+            Some(_) if self.is_silent() => format!("{gateway} does not answer"),
+            Some(_) => format!("{gateway} does not hear {us}"),
+            None => self.down_reason.clone(),
+        };
+        LinkView {
+            gateway: gateway.clone(),
+            region: self.hello.region.clone(),
+            version: self.hello.version.clone(),
+            endpoint: self.hello.endpoint.to_string(),
+            state,
+            since: now.saturating_sub(since),
+            dialed: dialed.to_owned(),
+            suspect: self.is_suspect(),
+            rtt: self.line.rtt(),
+            line: self.line.view(now),
+            cost: self.line.cost(),
+            credit: self.outbox.credit(),
+            queued: 0,
+            unacknowledged: self.outbox.retained_weight(),
+            retransmissions: self.outbox.retransmissions(),
+            frames_in: self.frames_in,
+            frames_out: self.frames_out,
+            reason,
+            draining: self.draining,
+            penalty: 0,
+            suppressed: false,
+            held_down: self.disabled,
+        }
+    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -24,7 +24,7 @@ pub(crate) struct Peers {
     beat: Duration,
     /// When the costs of links are reviewed next. The gateway does not wake for this alone, but for
     /// pings.
-    pub(crate) next_cost_review: Duration,
+    next_cost_review: Duration,
     next_epoch: u64,
 }
 
@@ -92,8 +92,7 @@ impl Peers {
     /// Returns the peer that sent something over a link, which may be an earlier link than its
     /// current one.
     pub(crate) fn speaking(&self, link: LinkId) -> Option<&Peer> {
-        let was = |peer: &&Peer| [peer.previous, peer.closed].contains(&Some(link));
-        self.at(link).or_else(|| self.known.values().find(was))
+        self.at(link).or_else(|| self.known.values().find(|peer| peer.had_link(link)))
     }
 
     /// Returns the peer of a current link, to change it.
@@ -150,7 +149,7 @@ impl Peers {
     /// Sets the timer of a peer, so that its frames are acknowledged in time.
     pub(crate) fn arm_ack(&mut self, gateway: &GatewayId, now: Duration) {
         let Some(peer) = self.known.get_mut(gateway) else { return };
-        if let Some(at) = peer.inbox.as_ref().and_then(|inbox| inbox.next_ack(now)) {
+        if let Some(at) = peer.inbox().and_then(|inbox| inbox.next_ack(now)) {
             arm(&mut self.timers, gateway, &mut peer.due, at);
         }
     }
@@ -175,14 +174,22 @@ impl Peers {
 
     /// Returns true if the peer on this link is a gateway of our region.
     pub(crate) fn is_from_sibling(&self, link: LinkId, ours: &RegionId) -> bool {
-        self.speaking(link).is_some_and(|peer| peer.hello.region == *ours)
+        self.speaking(link).is_some_and(|peer| peer.region() == ours)
     }
 
-    /// Reviews the costs of all links together, so that one advert contains every change. Returns
-    /// true if a cost has changed.
+    /// Makes the review of costs due, because the configured costs have changed.
+    pub(crate) fn on_costs_changed(&mut self, now: Duration) {
+        self.next_cost_review = now;
+    }
+
+    /// Reviews the costs of all links together when that is due, so that one advert contains every
+    /// change. Returns true if a cost has changed.
     pub(crate) fn review_costs(&mut self, config: &Config, now: Duration) -> bool {
+        if now < self.next_cost_review {
+            return false;
+        }
         self.next_cost_review = self.next_beat(now, config.periods.cost_review);
-        let linked = self.values_mut().filter(|peer| peer.link.is_some());
+        let linked = self.values_mut().filter(|peer| peer.link().is_some());
         linked.fold(false, |any, peer| any | peer.review_cost(&config.costs, now))
     }
 
@@ -196,8 +203,8 @@ impl Peers {
     /// have to make the same choice, and they do not notice a recovery at the same moment.
     pub(crate) fn prefers(&self, us: &GatewayId, hello: &Hello, by_us: bool) -> bool {
         let Some(peer) = self.get(&hello.gateway) else { return true };
-        let Some(current) = &peer.link else { return true };
-        match hello.incarnation.cmp(&peer.hello.incarnation) {
+        let Some(current) = peer.link() else { return true };
+        match hello.incarnation.cmp(&peer.hello().incarnation) {
             // The peer may have restarted with an earlier clock, without closing its link.
             std::cmp::Ordering::Less => peer.is_suspect(),
             std::cmp::Ordering::Greater => true,
@@ -212,7 +219,7 @@ impl Peers {
 
     /// Returns the current links, sorted by the names of their peers.
     pub(crate) fn current_links(&self) -> Vec<LinkId> {
-        self.values().filter_map(|peer| Some(peer.link.as_ref()?.id)).collect()
+        self.values().filter_map(Peer::link_id).collect()
     }
 }
 

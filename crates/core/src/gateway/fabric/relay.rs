@@ -66,7 +66,7 @@ impl Gateway {
         else {
             return message;
         };
-        let carrier = &peer.hello;
+        let carrier = peer.hello();
         let third = carrier.gateway != *to
             && carrier.region != self.me.region
             && self.region_of(to) != Some(&carrier.region);
@@ -125,7 +125,7 @@ impl Gateway {
 
     /// Handles a message without a signature. Its sender is verified by the link, or not at all.
     pub(crate) fn on_plain(&mut self, link: LinkId, message: Control) {
-        let Some(carrier) = self.peers.speaking(link).map(|peer| peer.hello.clone()) else {
+        let Some(carrier) = self.peers.speaking(link).map(|peer| peer.hello().clone()) else {
             return;
         };
         let Some(Addressing { to, maker, said_by }) = message.addressing() else { return };
@@ -190,7 +190,7 @@ impl Gateway {
             return Some(&self.me.region);
         }
         let advertised = self.adverts.database().topology(gateway).map(|(region, _)| region);
-        advertised.or_else(|| self.peers.get(gateway).map(|peer| &peer.hello.region))
+        advertised.or_else(|| self.peers.get(gateway).map(|peer| peer.region()))
     }
 
     /// Returns the link over which a message for this gateway goes, or `None` without a route. A
@@ -201,8 +201,7 @@ impl Gateway {
         from: Option<&RegionId>,
         gateway: &GatewayId,
     ) -> Option<LinkId> {
-        let direct =
-            self.peers.get(gateway).and_then(|peer| peer.link.as_ref()).map(|link| link.id);
+        let direct = self.peers.get(gateway).and_then(|peer| peer.link_id());
         if direct.is_some() && !self.is_suspect(gateway) {
             return direct;
         }

@@ -96,7 +96,7 @@ impl Gateway {
     pub(crate) fn awaits_spokes(&self) -> bool {
         let mut siblings = self.local.beacons.forwarding_siblings();
         let is_linked = |gateway: &GatewayId| {
-            self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.synchronised)
+            self.peers.get(gateway).is_some_and(|peer| peer.is_adjacent() && peer.is_synchronised())
         };
         let is_ahead = |sibling: &GatewayId| {
             let links = self.adverts.database().spoke_links(sibling).into_iter().flatten();

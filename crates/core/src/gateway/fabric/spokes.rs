@@ -72,14 +72,14 @@ impl Role {
         let answered: BTreeSet<&GatewayId> = dialer.answered_seeds().collect();
         self.seeds.retain(|gateway, _| answered.contains(gateway));
         for peer in answered.into_iter().filter_map(|gateway| peers.get(gateway)) {
-            let notice = peer.link.as_ref().and_then(|link| link.spokes.notice.as_ref());
-            let Some(notice) = notice.filter(|_| peer.hello.region != *ours) else {
+            let notice = peer.link().and_then(|link| link.spokes.notice.as_ref());
+            let Some(notice) = notice.filter(|_| peer.region() != ours) else {
                 continue;
             };
             // A spoke only repeats what its own seeds have sent.
-            let is_hub = !notice.spokes.contains(&peer.hello.region);
+            let is_hub = !notice.spokes.contains(peer.region());
             let notice = if is_hub { notice.clone() } else { SpokeNotice::default() };
-            self.seeds.insert(peer.hello.gateway.clone(), notice);
+            self.seeds.insert(peer.hello().gateway.clone(), notice);
         }
     }
 }
@@ -87,24 +87,24 @@ impl Role {
 impl Peer {
     /// Returns the spokes that the peer has named on its current link.
     pub(super) fn spokes(&self) -> Option<&Spokes> {
-        Some(&self.link.as_ref()?.spokes.notice.as_ref()?.spokes)
+        Some(&self.link()?.spokes.notice.as_ref()?.spokes)
     }
 }
 
 impl Peers {
     fn spoke_link(&mut self, link: LinkId) -> Option<&mut SpokeLink> {
-        Some(&mut self.at_mut(link)?.link.as_mut()?.spokes)
+        self.at_mut(link)?.spoke_link()
     }
 
     /// Reports to each of our spokes whether its link is silent, if that has changed.
     pub(super) fn report_silent_spokes(&mut self, sharing: &Sharing) -> Vec<Action> {
         let changed = self.values_mut().filter_map(|peer| {
-            let link = peer.link.as_ref()?;
-            let (id, is_silent) = (link.id, link.health.is_silent());
+            let link = peer.link()?;
+            let (id, is_silent) = (link.id, peer.is_silent());
             if link.spokes.unheard == Some(is_silent) || !sharing.is_our_spoke(peer) {
                 return None;
             }
-            peer.link.as_mut()?.spokes.unheard = Some(is_silent);
+            peer.spoke_link()?.unheard = Some(is_silent);
             Some(send(id, Control::Unheard(is_silent)))
         });
         changed.collect()
@@ -131,9 +131,9 @@ impl Gateway {
     pub(crate) fn send_spoke_notice(&mut self, link: LinkId) -> bool {
         let Some(peer) = self.peers.at(link) else { return false };
         let Role { seeds, spread, .. } = &self.fabric.role;
-        let notice = if self.config.spokes.contains(&peer.hello.region) {
+        let notice = if self.config.spokes.contains(peer.region()) {
             SpokeNotice { spokes: self.config.spokes.clone(), spread: *spread }
-        } else if self.adverts.sharing().is_spoke() && !seeds.contains_key(&peer.hello.gateway) {
+        } else if self.adverts.sharing().is_spoke() && !seeds.contains_key(&peer.hello().gateway) {
             SpokeNotice { spokes: self.adverts.sharing().spokes().clone(), spread: Duration::ZERO }
         } else {
             SpokeNotice::default()
@@ -158,7 +158,7 @@ impl Gateway {
         self.fabric.stale.ours = true;
         if spokes.contains(self.region()) && self.config.spokes.is_empty() {
             // The peer sends no newer version, and this one would keep other spokes present for ever.
-            let hub = self.peers.at(link).map(|peer| &peer.hello.region);
+            let hub = self.peers.at(link).map(|peer| peer.region());
             self.fabric.stale.all |= self.adverts.forget_adverts(|draft| {
                 draft.content.kind() == AdvertKind::SpokeLinks && Some(&draft.region) == hub
             });
@@ -255,7 +255,7 @@ impl Gateway {
 
     /// Closes the links with other spokes, and awaits none of them back.
     fn end_sessions_with_other_spokes(&mut self) {
-        let others = self.peers.iter().filter(|(_, peer)| self.is_apart(&peer.hello.region));
+        let others = self.peers.iter().filter(|(_, peer)| self.is_apart(peer.region()));
         for gateway in others.map(|(gateway, _)| gateway.clone()).collect::<Vec<_>>() {
             self.end_session(&gateway, BOTH_SPOKES);
         }

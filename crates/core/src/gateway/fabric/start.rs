@@ -71,13 +71,13 @@ impl Gateway {
 
     /// Returns true if this gateway would learn of a lift in another region.
     pub(crate) fn has_compared_with_other_region(&self) -> bool {
-        self.advisers().any(|peer| peer.hello.region != self.me.region && self.has_compared(peer))
+        self.advisers().any(|peer| *peer.region() != self.me.region && self.has_compared(peer))
     }
 
     /// Returns the linked peers whose answers count.
     fn advisers(&self) -> impl Iterator<Item = &Peer> {
-        let is_trusted = |peer: &&Peer| !self.policy().shuts_out(&peer.hello.region, self.region());
-        self.peers.values().filter(|peer| peer.link.is_some()).filter(is_trusted)
+        let is_trusted = |peer: &&Peer| !self.policy().shuts_out(peer.region(), self.region());
+        self.peers.values().filter(|peer| peer.link().is_some()).filter(is_trusted)
     }
 
     /// Returns true if each gateway that this one knows of has answered, or cannot be dialled.
@@ -94,7 +94,7 @@ impl Gateway {
         let mut unknown = database.topologies().filter(|(gateway, _, topology)| {
             topology.state.takes_frames() && self.members.get(gateway).is_none()
         });
-        let is_only_hub = || self.advisers().all(|peer| peer.hello.region != self.me.region);
+        let is_only_hub = || self.advisers().all(|peer| *peer.region() != self.me.region);
         let may_dial = |absence: &Absence| absence.cause != AbsenceCause::Stopped;
         let lacks_spoke = || self.absent_spokes().values().any(may_dial);
         let waits = self.rules.orders.is_stale()

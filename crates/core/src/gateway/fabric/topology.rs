@@ -154,22 +154,19 @@ impl Gateway {
     pub(crate) fn adjacency_cost(&self, peer: &Peer) -> Option<u32> {
         let extra = if peer.is_suspect() {
             SUSPECT_COST
-        } else if self.fabric.damping.is_suppressed(&peer.hello.gateway) {
+        } else if self.fabric.damping.is_suppressed(&peer.hello().gateway) {
             SUPPRESSED_COST
         } else {
             0
         };
-        (peer.is_adjacent() && !peer.disabled).then(|| peer.line.cost() + extra)
+        (peer.is_adjacent() && !peer.is_disabled()).then(|| peer.line().cost() + extra)
     }
 
     /// Returns our place in the topology, with all links.
     pub(crate) fn topology(&self) -> Topology {
         let adjacency =
             |(name, peer): (&GatewayId, _)| Some((name.clone(), self.adjacency_cost(peer)?));
-        let silent = self
-            .peers
-            .iter()
-            .filter(|(_, peer)| peer.link.as_ref().is_some_and(|link| link.health.is_silent()));
+        let silent = self.peers.iter().filter(|(_, peer)| peer.is_silent());
         Topology {
             state: self.state,
             broker: self.local.broker.is_up() && self.exclusion().is_none(),

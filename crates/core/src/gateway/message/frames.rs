@@ -4,16 +4,10 @@ use std::time::Duration;
 
 use crate::{
     Connection, DropReason, Epoch, Frame, Gateway, GatewayId, Incarnation, LinkId, Malformed,
-    Periods, RegionId, Sequenced,
-    delivery::{
-        queue::Discarded,
-        queued::Queued,
-        session::{Arrival, Breach},
-    },
+    RegionId, Sequenced,
+    delivery::{queue::Discarded, queued::Queued, session::Arrival},
     fabric::routes::{Here, Step, next_step},
-    gateway::{
-        fabric::peers::Peers, message::drops::Undelivered, region::fair_queue::WaitingFrame,
-    },
+    gateway::{message::drops::Undelivered, region::fair_queue::WaitingFrame},
 };
 
 /// Limit on the unknown regions for which frames of peers wait. A peer can invent any number of them.
@@ -28,19 +22,6 @@ pub(crate) struct Credit {
     pub(crate) weight: u64,
 }
 
-impl Peers {
-    /// Returns the credit for a frame to the peer that sent it.
-    pub(crate) fn release(&mut self, credit: &Credit, periods: &Periods, now: Duration) {
-        let peer = self.get_mut(&credit.peer);
-        let peer = peer.filter(|peer| peer.hello.incarnation == credit.incarnation);
-        let inbox = peer.and_then(|peer| peer.inbox.as_mut());
-        if let Some(inbox) = inbox.filter(|inbox| inbox.epoch() == credit.epoch) {
-            inbox.release(credit.weight, now + periods.ack_delay);
-            self.arm_ack(&credit.peer, now);
-        }
-    }
-}
-
 impl Gateway {
     /// Handles a frame from a peer, after checking its number and the peer's credit.
     pub(crate) fn on_frame(
@@ -48,24 +29,17 @@ impl Gateway {
         link: LinkId,
         arrived: Sequenced<Result<Box<Frame>, Malformed>>,
     ) {
-        let Sequenced { epoch, number, weight, frame } = arrived;
         self.on_heard(link, Connection::Data);
         let due = self.now.mono + self.config.periods.ack_delay;
         let Some((gateway, peer)) = self.peers.of(link) else { return };
-        let half_trip = peer.line.rtt().unwrap_or_default() / 2;
-        let size = frame.as_ref().map_or(0, |frame| frame.end.body.payload().len() as u64);
-        if weight < size.max(frame.as_ref().map_or(0, |frame| frame.weight())) {
-            let breach = Breach("sent a frame that is larger than its declared weight");
-            return self.on_breach(link, gateway, breach);
-        }
-        let Some(inbox) = &mut peer.inbox else { return };
-        match inbox.on_frame(epoch, number, weight, due) {
+        let half_trip = peer.line().rtt().unwrap_or_default() / 2;
+        match peer.on_frame(&arrived, due) {
             Arrival::Accepted => {}
             Arrival::Stale => return,
             Arrival::Breach(breach) => return self.on_breach(link, gateway, breach),
         }
-        peer.frames_in += 1;
-        let incarnation = peer.hello.incarnation;
+        let Sequenced { epoch, weight, frame, .. } = arrived;
+        let incarnation = peer.hello().incarnation;
         self.peers.arm_ack(&gateway, self.now.mono);
         let credit = Credit { peer: gateway, incarnation, epoch, weight };
         match frame {

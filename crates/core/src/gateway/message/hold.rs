@@ -19,8 +19,8 @@ pub(crate) struct FormerTrips(BTreeMap<RegionId, Duration>);
 impl FormerTrips {
     /// Keeps the round trip of a peer whose session ends.
     pub(crate) fn remember(&mut self, peer: &Peer, database: &Database) {
-        if !peer.window.round_trip().is_zero() {
-            self.0.insert(peer.hello.region.clone(), peer.window.round_trip());
+        if !peer.window().round_trip().is_zero() {
+            self.0.insert(peer.region().clone(), peer.window().round_trip());
         }
         self.0.retain(|region, _| database.knows(region));
     }
@@ -34,7 +34,7 @@ impl Gateway {
             return periods.hold;
         }
         let current =
-            || self.peers.values().map(|peer| (&peer.hello.region, peer.window.round_trip()));
+            || self.peers.values().map(|peer| (peer.region(), peer.window().round_trip()));
         let former = &self.traffic.former_trips.0;
         let direct = current().filter(|(its, _)| *its == region).map(|(_, trip)| trip).max();
         // A region without a link of its own may lie behind any other.

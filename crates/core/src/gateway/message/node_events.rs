@@ -286,8 +286,8 @@ impl Gateway {
             .filter_map(|(unit, outcome)| registrations.on_ended(unit, outcome, now))
             .collect();
         for part in received.chunks(RECEIPTS_MAX) {
-            for peer in self.peers.values().filter(|peer| peer.hello.region == self.me.region) {
-                if let Some(link) = &peer.link {
+            for peer in self.peers.values().filter(|peer| *peer.region() == self.me.region) {
+                if let Some(link) = peer.link() {
                     self.actions.push(send(link.id, Control::Registered(part.to_vec())));
                 }
             }

@@ -94,7 +94,7 @@ impl Gateway {
     /// Returns true if the origin of a frame from this peer is verified.
     pub(crate) fn is_origin_verified(&self, carrier: &GatewayId, frame: &Frame) -> bool {
         let (creator, ours) = (&frame.end.creator, &self.me.region);
-        let by = self.peers.get(carrier).map(|peer| &peer.hello.region);
+        let by = self.peers.get(carrier).map(|peer| peer.region());
         // A sibling has made this check before us.
         let by_link = by.is_some_and(|by| [&creator.region, ours].contains(&by));
         // A region may send a frame on to itself through others. Then its own signature is enough,
@@ -118,7 +118,7 @@ impl Gateway {
     /// ours for traffic between its own gateways.
     pub(crate) fn is_created_here(&self, carrier: &GatewayId, frame: &Frame) -> bool {
         let ours = &self.me.region;
-        let by_sibling = || self.peers.get(carrier).is_some_and(|peer| peer.hello.region == *ours);
+        let by_sibling = || self.peers.get(carrier).is_some_and(|peer| peer.region() == ours);
         let by_key = |key| {
             let mut signers = self.adverts.database().regions_of_key(key, self.now.mono);
             signers.any(|signer| signer == ours)

@@ -3,23 +3,12 @@
 use std::sync::Arc;
 
 use crate::{
-    Action, Body, Compressed, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, LinkId,
-    LinkOrder,
-    delivery::queued::Queued,
-    gateway::fabric::{peer::Peer, peers::Peers},
+    Action, Body, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, LinkId, LinkOrder,
+    delivery::queued::Queued, gateway::fabric::peer::Peer,
 };
 
 /// Round trips of a link that a unit waits for its receipt, in addition to the configured time.
 const RECEIPT_TRIPS: u32 = 4;
-
-impl Peers {
-    pub(crate) fn on_compressed(&mut self, link: LinkId, frames: Compressed) {
-        let peer = self.at_mut(link).filter(|peer| peer.outbox.epoch() == frames.epoch);
-        if let Some(peer) = peer {
-            peer.window.on_compressed(frames.next, frames.plain_bytes, frames.wire_bytes);
-        }
-    }
-}
 
 impl Gateway {
     /// Sends queued frames to every peer, as far as its credit and its window allow.
@@ -29,7 +18,7 @@ impl Gateway {
         }
         let mut last = None;
         while let Some(gateway) = self.traffic.queues.next_hop_after(last.as_ref()) {
-            let peer = self.peers.get(&gateway).filter(|peer| !peer.draining);
+            let peer = self.peers.get(&gateway).filter(|peer| !peer.is_draining());
             if let Some(link) = peer.and_then(Peer::open_link) {
                 self.send_queued_to(&gateway, link);
             }
@@ -39,16 +28,18 @@ impl Gateway {
 
     /// Takes out the next frame that may be sent to a peer.
     fn next_to_send(&mut self, gateway: &GatewayId) -> Option<Queued> {
-        let Peer { outbox, window, .. } = self.peers.get(gateway)?;
+        let peer = self.peers.get(gateway)?;
         let retention = self.config.limits.retention_bytes_max;
         self.traffic.queues.pop(gateway, |weight, service| {
-            window.admits(service, self.now.mono) && outbox.has_room(weight, retention)
+            peer.window().admits(service, self.now.mono)
+                && peer.outbox().has_room(weight, retention)
         })
     }
 
     fn send_queued_to(&mut self, gateway: &GatewayId, link: LinkId) {
         let now = self.now.mono;
-        let trip = self.peers.get(gateway).map(|peer| peer.window.round_trip()).unwrap_or_default();
+        let trip =
+            self.peers.get(gateway).map(|peer| peer.window().round_trip()).unwrap_or_default();
         while let Some(queued) = self.next_to_send(gateway) {
             // On an overloaded line, the next frame is always about to expire. Without a margin,
             // the line would carry only frames that the peer has to drop.
@@ -78,7 +69,7 @@ impl Gateway {
         frame.hop.age += self.now.mono.saturating_sub(queued.since);
         // Only a request does harm if it is late.
         if matches!(frame.end.body, Body::Request(_)) {
-            frame.hop.sent = self.peers.get(to).and_then(|peer| peer.clock.read(self.now.mono));
+            frame.hop.sent = self.peers.get(to).and_then(|peer| peer.read_clock(self.now.mono));
         }
         frame.hop.leave(&self.me.gateway);
         frame
@@ -88,7 +79,7 @@ impl Gateway {
     /// then needs a signature.
     fn passes_on(&self, gateway: &GatewayId, end: &EndToEnd) -> bool {
         let peer = self.peers.get(gateway);
-        if peer.is_none_or(|peer| peer.hello.region == self.me.region) {
+        if peer.is_none_or(|peer| *peer.region() == self.me.region) {
             return false;
         }
         let other = |prefer: &GatewayId| {
@@ -101,13 +92,13 @@ impl Gateway {
     /// acknowledgement to the session, which checks it.
     pub(crate) fn on_acknowledged(&mut self, link: LinkId, epoch: Epoch, next: u64) {
         let Some(peer) = self.peers.at_mut(link) else { return };
-        if epoch != peer.outbox.epoch() || next > peer.outbox.next_number() {
+        if !peer.on_received(epoch, next, self.now.mono) {
             return;
         }
-        peer.window.on_acknowledged(next, self.now.mono);
         let timeout =
-            self.config.periods.receipt_timeout + peer.window.round_trip() * RECEIPT_TRIPS;
-        for frame in peer.outbox.retained_before(next).filter(|frame| frame.end.creator == self.me)
+            self.config.periods.receipt_timeout + peer.window().round_trip() * RECEIPT_TRIPS;
+        for frame in
+            peer.outbox().retained_before(next).filter(|frame| frame.end.creator == self.me)
         {
             self.traffic.account.await_receipt(frame.end.unit, self.now.mono + timeout);
         }

@@ -212,7 +212,7 @@ impl Gateway {
     fn hop(&mut self, probe: &mut Probe, peer: GatewayId, came: Now) {
         let Some(link) = self.peers.get(&peer).and_then(|peer| peer.open_link()) else { return };
         let mut hop = ProbeHop { back: probe.ended.is_some(), ..entry(&self.me, came, self.now) };
-        hop.rtt = self.peers.get(&peer).and_then(|peer| peer.line.rtt());
+        hop.rtt = self.peers.get(&peer).and_then(|peer| peer.line().rtt());
         let queues = self.traffic.queues.of(Priority::Message);
         hop.queued = queues.lane_size(&peer);
         hop.waited = queues.lane_wait(&peer, self.now.mono);

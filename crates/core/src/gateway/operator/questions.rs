@@ -231,7 +231,7 @@ impl Gateway {
 
     /// Returns true if a question to this gateway would most likely wait until its timeout.
     fn is_behind_suspect_link(&mut self, gateway: &GatewayId) -> bool {
-        let peer = self.peers.get(gateway).filter(|peer| peer.link.is_some());
+        let peer = self.peers.get(gateway).filter(|peer| peer.link().is_some());
         let direct = peer.map(|peer| peer.is_suspect());
         let table = self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let routed = table.gateway(gateway).map(crate::Route::is_suspect);

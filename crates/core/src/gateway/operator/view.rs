@@ -9,10 +9,7 @@ use crate::{
     AdvertKey, AdvertKind, AlarmView, DropExample, DropView, Gateway, GatewayId, GatewayState,
     LineView, LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
     RegionView, Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
-    gateway::fabric::{
-        members::Known,
-        peer::{Peer, Phase},
-    },
+    gateway::fabric::{members::Known, peer::Peer},
 };
 
 impl Gateway {
@@ -161,46 +158,11 @@ impl Gateway {
     }
 
     fn link_view(&self, gateway: &GatewayId, peer: &Peer, now: Now) -> LinkView {
-        let state = match &peer.link {
-            Some(_) if peer.is_suspect() => LinkStatus::Down,
-            Some(link) => match link.phase {
-                Phase::Opening => LinkStatus::Opening,
-                // For an operator the link has been up all the time.
-                Phase::Open | Phase::Handover => LinkStatus::Up,
-            },
-            None => LinkStatus::Down,
-        };
-        let link = peer.link.as_ref();
-        let since = peer.out_since().or(link.map(|link| link.since)).unwrap_or(now.mono);
-        let dialed = link.map_or("", |link| if link.dialed.is_some() { "us" } else { "them" });
-        let reason = match link.filter(|_| peer.is_suspect()) {
-            Some(link) if link.health.is_silent() => format!("{gateway} does not answer"),
-            Some(_) => format!("{gateway} does not hear {}", self.me.gateway),
-            None => peer.down_reason.clone(),
-        };
         LinkView {
-            gateway: gateway.clone(),
-            region: peer.hello.region.clone(),
-            version: peer.hello.version.clone(),
-            endpoint: peer.hello.endpoint.to_string(),
-            state,
-            since: now.mono.saturating_sub(since),
-            dialed: dialed.to_owned(),
-            suspect: peer.is_suspect(),
-            rtt: peer.line.rtt(),
-            line: peer.line.view(now.mono),
-            cost: peer.line.cost(),
-            credit: peer.outbox.credit(),
             queued: self.traffic.queues.lane_size(gateway),
-            unacknowledged: peer.outbox.retained_weight(),
-            retransmissions: peer.outbox.retransmissions(),
-            frames_in: peer.frames_in,
-            frames_out: peer.frames_out,
-            reason,
-            draining: peer.draining,
             penalty: self.fabric.damping.penalty(gateway, now.mono),
             suppressed: self.fabric.damping.is_suppressed(gateway),
-            held_down: peer.disabled,
+            ..peer.view(&self.me.gateway, now.mono)
         }
     }
 
@@ -224,7 +186,7 @@ impl Gateway {
 
     /// Returns when a gateway was last heard. One that working links lead to counts as heard now.
     fn heard(&self, gateway: &GatewayId) -> Option<Duration> {
-        let link = self.peers.get(gateway).and_then(|peer| peer.link.as_ref());
+        let link = self.peers.get(gateway).and_then(|peer| peer.link());
         let link = link.map(|link| link.health.last_heard());
         let link = link.or_else(|| self.adverts.database().holds(gateway).then_some(self.now.mono));
         link.or_else(|| self.adverts.database().refreshed(gateway, AdvertKind::Topology))
@@ -283,7 +245,7 @@ impl Gateway {
         if topology.state != GatewayState::Draining || *gateway == self.me.gateway {
             return topology.state;
         }
-        let linked = self.peers.get(gateway).is_some_and(|peer| peer.link.is_some());
+        let linked = self.peers.get(gateway).is_some_and(|peer| peer.link().is_some());
         let mut others = self.adverts.database().topologies();
         let is_there = linked
             || others.any(|(name, _, other)| {

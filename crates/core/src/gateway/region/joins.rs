@@ -124,7 +124,7 @@ impl Gateway {
         // and its next one follows within a period.
         let until = if self.local.beacons.is_heard_by_unheard(self.adverts.database()) {
             answered_by + periods.beacon
-        } else if self.peers.values().any(|peer| peer.synchronised) {
+        } else if self.peers.values().any(|peer| peer.is_synchronised()) {
             answered_by
         } else {
             (answered_by + periods.beacon).min(since + periods.join_alone)

@@ -70,7 +70,7 @@ impl Gateway {
         if !self.local.broker.is_up() {
             return BTreeSet::new();
         }
-        let ours = self.peers.iter().filter(|(_, peer)| peer.hello.region == self.me.region);
+        let ours = self.peers.iter().filter(|(_, peer)| *peer.region() == self.me.region);
         let linked = ours.filter(|(_, peer)| peer.is_adjacent() && !peer.is_suspect());
         let speaks = |gateway: &GatewayId| {
             let topology = self.adverts.database().topology(gateway);

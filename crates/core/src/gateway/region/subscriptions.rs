@@ -234,11 +234,11 @@ impl Gateway {
     /// restart. Cost: if only siblings can be reached, joining waits for
     /// [`crate::Periods::join_alone`].
     fn is_synchronised(&self) -> bool {
-        let mut peers = self.peers.values().filter(|peer| peer.synchronised).peekable();
+        let mut peers = self.peers.values().filter(|peer| peer.is_synchronised()).peekable();
         let ours = self.region();
         let alone = || !self.adverts.database().topologies().any(|(_, region, _)| region != ours);
         peers.peek().is_some()
-            && (peers.any(|peer| peer.hello.region != *ours) || alone())
+            && (peers.any(|peer| peer.region() != ours) || alone())
             && !self.awaits_spokes()
     }
 

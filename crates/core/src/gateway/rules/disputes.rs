@@ -131,5 +131,5 @@ impl Disputes {
 /// Returns true if the process that sent this hello is still a peer.
 fn is_linked(sibling: &Hello, peers: &Peers) -> bool {
     let peer = peers.get(&sibling.gateway);
-    peer.is_some_and(|peer| peer.hello.incarnation == sibling.incarnation)
+    peer.is_some_and(|peer| peer.hello().incarnation == sibling.incarnation)
 }

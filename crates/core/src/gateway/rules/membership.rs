@@ -153,7 +153,7 @@ impl Gateway {
     /// Returns the regions of peers that the list does not describe.
     #[must_use]
     pub fn unlisted_regions(&self) -> BTreeSet<RegionId> {
-        let linked = self.peers.values().map(|peer| &peer.hello.region);
+        let linked = self.peers.values().map(|peer| peer.region());
         linked.filter(|region| self.region_list().description(region).is_none()).cloned().collect()
     }
 
@@ -188,7 +188,7 @@ impl Gateway {
     ) -> Option<EntryRefusal> {
         let Membership { disputes, list, .. } = &mut self.rules.membership;
         let mut merged = list.merge(entries.iter().cloned(), source);
-        if let Some(Peer { hello, .. }) = from.and_then(|link| self.peers.at(link))
+        if let Some(hello) = from.and_then(|link| self.peers.at(link)).map(Peer::hello)
             && hello.region == self.me.region
             && disputes.note(hello, &entries, list)
         {
@@ -260,7 +260,7 @@ impl Gateway {
     /// Ends all that this gateway has to do with excluded regions and gateways.
     fn apply_membership(&mut self) {
         let rejected = |(name, peer): (&GatewayId, &Peer)| {
-            Some((name.clone(), self.list_rejection(&peer.hello)?))
+            Some((name.clone(), self.list_rejection(peer.hello())?))
         };
         for (gateway, reason) in self.peers.iter().filter_map(rejected).collect::<Vec<_>>() {
             self.end_session(&gateway, reason);

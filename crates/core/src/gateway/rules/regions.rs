@@ -107,7 +107,7 @@ impl Gateway {
     /// Takes the links with some regions out of use, or into use again, and routes all frames again.
     pub(crate) fn review_avoided_links(&mut self) {
         for peer in self.peers.values_mut() {
-            peer.disabled = self.rules.avoids_links_with(&peer.hello.region);
+            peer.set_disabled(self.rules.avoids_links_with(peer.region()));
         }
         self.fabric.stale.ours = true;
         self.reroute();

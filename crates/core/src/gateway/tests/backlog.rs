@@ -24,7 +24,7 @@ fn publish_answers(bench: &mut Bench, request: &str, count: usize) -> Vec<DropRe
 }
 
 fn epoch(bench: &Bench) -> Epoch {
-    bench.gateway.peers.at(LINK).unwrap().outbox.epoch()
+    bench.gateway.peers.at(LINK).unwrap().outbox().epoch()
 }
 
 fn drain(bench: &mut Bench) {

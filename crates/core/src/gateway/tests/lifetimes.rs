@@ -15,7 +15,7 @@ fn publish_ping(bench: &mut Bench) -> Vec<Action> {
 /// been down for `down_seconds`.
 fn hold_after(trip: Duration, down_seconds: u64) -> u64 {
     let mut bench = Bench::new();
-    bench.gateway.peers.at_mut(LINK).unwrap().window.on_round_trip(trip);
+    bench.gateway.peers.at_mut(LINK).unwrap().assume_round_trip(trip);
     bench.handle(Event::LinkDown { link: LINK, reason: "reset".to_owned() });
     bench.wait(down_seconds);
     assert_eq!(dropped(&publish_ping(&mut bench)), []);

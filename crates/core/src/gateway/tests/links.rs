@@ -262,7 +262,7 @@ fn a_gateway_that_others_cannot_dial_does_not_wait_for_them() {
 #[test]
 fn of_two_links_the_one_dialled_by_the_lower_id_is_kept() {
     let mut bench = Bench::new();
-    let peer = bench.gateway.peers.values().next().unwrap().hello.clone();
+    let peer = bench.gateway.peers.values().next().unwrap().hello().clone();
     let target = DialTarget::Seed { endpoint: peer.endpoint.clone() };
     let mut up = |link, dialed| {
         let event = Event::LinkUp { link: LinkId(link), peer: peer.clone(), dialed };

@@ -91,7 +91,8 @@ fn a_creator_that_does_not_answer_is_not_passed_on_and_delays_the_answer_briefly
     net.muted.insert("ap");
     net.start("sa", |_| {});
     net.link("sa", "eu");
-    let is_answered = |net: &Net| net.gateways["sa"].peers.get(&id("eu")).unwrap().synchronised;
+    let is_answered =
+        |net: &Net| net.gateways["sa"].peers.get(&id("eu")).unwrap().is_synchronised();
     assert!(!is_answered(&net));
     net.run(5);
     assert!(is_answered(&net) && net.knows("sa", "us"));

@@ -128,7 +128,7 @@ impl Adverts {
     /// Asks a peer for the adverts that this gateway lacks. Those that only a wrong clock has let in
     /// count as lacking, because their successors have lower stamps.
     pub(crate) fn digest(&self, peer: &Peer, now: Now) -> Option<Action> {
-        let link = peer.link.as_ref()?.id;
+        let link = peer.link_id()?;
         let sound = self.shared_with(peer).filter(|it| !is_too_far_ahead(it.stamp, now));
         Some(send(link, Control::Digest(sound.map(|draft| (draft.key(), draft.stamp)).collect())))
     }
@@ -145,12 +145,14 @@ impl Adverts {
         peers: &Peers,
         now: Now,
     ) -> Vec<Action> {
-        self.review_doubts(&peer.hello.gateway, digest);
+        self.review_doubts(&peer.hello().gateway, digest);
         let theirs: BTreeMap<_, _> = digest.iter().map(|(key, stamp)| (key, *stamp)).collect();
         let ours = self.shared_with(peer).map(|draft| (draft.key(), draft.stamp));
         let lacking = ours.filter(|(key, stamp)| theirs.get(key).is_none_or(|known| known < stamp));
         let lacking: Vec<AdvertKey> = lacking.map(|(key, _)| key).collect();
-        let Some(exchange) = self.exchanges.get_mut(&peer.hello.gateway) else { return Vec::new() };
+        let Some(exchange) = self.exchanges.get_mut(&peer.hello().gateway) else {
+            return Vec::new();
+        };
         exchange.owed.extend(lacking);
         exchange.answer_by.get_or_insert(now.mono + ANSWER_WAIT);
         self.send_owed(peer, peers, now)
@@ -163,7 +165,7 @@ impl Adverts {
         peers: &Peers,
         now: Now,
     ) -> Vec<Action> {
-        let gateway = &peer.hello.gateway;
+        let gateway = &peer.hello().gateway;
         let Some(exchange) = self.exchanges.get_mut(gateway) else { return Vec::new() };
         let (link, source) = (exchange.link, Source::Link(exchange.link));
         exchange.owed.extend(keys.iter().cloned());
@@ -190,7 +192,7 @@ impl Adverts {
     /// Ends an answer that has waited long enough, and sends a checksum if one is due.
     pub(crate) fn poll(&mut self, peer: &Peer, now: Duration) -> Vec<Action> {
         let mut actions = Vec::new();
-        let Some(exchange) = self.exchanges.get_mut(&peer.hello.gateway) else { return actions };
+        let Some(exchange) = self.exchanges.get_mut(&peer.hello().gateway) else { return actions };
         let link = exchange.link;
         if exchange.end_answer(now) {
             actions.push(send(link, Control::Adverts { adverts: Vec::new(), answered: true }));
@@ -204,7 +206,7 @@ impl Adverts {
 
     /// Returns true if a peer's checksum may be compared now, and then ignores further ones for a while.
     pub(crate) fn admits_checksum(&mut self, peer: &Peer, now: Duration) -> bool {
-        let exchange = self.exchanges.get_mut(&peer.hello.gateway);
+        let exchange = self.exchanges.get_mut(&peer.hello().gateway);
         let Some(exchange) = exchange.filter(|it| it.not_before <= now) else { return false };
         exchange.not_before = now + self.refresh / 2;
         true
@@ -213,7 +215,7 @@ impl Adverts {
     /// Sends a digest if the peer has other adverts.
     pub(crate) fn on_checksum(&mut self, peer: &Peer, theirs: u64, now: Now) -> Option<Action> {
         let difference = self.checksum(peer)?.wrapping_sub(theirs);
-        let exchange = self.exchanges.get_mut(&peer.hello.gateway)?;
+        let exchange = self.exchanges.get_mut(&peer.hello().gateway)?;
         if exchange.needs_digest(difference) { self.digest(peer, now) } else { None }
     }
 
@@ -268,7 +270,7 @@ impl Adverts {
     /// Returns the checksum for a peer, or `None` while its topology is unknown. A gateway whose clock
     /// is wrong refuses all adverts, and comparing them would repair nothing.
     fn checksum(&self, peer: &Peer) -> Option<u64> {
-        self.database.topology(&peer.hello.gateway)?;
+        self.database.topology(&peer.hello().gateway)?;
         let held = self.shared_with(peer).filter(|draft| self.holds(draft));
         Some(held.map(hash).fold(0, u64::wrapping_add))
     }
@@ -293,7 +295,8 @@ impl Adverts {
 
     /// Sends the owed adverts that a peer can accept, and asks for renewals of the others.
     fn send_owed(&mut self, peer: &Peer, peers: &Peers, now: Now) -> Vec<Action> {
-        let Some((gateway, mut exchange)) = self.exchanges.remove_entry(&peer.hello.gateway) else {
+        let Some((gateway, mut exchange)) = self.exchanges.remove_entry(&peer.hello().gateway)
+        else {
             return Vec::new();
         };
         let (mut ready, mut wanted) = (Vec::new(), Vec::new());

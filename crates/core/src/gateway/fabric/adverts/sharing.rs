@@ -51,7 +51,7 @@ impl Sharing {
     /// Returns true if this gateway is a hub for a peer: our configuration names the peer, or the
     /// peer reports that it is a spoke.
     pub(crate) fn is_our_spoke(&self, peer: &Peer) -> bool {
-        let region = &peer.hello.region;
+        let region = peer.region();
         let is_reported = || peer.spokes().is_some_and(|spokes| spokes.contains(region));
         self.configured.contains(region)
             || (*region != self.ours && !self.is_spoke() && is_reported())
@@ -59,7 +59,7 @@ impl Sharing {
 
     /// Returns true if a peer has sent its digest, and neither end has named the peer as a spoke.
     pub(crate) fn is_link_without_spoke(&self, peer: &Peer) -> bool {
-        let region = &peer.hello.region;
+        let region = peer.region();
         !self.configured.contains(region) && peer.spokes().is_some_and(|it| !it.contains(region))
     }
 
@@ -73,13 +73,13 @@ impl Sharing {
 
     /// Returns true if the adverts and orders of a region are exchanged with a peer.
     pub(crate) fn shares_region(&self, peer: &Peer, region: &RegionId) -> bool {
-        [&peer.hello.region, &self.ours].contains(&region)
+        [peer.region(), &self.ours].contains(&region)
             || !self.hides_from(peer, |spokes| spokes.contains(region))
     }
 
     /// Returns true if one end of a link is a spoke, by patterns for which `is_hidden` is true.
     fn hides_from(&self, peer: &Peer, is_hidden: impl Fn(&Spokes) -> bool) -> bool {
-        let ends = [&peer.hello.region, &self.ours];
+        let ends = [peer.region(), &self.ours];
         let hides =
             |spokes: &Spokes| is_hidden(spokes) && ends.iter().any(|end| spokes.contains(end));
         hides(self.spokes()) || peer.spokes().is_some_and(hides)
@@ -87,13 +87,13 @@ impl Sharing {
 
     /// Returns a test for the regions whose adverts may be shared with one of our spokes.
     pub(super) fn seen_by<'a>(&'a self, spoke: &'a Peer) -> impl Fn(&RegionId) -> bool {
-        let region = &spoke.hello.region;
+        let region = spoke.region();
         let spokes = spoke.spokes().filter(|_| !self.configured.contains(region));
         let spokes = spokes.unwrap_or(&self.configured);
         move |other| !spokes.contains(other) || other == region || *other == self.ours
     }
 
     pub(crate) fn is_sibling(&self, peer: &Peer) -> bool {
-        peer.hello.region == self.ours
+        *peer.region() == self.ours
     }
 }

@@ -8,7 +8,7 @@ use proptest::{prelude::*, test_runner::RngSeed};
 use super::*;
 use crate::{
     Epoch, Incarnation, LinkId, LinkOrder, Offer, Stamp, Topology,
-    gateway::fabric::peer::{Link, Peer, Phase},
+    gateway::fabric::peer::Peer,
     testing::{at, config, hello},
 };
 
@@ -153,7 +153,7 @@ impl Network {
             let Node { adverts, peers, .. } = &mut self.nodes[here];
             let hello = hello(&format!("r{there}"), name(there).as_str(), 1);
             let peer = peers.enter(&name(there), |_| Peer::new(hello, Epoch(1), now));
-            peer.link = Some(Link::new(link, None, Phase::Open, now));
+            peer.connect(link, now);
             adverts.on_link_up(name(there), link, now);
             let digest = Vec::from_iter(adverts.digest(peer, at(self.seconds)));
             self.carry_out(here, digest);

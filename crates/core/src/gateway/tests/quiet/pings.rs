@@ -59,8 +59,8 @@ fn both_ends_notice_within_the_timeout_that_one_connection_has_died() {
         net.dead.push(connection);
         net.run(3);
         let is_silent = |region, peer| {
-            let link = net.gateways[region].peers.get(&id(peer)).unwrap().link.as_ref();
-            link.unwrap().health.is_silent()
+            let peer = net.gateways[region].peers.get(&id(peer));
+            peer.filter(|peer| peer.link().is_some()).unwrap().is_silent()
         };
         assert!(is_silent("eu", "us") && is_silent("us", "eu"), "{connection:?}");
     }
@@ -86,6 +86,6 @@ fn data_connection_measures_the_round_trip_only_while_the_link_is_idle() {
             bench.frame(0, reply_frame("us", "za", 1));
         }
         bench.handle(Event::Link(LinkFact::Pong { link: LINK, connection, nonce }));
-        assert_eq!(bench.gateway.peers.at(LINK).unwrap().line.rtt().is_some(), is_measured);
+        assert_eq!(bench.gateway.peers.at(LINK).unwrap().line().rtt().is_some(), is_measured);
     }
 }
