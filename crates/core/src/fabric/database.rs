@@ -112,7 +112,7 @@ impl Database {
             deadlines: BTreeSet::new(),
             held: BTreeMap::new(),
             changes: 0,
-            roster: Roster { regions_max: gateways_max, ..Roster::default() },
+            roster: Roster::new(gateways_max),
             regions: BTreeMap::new(),
             bytes: 0,
             keys: OriginKeys::new(gateways_max, periods.lifetime_max),
@@ -126,7 +126,7 @@ impl Database {
     /// Changes the limit on gateways. Adverts beyond a lower limit stay until room is needed.
     pub(crate) fn set_limit(&mut self, gateways_max: usize) {
         self.gateways_max = gateways_max;
-        self.roster.regions_max = gateways_max;
+        self.roster.set_limit(gateways_max);
         self.keys.set_limit(gateways_max);
     }
 
@@ -246,9 +246,8 @@ impl Database {
 
     /// Removes all adverts of a gateway.
     pub(crate) fn forget(&mut self, gateway: &GatewayId) {
-        let region = self.region_of(gateway).cloned();
-        if let Some(expected) = region.and_then(|region| self.roster.regions.get_mut(&region)) {
-            expected.gateways.remove(gateway);
+        if let Some(region) = self.region_of(gateway).cloned() {
+            self.roster.forget_gateway(&region, gateway);
         }
         let keys: Vec<AdvertKey> = self.of_gateway(gateway).map(|(key, _)| key.clone()).collect();
         keys.iter().for_each(|key| drop(self.remove(key)));

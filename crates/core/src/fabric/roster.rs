@@ -1,13 +1,15 @@
 //! The other regions that have joined. They stay here after their adverts have expired, so that
-//! messages for them are still counted. `gateway/fabric/expected.rs` decides about their states.
+//! messages for them are still counted. `gateway/fabric/expected.rs` supplies the evidence
+//! about their states.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     time::Duration,
 };
 
 use crate::{
-    Absence, AbsenceCause, ExpectedRegion, GatewayId, Offer, RegionId,
+    Absence, AbsenceCause, AdvertDraft, Config, ExpectedRegion, GatewayId, Now, Offer, RegionId,
     model::expiring_map::ExpiringMap,
 };
 
@@ -16,48 +18,210 @@ const HOUR_SECS: u64 = 3600;
 /// Time for which a lost gateway, or a lost region that is not a member, is expected back: a long
 /// weekend.
 pub(crate) const LOST_FOR: Duration = Duration::from_secs(72 * HOUR_SECS);
+/// Time for which a refused link shows that a site runs. It spans several dials.
+const REFUSED_FOR: Duration = Duration::from_secs(300);
+/// Time within which the loss of all sites counts as one outage.
+const OUTAGE_SPAN: Duration = Duration::from_secs(60);
+/// Time after which a link shows that a site runs, even if none of its adverts has been accepted.
+pub(crate) const LINKED_AFTER: Duration = Duration::from_secs(10);
+
+/// The absences that other hubs advertise for their spokes.
+type Claims = BTreeMap<RegionId, Absence>;
 
 /// The expected regions.
 ///
 /// Limit: `regions_max`. A further region displaces an absent one, first the spokes of other hubs.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
-    pub(crate) regions: BTreeMap<RegionId, Expected>,
-    pub(crate) regions_max: usize,
+    regions: BTreeMap<RegionId, Expected>,
+    regions_max: usize,
     /// The regions that an operator has just forgotten, with the date of their last advert. Peers still
     /// hold those adverts.
-    pub(crate) forgotten: ExpiringMap<RegionId, Option<Duration>>,
+    forgotten: ExpiringMap<RegionId, Option<Duration>>,
     /// The spokes of other hubs, each with one of its hubs. They stay here when they restart or are
     /// forgotten, and are stored, because their lifts would otherwise end halts. Limit: `regions_max`.
     /// Beyond it, each review removes those that are no longer expected.
-    pub(super) sites: BTreeMap<RegionId, RegionId>,
+    sites: BTreeMap<RegionId, RegionId>,
     /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
-    pub(crate) outage: Option<Duration>,
+    outage: Option<Duration>,
     /// The time of the next review, even if no route changes.
-    pub(crate) due: Option<Duration>,
+    due: Option<Duration>,
 }
 
-/// One region. See [`ExpectedRegion`] for the fields that it shares with that.
+/// One region. Only the [`Roster`] changes it. See [`ExpectedRegion`] for the fields that both have.
 #[derive(Debug, Default)]
 pub(crate) struct Expected {
     pub(crate) gateways: BTreeSet<GatewayId>,
     pub(crate) offer: Offer,
     pub(crate) native: BTreeSet<RegionId>,
-    pub(crate) hubs: BTreeSet<RegionId>,
+    hubs: BTreeSet<RegionId>,
     pub(crate) absence: Option<Absence>,
     /// True while a hub that this gateway reaches advertises the absence.
     pub(crate) is_claimed: bool,
     /// When this process saw the absence begin. Its date follows a clock that is corrected.
-    pub(crate) began: Option<crate::Now>,
+    began: Option<Now>,
     /// When an absent region is given up unless it is a member, on the monotonic clock.
-    pub(crate) until: Duration,
+    until: Duration,
     /// The time until which its last refused link counts, on the monotonic clock.
     pub(crate) refused_until: Duration,
 }
 
+/// The evidence about a region to which no working route leads.
+#[derive(Debug)]
+pub(crate) struct Unreached {
+    pub(crate) cause: AbsenceCause,
+    pub(crate) is_linked: bool,
+    pub(crate) has_adverts: bool,
+    pub(crate) is_member: bool,
+    /// True if an operator has removed the region, or if it is another spoke of our hub.
+    pub(crate) is_gone: bool,
+}
+
 impl Roster {
+    pub(super) fn new(regions_max: usize) -> Self {
+        Self { regions_max, ..Self::default() }
+    }
+
+    pub(super) fn set_limit(&mut self, regions_max: usize) {
+        self.regions_max = regions_max;
+    }
+
+    pub(crate) fn get(&self, region: &RegionId) -> Option<&Expected> {
+        self.regions.get(region)
+    }
+
+    pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&RegionId, &Expected)> {
+        self.regions.iter()
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+        self.due
+    }
+
+    pub(crate) fn wake(&mut self, now: Duration) {
+        self.due = Some(now);
+    }
+
+    /// Keeps what the gateways of a region advertise. Returns true if they are its first ones.
+    pub(crate) fn on_advertised(&mut self, region: &RegionId, new: Expected) -> bool {
+        if new.gateways.is_empty() {
+            return false;
+        }
+        self.forgotten.remove(region);
+        let Some(known) = self.enter(region) else { return false };
+        known.offer = new.offer;
+        known.native = new.native;
+        std::mem::replace(&mut known.gateways, new.gateways).is_empty()
+    }
+
+    pub(crate) fn on_refused(&mut self, region: &RegionId, now: Duration) {
+        let Some(expected) = self.enter(region) else { return };
+        if std::mem::replace(&mut expected.refused_until, now + REFUSED_FOR) <= now {
+            self.wake(now);
+        }
+    }
+
+    /// Removes a region. For the given time, its adverts up to the date `newest` do not bring it back.
+    pub(crate) fn forget(
+        &mut self,
+        region: RegionId,
+        newest: Option<Duration>,
+        time: Range<Duration>,
+    ) {
+        self.forgotten.expire(time.start);
+        if self.regions.remove(&region).is_some() {
+            self.forgotten.insert(region, newest, time.end);
+        }
+    }
+
+    /// Returns true if an advert is left over from a region that was forgotten.
+    pub(crate) fn has_forgotten(&self, draft: &AdvertDraft, now: Duration) -> bool {
+        self.forgotten.get(&draft.region, now).is_some_and(|newest| draft.made <= *newest)
+    }
+
+    pub(super) fn forget_gateway(&mut self, region: &RegionId, gateway: &GatewayId) {
+        if let Some(expected) = self.regions.get_mut(region) {
+            expected.gateways.remove(gateway);
+        }
+    }
+
+    /// Notes that a region is a spoke of this hub, or with `None` that it is not a spoke.
+    pub(crate) fn set_hub(&mut self, region: &RegionId, hub: Option<RegionId>) {
+        let Some(expected) = self.regions.get_mut(region) else { return };
+        match hub {
+            Some(hub) => drop(expected.hubs.insert(hub)),
+            None => expected.hubs.clear(),
+        }
+    }
+
+    /// Takes the absent spokes that other hubs advertise, each with its hub. Returns those that count.
+    pub(crate) fn on_claims(&mut self, absent: Vec<(RegionId, ExpectedRegion)>) -> Claims {
+        let mut claims = BTreeMap::new();
+        for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
+            let has_room = self.regions.len() < self.regions_max;
+            if has_room && !self.regions.contains_key(&region) {
+                // The site has been off since before this gateway knew it.
+                let hubs = [hub.clone()].into();
+                self.regions.insert(
+                    region.clone(),
+                    Expected { offer, hubs, absence, ..Expected::default() },
+                );
+            }
+            // One gateway that finds a site lost is enough: only that one may have refused it.
+            if self.regions.get(&region).is_some_and(|expected| expected.hubs.contains(&hub))
+                && claims.get(&region).is_none_or(|other: &Absence| other.is_away)
+                && let Some(absence) = absence
+            {
+                claims.insert(region, absence);
+            }
+        }
+        claims
+    }
+
+    /// Decides about the state of each region, and removes those that are no longer expected.
+    pub(crate) fn review(
+        &mut self,
+        unreached: &BTreeMap<RegionId, Unreached>,
+        claims: &Claims,
+        config: &Config,
+        now: Now,
+    ) {
+        self.regions.retain(|region, it| it.review(unreached.get(region), claims.get(region), now));
+        self.outage = self.find_outage(config);
+        self.due = None;
+        for (region, signs) in unreached {
+            let Some(absence) = self.get(region).and_then(|it| it.absence) else { continue };
+            let may_be_off = config.spokes.contains(region)
+                && !runs(absence.cause)
+                && !self.is_in_outage(absence);
+            let allowed = config.away.filter(|_| may_be_off).unwrap_or_default();
+            let left = allowed.saturating_sub(now.unix.saturating_sub(absence.since));
+            let Some(it) = self.regions.get_mut(region) else { continue };
+            it.absence = Some(Absence { is_away: absence.is_away || !left.is_zero(), ..absence });
+            let ends = [now.mono.saturating_add(left), it.until, it.refused_until];
+            // No route changes when such a link has lasted, or ends.
+            let link = signs.is_linked.then(|| now.mono + LINKED_AFTER);
+            self.due =
+                ends.into_iter().filter(|end| *end > now.mono).chain(link).chain(self.due).min();
+        }
+    }
+
+    /// Returns the beginning of the last minute in which this hub had a site, if it has lost several
+    /// then, has none left, and the last one did not stop in order.
+    fn find_outage(&self, config: &Config) -> Option<Duration> {
+        let spokes = self.iter().filter(|(region, _)| config.spokes.contains(region));
+        let absences =
+            spokes.map(|(_, it)| it.absence.filter(|it| it.cause != AbsenceCause::Running));
+        let absences: Vec<Absence> = absences.collect::<Option<_>>()?;
+        let has_vanished = |it: &Absence| it.cause != AbsenceCause::Stopped;
+        let last = absences.iter().max_by_key(|it| (it.since, has_vanished(it)))?;
+        let from = last.since.saturating_sub(OUTAGE_SPAN);
+        let lost = absences.iter().filter(|it| has_vanished(it) && it.since >= from);
+        (has_vanished(last) && lost.count() > 1).then_some(from)
+    }
+
     /// Returns the entry of a region, which may be new. Returns `None` if there is no room.
-    pub(crate) fn enter(&mut self, region: &RegionId) -> Option<&mut Expected> {
+    fn enter(&mut self, region: &RegionId) -> Option<&mut Expected> {
         if self.regions.len() >= self.regions_max && !self.regions.contains_key(region) {
             let rank = |it: &Expected| (it.hubs.is_empty(), it.absence.map(|it| it.since));
             let displaced = self.absent().min_by_key(|(_, it)| rank(it))?.0.clone();
@@ -67,12 +231,13 @@ impl Roster {
     }
 
     /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
-    pub(crate) fn merge(&mut self, other: ExpectedRegion, unseen: Absence, now: Duration) {
+    pub(crate) fn merge(&mut self, other: ExpectedRegion, now: Now) {
         if let Some(hub) = other.hub_if_forgotten() {
             return drop(self.sites.insert(other.region.clone(), hub.clone()));
         }
         let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
-        let absence = Some(absence.unwrap_or(unseen));
+        let absence = Some(absence.unwrap_or(new_absence(AbsenceCause::Unseen, now)));
+        let now = now.mono;
         let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
         if let Some(known) = self.regions.get_mut(&region) {
             if known.absence.is_some() && rank(absence) > rank(known.absence) {
@@ -85,7 +250,7 @@ impl Roster {
             *new =
                 Expected { gateways, offer, native, hubs, absence, until, ..Expected::default() };
         }
-        self.due = Some(now);
+        self.wake(now);
     }
 
     /// Returns the spokes of other hubs. A region ceases to be one if `is_peer` of it and its hub holds.
@@ -136,17 +301,102 @@ impl Roster {
     }
 }
 
+impl Expected {
+    /// Updates the absence. Returns false if the region is no longer expected.
+    fn review(&mut self, signs: Option<&Unreached>, claim: Option<&Absence>, now: Now) -> bool {
+        self.is_claimed = claim.is_some();
+        let Some(&Unreached { cause, has_adverts, is_member, is_gone, .. }) = signs else {
+            (self.absence, self.refused_until) = (None, Duration::ZERO);
+            return true;
+        };
+        let before = self.absence;
+        if before.is_none() {
+            (self.until, self.began) = (now.mono + LOST_FOR, Some(now));
+        }
+        let new = new_absence(cause, now);
+        let began = self.began.map(|began| Duration::from_secs(now.date_of(began).as_secs()));
+        let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
+        self.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
+        let is_spoke = !self.hubs.is_empty();
+        let has_just_stopped =
+            cause == AbsenceCause::Stopped && before.is_none_or(|before| before.cause != cause);
+        let has_left = !is_spoke && (has_just_stopped || self.gateways.is_empty());
+        let is_awaited = !has_left && (has_adverts || now.mono < self.until);
+        // A refused certificate can name any region, so that does not count as joining.
+        let has_joined = !self.gateways.is_empty() || !self.offer.collectives.is_empty();
+        let is_due = (has_joined || runs(cause)) && is_member;
+        !is_gone && (is_awaited || self.is_claimed || is_due)
+    }
+}
+
+fn new_absence(cause: AbsenceCause, now: Now) -> Absence {
+    Absence { since: Duration::from_secs(now.unix.as_secs()), cause, is_away: false }
+}
+
+/// Returns true if a region that is absent for this cause is not switched off.
+fn runs(cause: AbsenceCause) -> bool {
+    matches!(cause, AbsenceCause::Running | AbsenceCause::Refused)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::{at, config};
+
+    fn with_region() -> (Roster, RegionId) {
+        let mut roster = Roster::new(2);
+        let region = "us".parse().unwrap();
+        let gateways = ["us-1".parse().unwrap()].into();
+        assert!(roster.on_advertised(&region, Expected { gateways, ..Expected::default() }));
+        (roster, region)
+    }
+
+    #[test]
+    fn only_a_member_is_expected_after_a_stop_or_a_long_loss() {
+        let long = LOST_FOR.as_secs();
+        for (cause, seconds, is_member, is_expected) in [
+            (AbsenceCause::Unreachable, long - 1, false, true),
+            (AbsenceCause::Unreachable, long, false, false),
+            (AbsenceCause::Unreachable, long, true, true),
+            (AbsenceCause::Stopped, 0, false, false),
+            (AbsenceCause::Stopped, long, true, true),
+        ] {
+            let (mut roster, region) = with_region();
+            let signs = Unreached {
+                cause,
+                is_member,
+                is_linked: false,
+                has_adverts: false,
+                is_gone: false,
+            };
+            let unreached = [(region.clone(), signs)].into();
+
+            for now in [at(0), at(seconds)] {
+                roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
+            }
+
+            assert_eq!(roster.get(&region).is_some(), is_expected, "{unreached:?} for {seconds} s");
+        }
+    }
+
+    #[test]
+    fn sibling_does_not_bring_back_a_region_that_was_just_forgotten() {
+        let (mut roster, region) = with_region();
+        let stored = roster.stored(at(0).mono).next().unwrap();
+        roster.forget(region.clone(), None, at(0).mono..at(60).mono);
+
+        for (seconds, is_back) in [(59, false), (61, true)] {
+            roster.merge(stored.clone(), at(seconds));
+            assert_eq!(roster.get(&region).is_some(), is_back);
+        }
+    }
 
     #[test]
     fn live_site_displaces_a_forgotten_one() {
         let [hub, live, first, second] = ["hub", "live", "a", "b"].map(|it| it.parse().unwrap());
-        let mut roster = Roster { regions_max: 2, ..Roster::default() };
-        let unseen = Absence { since: Duration::ZERO, cause: AbsenceCause::Unseen, is_away: false };
+        let mut roster = Roster::new(2);
         for site in [&first, &second] {
-            roster.merge(ExpectedRegion::forgotten(site, &hub), unseen, Duration::ZERO);
+            roster.merge(ExpectedRegion::forgotten(site, &hub), at(0));
         }
         assert_eq!(roster.review_sites(|_, _| false), [first, second.clone()].into());
 

@@ -82,7 +82,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_members, Due(|it| it.gossip.next_deadline())),
     step(Gateway::update_routes, Changed(|it| !it.fabric.stale.is_empty())),
     step(Gateway::update_routes, Due(|it| it.fabric.stale.next_deadline())),
-    step(Gateway::review_due_roster, Due(|it| it.adverts.roster().due)),
+    step(Gateway::review_due_roster, Due(|it| it.adverts.roster().next_deadline())),
     step(Gateway::update_queue_groups, When::Task(|it| &it.local.joining)),
     step(Gateway::update_siblings, When::Task(|it| &it.local.siblings.task)),
     step(Gateway::advertise, When::Task(|it| it.adverts.task())),

@@ -53,7 +53,7 @@ impl Database {
     /// Returns true if any gateway of this region has sent an advert, or the region is expected
     /// back.
     pub(crate) fn knows(&self, region: &RegionId) -> bool {
-        self.regions.contains_key(region) || self.roster.regions.contains_key(region)
+        self.regions.contains_key(region) || self.roster.get(region).is_some()
     }
 
     /// Returns the regions of all gateways that advertise this key, or did until recently. Only one

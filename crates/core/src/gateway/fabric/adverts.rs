@@ -152,7 +152,7 @@ impl Adverts {
     /// Repairs stamps, refusals and the dates of absences after the wall clock has jumped.
     pub(crate) fn follow_clock(&mut self, now: Now) {
         self.stamps.follow_clock(now.unix);
-        self.database.roster.due = Some(now.mono);
+        self.database.roster.wake(now.mono);
         // With the wrong time, others may have refused our adverts, and this gateway theirs.
         self.review_refusals();
     }

@@ -2,26 +2,17 @@
 //! and records take it from here.
 //!
 //! A *member* is expected until an operator removes it: a listed region, or a spoke of this hub. Any
-//! other region is expected until it stops in order, or has been lost for [`LOST_FOR`].
+//! other region is expected until it stops in order, or has been lost for three days.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Absence, AbsenceCause, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId,
     RegionId,
-    fabric::roster::{Expected, LOST_FOR},
+    fabric::roster::{Expected, LINKED_AFTER, Unreached},
     gateway::fabric::links::send,
 };
 
-/// Time for which a refused link shows that a site runs. It spans several dials.
-const REFUSED_FOR: Duration = Duration::from_secs(300);
-/// Time within which the loss of all sites counts as one outage.
-const OUTAGE_SPAN: Duration = Duration::from_secs(60);
-/// Time after which a link shows that a site runs, even if none of its adverts has been accepted.
-const LINKED_AFTER: Duration = Duration::from_secs(10);
 /// Limit on the collectives that a hub advertises for each absent spoke, so that no site can bloat the
 /// advert.
 const REPORTED_MAX: usize = 16;
@@ -40,7 +31,7 @@ impl Gateway {
     #[must_use]
     pub fn absence(&self, region: &RegionId) -> Option<Absence> {
         let roster = self.adverts.roster();
-        let absence = roster.regions.get(region)?.absence?;
+        let absence = roster.get(region)?.absence?;
         let is_together = roster.is_in_outage(absence) && self.config.spokes.contains(region);
         Some(if is_together {
             Absence { cause: AbsenceCause::Together, ..absence }
@@ -86,7 +77,7 @@ impl Gateway {
     /// Checks that an operator may forget a region.
     pub fn may_forget(&self, region: &RegionId) -> Result<(), &'static str> {
         let is_linked = self.peers.values().any(|it| it.region() == region && it.link().is_some());
-        let known = self.adverts.roster().regions.get(region);
+        let known = self.adverts.roster().get(region);
         if self.region_list().member(region).is_some() {
             Err("the list has this region: use antiphon region remove")
         } else if region == self.region()
@@ -117,22 +108,17 @@ impl Gateway {
         let adverts = gateways.iter().flat_map(|it| self.adverts.database().adverts_by(it));
         let newest = adverts.filter_map(|advert| advert.draft.made).max();
         self.on_distrusted(&gateways);
-        let roster = self.adverts.roster_mut();
-        roster.forgotten.expire(self.now.mono);
-        if roster.regions.remove(&region).is_some() {
-            let until = self.now.mono + self.config.periods.advert_expiry * 2;
-            roster.forgotten.insert(region, newest, until);
-        }
+        let lasts = self.config.periods.advert_expiry * 2;
+        self.adverts.roster_mut().forget(region, newest, self.now.mono..self.now.mono + lasts);
         self.fabric.stale.ours = true;
     }
 
     /// Counts regions from the stored file or from a sibling as absent, until routes lead there.
     pub(crate) fn on_regions_restored(&mut self, regions: Vec<ExpectedRegion>) {
-        let unseen = self.new_absence(AbsenceCause::Unseen);
         for expected in regions {
             // Our region may have taken the name of another one.
             if expected.region != self.me.region {
-                self.adverts.roster_mut().merge(expected, unseen, self.now.mono);
+                self.adverts.roster_mut().merge(expected, self.now);
             }
         }
     }
@@ -158,15 +144,8 @@ impl Gateway {
 
     /// Notes that a link with a gateway of a region was refused. The region then runs, and is not away.
     pub(crate) fn on_region_refused(&mut self, region: &RegionId) {
-        let is_known = self.adverts.roster().regions.contains_key(region);
-        if (is_known || self.is_listed(region))
-            && let Some(expected) = self.adverts.roster_mut().enter(region)
-        {
-            let before =
-                std::mem::replace(&mut expected.refused_until, self.now.mono + REFUSED_FOR);
-            if before <= self.now.mono {
-                self.adverts.roster_mut().due = Some(self.now.mono);
-            }
+        if self.adverts.roster().get(region).is_some() || self.is_listed(region) {
+            self.adverts.roster_mut().on_refused(region, self.now.mono);
         }
     }
 
@@ -185,22 +164,16 @@ impl Gateway {
                 new.offer.events = new.offer.events.take().or_else(|| offer.events.clone());
             }
         }
-        if new.gateways.is_empty() || *region == self.me.region {
-            return;
-        }
-        self.adverts.roster_mut().forgotten.remove(region);
-        let Some(known) = self.adverts.roster_mut().enter(region) else { return };
-        if known.gateways.is_empty() {
+        if *region != self.me.region && self.adverts.roster_mut().on_advertised(region, new) {
             self.fabric.stale.mark(gateway);
         }
-        (known.gateways, known.offer, known.native) = (new.gateways, new.offer, new.native);
     }
 
     /// Returns the absent spokes of this hub in the form of its advert. A gateway that has never seen
     /// one of them needs its collectives, to know which requests miss it.
     pub(crate) fn report_absent_spokes(&self) -> Vec<ExpectedRegion> {
         let report = |(region, absence)| {
-            let known = self.adverts.roster().regions.get(&region).into_iter();
+            let known = self.adverts.roster().get(&region).into_iter();
             let all = known.flat_map(|it| &it.offer.collectives);
             let collectives = all.take(REPORTED_MAX).cloned().collect();
             ExpectedRegion::absent(region, absence, collectives)
@@ -216,7 +189,7 @@ impl Gateway {
     }
 
     pub(crate) fn review_due_roster(&mut self) {
-        if self.adverts.roster().due.is_some_and(|due| due <= self.now.mono) {
+        if self.adverts.roster().next_deadline().is_some_and(|due| due <= self.now.mono) {
             self.review_roster();
         }
     }
@@ -227,70 +200,37 @@ impl Gateway {
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
         self.rules.orders.set_sites(self.adverts.review_sites());
-        let mut regions = std::mem::take(&mut self.adverts.roster_mut().regions);
-        let peers = self.peers.values().filter(|it| it.works() && !it.is_draining());
-        let linked: BTreeMap<_, _> =
-            peers.filter_map(|it| Some((it.region(), it.link()?.since))).collect();
-        regions.retain(|region, expected| {
-            let has_link =
-                linked.get(region).is_some_and(|since| *since + LINKED_AFTER <= self.now.mono);
-            let cause = has_link.then_some(AbsenceCause::Running);
-            self.review_region(region, expected, claims.get(region), cause)
-        });
-        self.adverts.roster_mut().outage = self.find_outage(&regions);
-        let mut due = None;
-        for (region, expected) in &mut regions {
-            let Some(absence) = &mut expected.absence else { continue };
-            let left = self.time_away(region, *absence);
-            absence.is_away |= !left.is_zero();
-            let ends = [self.now.mono.saturating_add(left), expected.until, expected.refused_until];
-            due = ends.into_iter().filter(|end| *end > self.now.mono).chain(due).min();
-            // No route changes when such a link has lasted, or ends.
-            let is_linked = linked.contains_key(region);
-            due = due.into_iter().chain(is_linked.then(|| self.now.mono + LINKED_AFTER)).min();
-        }
-        self.adverts.roster_mut().regions = regions;
-        self.adverts.roster_mut().due = due;
+        let unreached = self.unreached_regions();
+        self.adverts.roster_mut().review(&unreached, &claims, &self.config, self.now);
         if self.absent_spokes() != before {
             self.adverts.wake();
         }
     }
 
-    /// Updates the absence of a region, as the routes and its hubs show it. Returns false if the region
-    /// is no longer expected. `cause` is the one that its links show.
-    fn review_region(
-        &self,
-        region: &RegionId,
-        it: &mut Expected,
-        claim: Option<&Absence>,
-        cause: Option<AbsenceCause>,
-    ) -> bool {
-        it.is_claimed = claim.is_some();
-        let route = self.fabric.routes.peek(self.region()).and_then(|table| table.region(region));
-        if route.is_some_and(|route| !route.is_suspect()) {
-            (it.absence, it.refused_until) = (None, Duration::ZERO);
-            return true;
+    /// Returns what links, adverts and the list show about each expected region without a good route.
+    fn unreached_regions(&self) -> BTreeMap<RegionId, Unreached> {
+        let peers = self.peers.values().filter(|peer| peer.works() && !peer.is_draining());
+        let ages: BTreeMap<_, _> =
+            peers.map(|it| (it.region(), it.link_age(self.now.mono))).collect();
+        let table = self.fabric.routes.peek(self.region());
+        let mut all = BTreeMap::new();
+        for (region, expected) in self.adverts.roster().iter() {
+            if table.and_then(|table| table.region(region)).is_some_and(|it| !it.is_suspect()) {
+                continue;
+            }
+            let runs = ages.get(region).is_some_and(|age| *age >= LINKED_AFTER);
+            let cause =
+                if runs { AbsenceCause::Running } else { self.cause_of_absence(region, expected) };
+            let unreached = Unreached {
+                cause,
+                is_linked: ages.contains_key(region),
+                has_adverts: self.adverts.database().gateways_of(region).next().is_some(),
+                is_member: self.is_member(region),
+                is_gone: self.removed_regions().contains(region) || self.is_apart(region),
+            };
+            all.insert(region.clone(), unreached);
         }
-        let (before, cause) =
-            (it.absence, cause.unwrap_or_else(|| self.cause_of_absence(region, it)));
-        if before.is_none() {
-            (it.until, it.began) = (self.now.mono + LOST_FOR, Some(self.now));
-        }
-        let new = self.new_absence(cause);
-        let began = it.began.map(|began| Duration::from_secs(self.now.date_of(began).as_secs()));
-        let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
-        it.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
-        let is_spoke = !it.hubs.is_empty();
-        let has_just_stopped =
-            cause == AbsenceCause::Stopped && before.is_none_or(|before| before.cause != cause);
-        let has_left = !is_spoke && (has_just_stopped || it.gateways.is_empty());
-        let has_adverts = self.adverts.database().gateways_of(region).next().is_some();
-        let is_awaited = !has_left && (has_adverts || self.now.mono < it.until);
-        let is_gone = self.removed_regions().contains(region) || self.is_apart(region);
-        // Anybody can name a region in a certificate that is refused, so that does not count as joining.
-        let has_joined = !it.gateways.is_empty() || !it.offer.collectives.is_empty();
-        let is_due = (has_joined || runs(cause)) && self.is_member(region);
-        !is_gone && (is_awaited || it.is_claimed || is_due)
+        all
     }
 
     fn cause_of_absence(&self, region: &RegionId, expected: &Expected) -> AbsenceCause {
@@ -315,29 +255,6 @@ impl Gateway {
             let lasts = |it: &_| matches!(it, AbsenceCause::Stopped | AbsenceCause::Unseen);
             before.filter(lasts).unwrap_or(AbsenceCause::Unreachable)
         }
-    }
-
-    /// Returns the beginning of the last minute in which this hub had a site, if it has lost several
-    /// then, has none left, and the last one did not stop in order.
-    fn find_outage(&self, regions: &BTreeMap<RegionId, Expected>) -> Option<Duration> {
-        let spokes = regions.iter().filter(|(region, _)| self.config.spokes.contains(region));
-        let absences =
-            spokes.map(|(_, it)| it.absence.filter(|it| it.cause != AbsenceCause::Running));
-        let absences: Vec<Absence> = absences.collect::<Option<_>>()?;
-        let has_vanished = |it: &Absence| it.cause != AbsenceCause::Stopped;
-        let last = absences.iter().max_by_key(|it| (it.since, has_vanished(it)))?;
-        let from = last.since.saturating_sub(OUTAGE_SPAN);
-        let lost = absences.iter().filter(|it| has_vanished(it) && it.since >= from);
-        (has_vanished(last) && lost.count() > 1).then_some(from)
-    }
-
-    /// Returns the time for which this hub still allows a region to be off.
-    fn time_away(&self, region: &RegionId, absence: Absence) -> Duration {
-        let is_allowed = self.config.spokes.contains(region)
-            && !runs(absence.cause)
-            && !self.adverts.roster().is_in_outage(absence);
-        let allowed = self.config.away.filter(|_| is_allowed).unwrap_or_default();
-        allowed.saturating_sub(self.now.unix.saturating_sub(absence.since))
     }
 
     /// Notes which regions are spokes of other hubs. Returns the absences that these hubs advertise.
@@ -371,42 +288,10 @@ impl Gateway {
         }
         let roster = self.adverts.roster_mut();
         for (hub, region, is_spoke) in linked {
-            match roster.regions.get_mut(&region) {
-                Some(expected) if is_spoke => drop(expected.hubs.insert(hub)),
-                Some(expected) => expected.hubs.clear(),
-                None => {}
-            }
+            roster.set_hub(&region, is_spoke.then_some(hub));
         }
-        let mut claims = BTreeMap::new();
-        for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
-            let has_room = roster.regions.len() < roster.regions_max;
-            if has_room && !roster.regions.contains_key(&region) {
-                // The site has been off since before this gateway knew it.
-                let hubs = [hub.clone()].into();
-                roster.regions.insert(
-                    region.clone(),
-                    Expected { offer, hubs, absence, ..Expected::default() },
-                );
-            }
-            // One gateway that finds a site lost is enough: only that one may have refused it.
-            if roster.regions.get(&region).is_some_and(|expected| expected.hubs.contains(&hub))
-                && claims.get(&region).is_none_or(|other: &Absence| other.is_away)
-                && let Some(absence) = absence
-            {
-                claims.insert(region, absence);
-            }
-        }
-        claims
+        roster.on_claims(absent)
     }
-
-    fn new_absence(&self, cause: AbsenceCause) -> Absence {
-        Absence { since: Duration::from_secs(self.now.unix.as_secs()), cause, is_away: false }
-    }
-}
-
-/// Returns true if a region that is absent for this cause is not switched off.
-fn runs(cause: AbsenceCause) -> bool {
-    matches!(cause, AbsenceCause::Running | AbsenceCause::Refused)
 }
 
 fn extend<'a, T: Ord + Clone + 'a>(all: &mut BTreeSet<T>, more: impl IntoIterator<Item = &'a T>) {

@@ -120,10 +120,9 @@ impl Gateway {
 
     /// Returns true if an advert is not for a spoke, or is left over from a forgotten region.
     pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
-        let forgotten = self.adverts.roster().forgotten.get(&draft.region, self.now.mono);
         (self.adverts.sharing().is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
             || self.is_apart(&draft.region)
-            || (forgotten.is_some_and(|newest| draft.made <= *newest)
+            || (self.adverts.roster().has_forgotten(draft, self.now.mono)
                 && !self.peers.contains(&draft.gateway))
     }
 
@@ -191,7 +190,7 @@ impl Gateway {
         if self.config.spokes.is_empty() {
             return;
         }
-        let count = spokes.max(self.adverts.roster().regions.len());
+        let count = spokes.max(self.adverts.roster().iter().len());
         let count = u32::try_from(count.next_power_of_two()).unwrap_or(u32::MAX);
         let spread = SPREAD_PER_SPOKE.saturating_mul(count).min(SPREAD_MAX);
         if spread > self.fabric.role.spread {
