@@ -47,14 +47,12 @@ pub fn link_server_config(
 ) -> Arc<ServerConfig> {
     let mut verifier = LinkVerifier::new(credentials.trust(), names);
     verifier.rejected = rejected;
-    let mut config = ServerConfig::builder_with_provider(provider())
+    let config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
         .expect(RING_SPEAKS_TLS)
         .with_client_cert_verifier(Arc::new(verifier))
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(credentials.certified())));
-    config.alpn_protocols = vec![HTTP_2.to_vec()];
-    forget_sessions(&mut config);
-    Arc::new(config)
+    serve_http2(config)
 }
 
 /// Returns the configuration for the dialling side of a link: TLS 1.3, HTTP/2, our certificate, and
@@ -97,14 +95,12 @@ pub fn admin_server_config(credentials: &Credentials) -> Arc<ServerConfig> {
         .allow_unknown_revocation_status()
         .build()
         .expect(BUNDLE_NOT_EMPTY);
-    let mut config = ServerConfig::builder_with_provider(provider())
+    let config = ServerConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .expect(RING_SPEAKS_TLS)
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(credentials.certified())));
-    config.alpn_protocols = vec![HTTP_2.to_vec()];
-    forget_sessions(&mut config);
-    Arc::new(config)
+    serve_http2(config)
 }
 
 /// Returns the configuration for a connection to an admin port over TCP: as for a broker, with
@@ -120,7 +116,10 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn forget_sessions(config: &mut ServerConfig) {
+/// Completes the configuration of a server: it offers HTTP/2, and never resumes a session.
+fn serve_http2(mut config: ServerConfig) -> Arc<ServerConfig> {
+    config.alpn_protocols = vec![HTTP_2.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
+    Arc::new(config)
 }
