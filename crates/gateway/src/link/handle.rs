@@ -94,28 +94,18 @@ impl LinkHandle {
     /// reports the lost frames. A command for a link that has just ended is ignored, because the
     /// event for the end is on its way.
     pub fn submit(&self, command: LinkCommand) {
+        let begin = |target, endpoint, via, purpose| {
+            let over = CancellationToken::new();
+            self.dial(DialOrder::Begin(Dial { target, endpoint, via, purpose, over }));
+        };
         match command {
             LinkCommand::Dial { target, endpoint, via } => {
-                let over = CancellationToken::new();
-                self.dial(DialOrder::Begin(Dial {
-                    target,
-                    endpoint,
-                    via,
-                    purpose: Purpose::Link,
-                    over,
-                }));
+                begin(target, endpoint, via, Purpose::Link)
             }
             LinkCommand::Abandon { target } => self.dial(DialOrder::Abandon(target)),
             LinkCommand::Try { gateway, endpoint, via } => {
                 let target = DialTarget::Member { gateway, endpoint: endpoint.clone() };
-                let over = CancellationToken::new();
-                self.dial(DialOrder::Begin(Dial {
-                    target,
-                    endpoint,
-                    via,
-                    purpose: Purpose::Try,
-                    over,
-                }));
+                begin(target, endpoint, via, Purpose::Try);
             }
             LinkCommand::Order(order) => self.on_order(order),
             LinkCommand::Gossip { link, message } => {

@@ -64,17 +64,11 @@ impl Registry {
     }
 
     pub(crate) fn control(&self, link: LinkId, item: ControlItem) {
-        self.with(link, |entry| match entry.control.try_send(item) {
-            Ok(()) => Submitted::Queued,
-            Err(error) => full_or_closed(&error, "control"),
-        });
+        self.with(link, |entry| submit(&entry.control, item, "control"));
     }
 
     pub(crate) fn data(&self, link: LinkId, item: DataItem) {
-        self.with(link, |entry| match entry.data.try_send(item) {
-            Ok(()) => Submitted::Queued,
-            Err(error) => full_or_closed(&error, "data"),
-        });
+        self.with(link, |entry| submit(&entry.data, item, "data"));
     }
 
     /// Queues a ping, behind all other messages of its connection.
@@ -185,10 +179,10 @@ impl Entry {
             region: self.region.clone(),
             control: traffic(&self.meter.control, waiting(&self.control)),
             data: traffic(&self.meter.data, waiting(&self.data)),
-            frames_out: self.meter.frames_out(),
-            batches_out: self.meter.batches_out(),
-            frames_in: self.meter.frames_in(),
-            small_segment_bytes: self.meter.small_segment_bytes(),
+            frames_out: self.meter.frames_out.load(Ordering::Relaxed),
+            batches_out: self.meter.batches_out.load(Ordering::Relaxed),
+            frames_in: self.meter.frames_in.load(Ordering::Relaxed),
+            small_segment_bytes: self.meter.small_segment_bytes.get().copied(),
             // The shell adds these.
             rate_in: 0,
             rate_out: 0,
@@ -221,10 +215,11 @@ fn waiting<T>(queue: &mpsc::Sender<T>) -> usize {
     queue.max_capacity().saturating_sub(queue.capacity())
 }
 
-fn full_or_closed<T>(error: &TrySendError<T>, queue: &'static str) -> Submitted {
-    match error {
-        TrySendError::Full(_) => Submitted::Overflow(queue),
-        TrySendError::Closed(_) => Submitted::Late,
+fn submit<T>(queue: &mpsc::Sender<T>, item: T, name: &'static str) -> Submitted {
+    match queue.try_send(item) {
+        Ok(()) => Submitted::Queued,
+        Err(TrySendError::Full(_)) => Submitted::Overflow(name),
+        Err(TrySendError::Closed(_)) => Submitted::Late,
     }
 }
 

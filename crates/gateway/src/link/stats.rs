@@ -30,10 +30,10 @@ pub(crate) struct Meter {
     pub(crate) control: Arc<WireState>,
     pub(crate) data: Arc<WireState>,
     pub(crate) wire_sizes: WireSizes,
-    frames_out: AtomicU64,
-    batches_out: AtomicU64,
-    frames_in: AtomicU64,
-    small_segment_bytes: OnceLock<u32>,
+    pub(super) frames_out: AtomicU64,
+    pub(super) batches_out: AtomicU64,
+    pub(super) frames_in: AtomicU64,
+    pub(super) small_segment_bytes: OnceLock<u32>,
 }
 
 impl Meter {
@@ -62,10 +62,6 @@ impl Meter {
         });
     }
 
-    pub(crate) fn small_segment_bytes(&self) -> Option<u32> {
-        self.small_segment_bytes.get().copied()
-    }
-
     /// Returns TCP's counts for both connections, or `None` if the system does not report them.
     pub(crate) fn segments(&self, link: LinkId, diagnostics: &Diagnostics) -> Option<LinkFact> {
         let control = diagnostics.read(self.control.socket.ends?)?;
@@ -73,17 +69,5 @@ impl Meter {
         let sent = u64::from(control.sent) + u64::from(data.sent);
         let repeated = u64::from(control.repeated) + u64::from(data.repeated);
         Some(LinkFact::Segments { link, sent, repeated })
-    }
-
-    pub(crate) fn frames_in(&self) -> u64 {
-        self.frames_in.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn frames_out(&self) -> u64 {
-        self.frames_out.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn batches_out(&self) -> u64 {
-        self.batches_out.load(Ordering::Relaxed)
     }
 }

@@ -79,28 +79,12 @@ impl LinkTls {
 }
 
 impl TlsTransport {
-    pub(super) fn split(self, config: &LinkConfig) -> (Listener, Dialer) {
+    pub(super) fn split(self, config: &LinkConfig) -> (Self, Dialer) {
         let (connect_timeout, proxy) = (config.connect_timeout, config.proxy.clone());
         let dialer = Dialer { tls: self.tls.clone(), connect_timeout, proxy };
-        (Listener { listener: self.listener, tls: self.tls }, dialer)
+        (self, dialer)
     }
-}
 
-/// The accepting half.
-pub(crate) struct Listener {
-    listener: TcpListener,
-    tls: watch::Receiver<LinkTls>,
-}
-
-/// A TCP connection before the TLS handshake.
-pub(crate) struct Incoming {
-    tcp: TcpStream,
-    address: SocketAddr,
-    tls: LinkTls,
-    rejected: RejectedPeer,
-}
-
-impl Listener {
     pub(super) async fn accept(&mut self) -> io::Result<Incoming> {
         let (tcp, address) = self.listener.accept().await?;
         Ok(Incoming {
@@ -110,6 +94,14 @@ impl Listener {
             rejected: RejectedPeer::default(),
         })
     }
+}
+
+/// A TCP connection before the TLS handshake.
+pub(crate) struct Incoming {
+    tcp: TcpStream,
+    address: SocketAddr,
+    tls: LinkTls,
+    rejected: RejectedPeer,
 }
 
 impl Incoming {

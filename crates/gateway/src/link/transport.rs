@@ -50,7 +50,7 @@ pub(crate) struct Destination<'a> {
 
 /// The accepting half.
 pub(crate) enum Listener {
-    Tls(tls::Listener),
+    Tls(TlsTransport),
     Memory(memory::Listener),
 }
 
