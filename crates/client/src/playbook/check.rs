@@ -39,13 +39,7 @@ pub fn timeouts(
     more: Duration,
 ) -> BTreeMap<String, Duration> {
     let steps = playbook.all_steps();
-    let requests = steps.iter().flat_map(|step| {
-        let request = match &step.work {
-            Work::Request(request) => Some(request),
-            Work::Wait(_) | Work::Steps { .. } => None,
-        };
-        request.into_iter().chain(&step.undo)
-    });
+    let requests = steps.iter().flat_map(|step| requests(step));
     let agents = requests.filter_map(|request| match request {
         Request::Action { agent, .. } => Some(agent),
         Request::Task { .. } | Request::Command { .. } | Request::Webhook { .. } => None,
@@ -143,4 +137,10 @@ pub(super) fn is_open(written: &Value, values: &Values) -> bool {
 
 fn pairs(inputs: &Map<String, Value>) -> Vec<String> {
     inputs.iter().map(|(name, value)| format!("{name}={}", as_text(value))).collect()
+}
+
+/// Returns the request of a step and the one that undoes it, if it has them.
+pub(super) fn requests(step: &Step) -> impl Iterator<Item = &Request> {
+    let request = if let Work::Request(request) = &step.work { Some(request) } else { None };
+    request.into_iter().chain(&step.undo)
 }

@@ -6,7 +6,6 @@ mod follow;
 mod watcher;
 
 use std::collections::VecDeque;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use antiphon_playbook::journal::{Record, replay};
@@ -40,7 +39,6 @@ pub struct Driver {
     journal: Journal,
     folder: Folder,
     begun: Begun,
-    libraries: Vec<PathBuf>,
     /// The source of tasks. `None` if the playbook runs no tasks.
     tasks: Option<tasks::Source>,
     /// The elapsed time of the run when this process took it over, and the time of the takeover.
@@ -80,7 +78,6 @@ impl Driver {
             journal,
             folder,
             begun,
-            libraries: Vec::new(),
             tasks: None,
             clock: (at, Instant::now()),
             stop,
@@ -110,7 +107,6 @@ impl Driver {
         watcher: &mut dyn Watcher,
         first: impl IntoIterator<Item = Event>,
     ) -> Result<Outcome, DriveError> {
-        self.libraries = client.config.libraries.clone();
         self.actions.clear();
         for event in first {
             self.handle(event, watcher)?;
@@ -187,7 +183,7 @@ impl Driver {
         self.journal.sync()?;
         match asked.to_send() {
             Request::Action { agent, action, inputs } => {
-                let ddl = find(agent, &self.libraries).map_err(|error| error.to_string());
+                let ddl = find(agent, &client.config.libraries).map_err(|error| error.to_string());
                 let secret = asked.to_send().secret_inputs(&asked.request);
                 match ddl.and_then(|ddl| data(&ddl, action, inputs, &secret)) {
                     Ok(data) => {

@@ -277,7 +277,7 @@ impl Store {
         make_folder(&folder)?;
         let path = folder.join(name);
         let file = OpenOptions::new().create(true).append(true).mode(0o600).open(&path);
-        let file = file.map_err(|source| StoreError::File { what: "open", path, source })?;
+        let file = file.map_err(failed("open", &path))?;
         match flock(&file, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Ok(Lock(file)),
             Err(_) => Err(StoreError::Locked { lock: name.to_owned() }),
@@ -345,8 +345,7 @@ impl Folder {
     pub fn open_journal(&self) -> Result<Journal, StoreError> {
         let path = self.path.join("journal.jsonl");
         let file = OpenOptions::new().create(true).read(true).append(true).mode(0o600).open(&path);
-        let file =
-            file.map_err(|source| StoreError::File { what: "open", path: path.clone(), source })?;
+        let file = file.map_err(failed("open", &path))?;
         // A process that lists runs takes the lock for a moment.
         let taken = (0..LOOKS).any(|_| {
             let taken = flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok();
@@ -364,11 +363,7 @@ impl Folder {
         let whole = text.rfind('\n').map_or(0, |end| end + 1);
         if whole < text.len() {
             let length = u64::try_from(whole).unwrap_or(u64::MAX);
-            file.set_len(length).map_err(|source| StoreError::File {
-                what: "repair",
-                path: path.clone(),
-                source,
-            })?;
+            file.set_len(length).map_err(failed("repair", &path))?;
         }
         Ok(Journal { file, path })
     }
@@ -414,7 +409,7 @@ impl Journal {
     pub fn write(&mut self, record: &Record) -> Result<(), StoreError> {
         let line = journal::line(record)
             .map_err(|source| StoreError::Damaged { path: self.path.clone(), source })?;
-        self.file.write_all(line.as_bytes()).map_err(|source| self.failed(source))
+        self.file.write_all(line.as_bytes()).map_err(failed("write", &self.path))
     }
 
     /// Waits until all records are on the disk.
@@ -422,31 +417,26 @@ impl Journal {
     /// # Errors
     /// Returns an error if the file cannot be written.
     pub fn sync(&mut self) -> Result<(), StoreError> {
-        self.file.sync_data().map_err(|source| self.failed(source))
-    }
-
-    fn failed(&self, source: io::Error) -> StoreError {
-        StoreError::File { what: "write", path: self.path.clone(), source }
+        self.file.sync_data().map_err(failed("write", &self.path))
     }
 }
 
 fn make_folder(path: &Path) -> Result<(), StoreError> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
-    made.map_err(|source| StoreError::File { what: "create", path: path.to_owned(), source })
+    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(failed("create", path))
 }
 
 fn read(path: &Path) -> Result<String, StoreError> {
-    fs::read_to_string(path).map_err(|source| StoreError::File {
-        what: "read",
-        path: path.to_owned(),
-        source,
-    })
+    fs::read_to_string(path).map_err(failed("read", path))
 }
 
 fn write(path: &Path, content: &[u8]) -> Result<(), StoreError> {
-    let failed = |source| StoreError::File { what: "write", path: path.to_owned(), source };
     let mut options = OpenOptions::new();
     let options = options.create(true).write(true).truncate(true).mode(0o600);
-    let mut file = options.open(path).map_err(failed)?;
-    file.write_all(content).and_then(|()| file.sync_all()).map_err(failed)
+    let mut file = options.open(path).map_err(failed("write", path))?;
+    file.write_all(content).and_then(|()| file.sync_all()).map_err(failed("write", path))
+}
+
+/// Returns the function that adds the operation and its file to an error.
+fn failed(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
+    move |source| StoreError::File { what, path: path.to_owned(), source }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use antiphon_playbook::{Answer, AskId, Asked, Playbook, Problem, Request, Values, Work};
 use serde_json::{Map, Value};
 
-use super::check::is_open;
+use super::check::{is_open, requests};
 use crate::one_line;
 use crate::tasks::{Inputs, Noop, Outcome, Source, State, Task, TaskId, TaskName};
 
@@ -112,12 +112,6 @@ pub(super) fn answer(outcome: &Outcome) -> Answer {
 
 /// Returns true if a playbook runs tasks.
 pub fn has_tasks(playbook: &Playbook) -> bool {
-    playbook.all_steps().iter().any(|step| {
-        let request = match &step.work {
-            Work::Request(request) => Some(request),
-            Work::Wait(_) | Work::Steps { .. } => None,
-        };
-        let mut requests = request.into_iter().chain(&step.undo);
-        requests.any(|request| matches!(request, Request::Task { .. }))
-    })
+    let is_task = |request: &Request| matches!(request, Request::Task { .. });
+    playbook.all_steps().iter().any(|step| requests(step).any(is_task))
 }

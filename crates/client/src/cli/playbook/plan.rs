@@ -157,10 +157,9 @@ impl PlanArgs {
         };
         let found = find(&prepared, &context, &mut client, console).await;
         let missing = found.as_ref().map(|found| found.missing.clone()).unwrap_or_default();
-        let begun = match found {
-            Ok(found) => prepared.begun(found, (&self.connect, &self.tasks), &client, environment),
-            Err(error) => Err(error),
-        };
+        let begun = found.and_then(|found| {
+            prepared.begun(found, (&self.connect, &self.tasks), &client, environment)
+        });
         client.close().await;
         let planned = outline(&prepared.playbook, &begun?.setup)?;
         warn_of_missing_facts(&planned, console);
@@ -209,10 +208,7 @@ impl Outline<'_> {
     }
 
     fn step(&mut self, step: &Step, depth: usize, around: &[Name]) -> Result<(), PlaybookError> {
-        let nodes = match &step.on {
-            Some(set) => self.setup.fleet.set(set).to_vec(),
-            None => around.to_vec(),
-        };
+        let nodes = step.on.as_ref().map_or(around, |set| self.setup.fleet.set(set)).to_vec();
         let does = match &step.work {
             Work::Request(request) => request.expand(&self.open_values()).to_string(),
             Work::Wait(lasts) => format!("wait {}", humantime::format_duration(*lasts)),
