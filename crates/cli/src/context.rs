@@ -129,13 +129,11 @@ impl Contexts {
 
     /// Replaces the file atomically.
     pub fn write(&self, path: &Path) -> Result<(), ContextError> {
-        let text = toml::to_string(self).map_err(|error| ContextError::File {
-            path: path.into(),
-            source: io::Error::new(io::ErrorKind::InvalidInput, error),
-        })?;
-        let written = fs::create_dir_all(path.parent().unwrap_or(path))
-            .and_then(|()| replace_file(path, text.as_bytes()));
-        written.map_err(|source| ContextError::File { path: path.into(), source })
+        let failed = |source| ContextError::File { path: path.into(), source };
+        let invalid = |error| failed(io::Error::new(io::ErrorKind::InvalidInput, error));
+        let text = toml::to_string(self).map_err(invalid)?;
+        fs::create_dir_all(path.parent().unwrap_or(path)).map_err(failed)?;
+        replace_file(path, text.as_bytes()).map_err(failed)
     }
 
     /// Returns the context of that name.

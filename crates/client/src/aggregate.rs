@@ -6,7 +6,7 @@ mod printf;
 use std::collections::BTreeMap;
 
 use antiphon_output::document::json_value;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use crate::ddl::{Action, Aggregate};
 use crate::results::RpcReply;
@@ -46,13 +46,9 @@ pub fn summarise(action: &Action, replies: &[RpcReply]) -> BTreeMap<String, Summ
         for reply in replies.iter().filter(|reply| reply.status.is_ok()) {
             let default = action.output.get(output).and_then(|output| output.default.as_ref());
             let default = default.filter(|value| !value.is_null());
-            match reply.data.get(output).or(default) {
-                Some(Value::Array(values)) => {
-                    values.iter().for_each(|value| summary.add(value, aggregate));
-                }
-                Some(value) => summary.add(value, aggregate),
-                None => {}
-            }
+            let Some(value) = reply.data.get(output).or(default) else { continue };
+            let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+            values.iter().for_each(|value| summary.add(value, aggregate));
         }
         summaries.insert(output.to_owned(), summary);
     }
@@ -117,10 +113,7 @@ impl Summary {
     /// Returns the summary as JSON.
     pub fn to_json(&self) -> Value {
         match self {
-            Self::Counts { counts, .. } => {
-                let counts = counts.iter().map(|(value, count)| (value.clone(), json!(count)));
-                Value::Object(counts.collect::<Map<_, _>>())
-            }
+            Self::Counts { counts, .. } => json!(counts),
             Self::Average { count: 0, .. } => json!({ "average": null }),
             Self::Average { sum, count, .. } => json!({ "average": sum / f64::from(*count) }),
             Self::Chart { values } => json!({ "chart": chart::plot(values) }),

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::connection::ConnectionError;
 use crate::ddl::AgentDdl;
+use crate::discovery::Continue;
 use crate::error::one_line;
 use crate::request::{Ask, new_request_id};
 use crate::results::{Results, RpcReply, Stats};
@@ -156,13 +157,6 @@ struct Run<'a, 'c> {
     results: Results,
 }
 
-/// The decision whether the user still wants replies.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Wanted {
-    Yes,
-    No,
-}
-
 impl<'a, 'c> Run<'a, 'c> {
     fn new(exchange: Exchange<'c>, call: &'a Call<'a>, ttl: Duration) -> Result<Self, CallError> {
         let agent = Agent::try_from(call.ddl.metadata.name.as_str())?;
@@ -201,7 +195,7 @@ impl<'a, 'c> Run<'a, 'c> {
                 break;
             }
             self.send(group).await?;
-            if self.gather(group, progress).await? == Wanted::No {
+            if self.gather(group, progress).await? == Continue::No {
                 break;
             }
         }
@@ -227,7 +221,7 @@ impl<'a, 'c> Run<'a, 'c> {
         &mut self,
         mut group: Targets<'_>,
         progress: &mut dyn FnMut(Progress<'_>),
-    ) -> Result<Wanted, CallError> {
+    ) -> Result<Continue, CallError> {
         let until = deadline(Instant::now(), self.call.timeout);
         while !self.results.stats.is_complete(&mut group) {
             match self.exchange.next(until).await? {
@@ -241,11 +235,11 @@ impl<'a, 'c> Run<'a, 'c> {
                     }
                 },
                 Next::Trouble(trouble) => progress(Progress::Trouble(&trouble)),
-                Next::TimedOut => return Ok(Wanted::Yes),
-                Next::Stopped => return Ok(Wanted::No),
+                Next::TimedOut => return Ok(Continue::Yes),
+                Next::Stopped => return Ok(Continue::No),
             }
         }
-        Ok(Wanted::Yes)
+        Ok(Continue::Yes)
     }
 
     fn enter(&mut self, reply: RpcReply, progress: &mut dyn FnMut(Progress<'_>)) {

@@ -1,6 +1,6 @@
 //! Helpers for text from nodes and other sources.
 
-pub(crate) use antiphon_output::text::{clean, clean_line};
+pub(crate) use antiphon_output::text::{clean, clean_line, cut};
 
 /// The maximum width of a column. One long text must not push all others away, and formatting
 /// panics for widths above 65,535.

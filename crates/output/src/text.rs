@@ -22,6 +22,14 @@ fn without(text: &str, unwanted: impl Fn(char) -> bool + Copy) -> Cow<'_, str> {
     }
 }
 
+/// Shortens a text to `width` characters. The last one is `…` if some are left out.
+pub fn cut(text: &str, width: usize) -> String {
+    if text.chars().count() <= width {
+        return text.to_owned();
+    }
+    text.chars().take(width.saturating_sub(1)).chain(['…']).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

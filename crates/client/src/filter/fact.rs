@@ -4,7 +4,7 @@
 use antiphon_wire::FactFilter;
 use regex::RegexBuilder;
 
-use super::FactFilterError;
+use super::{FactFilterError, is_regex};
 
 const OPERATORS: [&str; 10] = ["<=", ">=", "=>", "=<", "<", ">", "!=", "=~", "=", "=="];
 
@@ -56,10 +56,6 @@ fn regex_operator(text: &str) -> Option<(usize, &'static str)> {
 fn last_operator(text: &str) -> Option<(usize, &'static str)> {
     let found = OPERATORS.iter().filter_map(|operator| Some((text.rfind(operator)?, *operator)));
     found.max_by_key(|(start, operator)| (start + operator.len(), operator.len()))
-}
-
-fn is_regex(value: &str) -> bool {
-    value.len() > 1 && value.starts_with('/') && value.ends_with('/')
 }
 
 /// A text that should be a regular expression but is invalid.

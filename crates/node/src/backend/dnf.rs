@@ -13,13 +13,11 @@ const UPDATES_AVAILABLE: i32 = 100;
 pub(super) async fn status(programs: &Programs, name: &str) -> Result<Package, ProgramError> {
     const FORMAT: &str = "%|EPOCH?{%{EPOCH}}:{0}| %{VERSION} %{RELEASE} %{ARCH}\n";
     let output = programs.run(QUERY, &["-q", "--qf", FORMAT, "--", name]).await?;
+    let unexpected = |answer| ProgramError::Unexpected { program: QUERY.to_owned(), answer };
     match output.code {
-        0 => read_status(name, &output.stdout).ok_or_else(|| ProgramError::Unexpected {
-            program: QUERY.to_owned(),
-            answer: output.stdout.clone(),
-        }),
+        0 => read_status(name, &output.stdout).ok_or_else(|| unexpected(output.stdout)),
         1 => Ok(Package::purged(name, "dnf")),
-        _ => Err(ProgramError::Unexpected { program: QUERY.to_owned(), answer: output.stderr }),
+        _ => Err(unexpected(output.stderr)),
     }
 }
 

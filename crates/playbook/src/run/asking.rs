@@ -147,26 +147,21 @@ impl Asking {
     /// Ends the current attempt if it is complete or its deadline has passed, and starts the next
     /// attempt after the pause.
     fn advance(&mut self, now: Duration, next: AskId, may_retry: bool) -> Next {
-        match self.state {
-            State::Doubt => return Next::Open,
-            State::Sent { deadline } => {
-                if !self.open.is_empty() && now < deadline {
-                    return Next::Open;
-                }
-                let silent = std::mem::take(&mut self.open).into_iter();
-                let silent = silent.map(|node| (node, SILENT.to_owned()));
-                match self.step.retry.silent {
-                    true => self.again.extend(silent),
-                    false => self.bad.extend(silent),
-                }
-                if self.again.is_empty() || !may_retry || self.attempt >= self.step.retry.times {
-                    self.bad.append(&mut self.again);
-                    return Next::Done;
-                }
-                self.state = State::Pausing { until: now.saturating_add(self.step.retry.every) };
+        if let State::Sent { deadline } = self.state {
+            if !self.open.is_empty() && now < deadline {
+                return Next::Open;
             }
-            State::Pausing { .. } => {}
+            let silent = std::mem::take(&mut self.open).into_iter();
+            let silent = silent.map(|node| (node, SILENT.to_owned()));
+            let failed = if self.step.retry.silent { &mut self.again } else { &mut self.bad };
+            failed.extend(silent);
+            if self.again.is_empty() || !may_retry || self.attempt >= self.step.retry.times {
+                self.bad.append(&mut self.again);
+                return Next::Done;
+            }
+            self.state = State::Pausing { until: now.saturating_add(self.step.retry.every) };
         }
+
         match self.state {
             State::Pausing { .. } if !may_retry => {
                 self.bad.append(&mut self.again);

@@ -145,11 +145,7 @@ impl Place {
 
 /// Returns the name as the map shows it. Long names are shortened.
 pub(super) fn cut(name: &str) -> String {
-    if name.chars().count() <= NAME_MAX {
-        return name.to_owned();
-    }
-    let begin: String = name.chars().take(NAME_MAX - 1).collect();
-    format!("{begin}…")
+    antiphon_output::text::cut(name, NAME_MAX)
 }
 
 fn letters(text: &str) -> f64 {

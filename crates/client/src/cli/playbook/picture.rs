@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::playbook::{Region, Run};
-use crate::text::clean;
+use crate::text::{clean, cut};
 
 /// The width if that of the terminal is unknown. The picture is at least half as wide.
 const COLUMNS: usize = 80;
@@ -60,14 +60,6 @@ fn bar(region: &Region, width: usize) -> String {
     let asked = cells(region.good + region.failed + region.silent + region.asked) - good - bad;
     let rest = width.saturating_sub(good + bad + asked);
     ["█".repeat(good), "x".repeat(bad), "▒".repeat(asked), "·".repeat(rest)].concat()
-}
-
-/// Shortens a text to `width` characters. An ellipsis marks the cut.
-fn cut(text: &str, width: usize) -> String {
-    if text.chars().count() <= width {
-        return text.to_owned();
-    }
-    text.chars().take(width.saturating_sub(1)).chain(['…']).collect()
 }
 
 #[cfg(test)]
