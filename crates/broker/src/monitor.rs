@@ -393,15 +393,8 @@ impl Cluster {
 /// Escapes a subject for use in a query.
 fn escaped(subject: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    let mut text = String::with_capacity(subject.len());
-    for byte in subject.bytes() {
-        if plain(byte) {
-            text.push(char::from(byte));
-        } else {
-            text.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    text
+    let escape = |byte| if plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") };
+    subject.bytes().map(escape).collect()
 }
 
 #[cfg(test)]

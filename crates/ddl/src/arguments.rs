@@ -89,12 +89,10 @@ impl Action {
             let input = self.input.get(&name).ok_or_else(|| self.unknown(&name))?;
             data.insert(name.clone(), input.convert(&name, value)?);
         }
-        match self.fill_in_inputs(&mut data) {
-            Some(name) => {
-                Err(InputError::Missing { action: self.name.clone(), name: name.clone() })
-            }
-            None => Ok(data),
+        if let Some(name) = self.fill_in_inputs(&mut data) {
+            return Err(InputError::Missing { action: self.name.clone(), name: name.clone() });
         }
+        Ok(data)
     }
 
     fn unknown(&self, name: &str) -> InputError {
@@ -131,13 +129,8 @@ impl Input {
     }
 
     fn check(&self, name: &str, text: &str, broken: Option<String>) -> Result<Value, InputError> {
-        match broken {
-            None => Ok(Value::from(text)),
-            Some(broken) => {
-                let (name, value) = (name.to_owned(), text.to_owned());
-                Err(InputError::Invalid { name, value, broken })
-            }
-        }
+        let Some(broken) = broken else { return Ok(Value::from(text)) };
+        Err(InputError::Invalid { name: name.to_owned(), value: text.to_owned(), broken })
     }
 
     fn list_error(&self, text: &str) -> Option<String> {

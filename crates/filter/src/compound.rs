@@ -118,10 +118,7 @@ fn fact(arguments: &[Value], profile: &Profile<'_>) -> expr::Result<Value> {
     let [Value::String(path)] = arguments else {
         return wrong_use("fact");
     };
-    match known_fact(path, profile)? {
-        Some(fact) => expr::to_value(&fact),
-        None => Ok(Value::Nil),
-    }
+    known_fact(path, profile)?.map_or(Ok(Value::Nil), |fact| expr::to_value(&fact))
 }
 
 /// Returns the fact at `path`, or an error if it could not be read.

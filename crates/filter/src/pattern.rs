@@ -18,10 +18,8 @@ pub enum Pattern<'a> {
 impl<'a> Pattern<'a> {
     /// Parses a text.
     pub fn of(text: &'a str) -> Self {
-        match text.strip_prefix('/').and_then(|rest| rest.strip_suffix('/')) {
-            Some(body) => Self::Regex(body),
-            None => Self::Text(text),
-        }
+        let body = text.strip_prefix('/').and_then(|rest| rest.strip_suffix('/'));
+        body.map_or(Self::Text(text), Self::Regex)
     }
 }
 

@@ -182,11 +182,7 @@ fn inventory_content(node: &Node, compress: bool) -> Result<String, Registration
         true => ("zcontent", Value::from(gzip(content.to_string().as_bytes())?)),
         false => ("content", content),
     };
-    let mut body = json!({ "protocol": "choria:registration:inventorycontent:1" });
-    if let Some(members) = body.as_object_mut() {
-        members.insert(key.to_owned(), content);
-    }
-    Ok(body.to_string())
+    Ok(json!({ "protocol": "choria:registration:inventorycontent:1", key: content }).to_string())
 }
 
 fn gzip(content: &[u8]) -> Result<String, RegistrationError> {

@@ -51,16 +51,9 @@ pub fn bytes(bytes: u64) -> String {
     if bytes < 1024 {
         return format!("{bytes} B");
     }
-    let mut shift = 10;
-    let mut units = UNITS.iter();
-    let mut unit = units.next().copied().unwrap_or_default();
-    for larger in units {
-        if bytes >> (shift + 10) == 0 {
-            break;
-        }
-        shift += 10;
-        unit = larger;
-    }
+    let power = bytes.ilog(1024);
+    let unit = UNITS.get(power as usize - 1).expect("64 bits hold less than 1024 EiB");
+    let shift = 10 * power;
     let (whole, tenths) = (bytes >> shift, ((bytes >> (shift - 10)) % 1024) * 10 / 1024);
     if whole < 10 && tenths > 0 {
         format!("{whole}.{tenths} {unit}")
@@ -107,12 +100,8 @@ pub fn reason(text: &str) -> String {
     let words = text.split_whitespace().filter(|word| !word.starts_with(LIBRARY_MANUALS));
     let words: Vec<&str> = words.collect();
     let text = words.join(" ");
-    let mut parts: Vec<&str> = Vec::new();
-    for part in text.trim_end_matches(':').split(": ") {
-        if parts.last() != Some(&part) {
-            parts.push(part);
-        }
-    }
+    let mut parts: Vec<&str> = text.trim_end_matches(':').split(": ").collect();
+    parts.dedup();
     parts.join(": ").replace(RUSTLS_EOF, "closed unexpectedly")
 }
 

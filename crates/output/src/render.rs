@@ -45,12 +45,7 @@ fn natural_width(table: &Table, shown: &[usize], drawn: &comfy_table::Table) -> 
 }
 
 fn lines(drawn: &comfy_table::Table) -> String {
-    let mut text = String::new();
-    for line in drawn.trim_fmt().lines() {
-        text.push_str(line.trim_end());
-        text.push('\n');
-    }
-    text
+    drawn.trim_fmt().lines().flat_map(|line| [line.trim_end(), "\n"]).collect()
 }
 
 fn draw(table: &Table, shown: &[usize], screen: Screen) -> comfy_table::Table {

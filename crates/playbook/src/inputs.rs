@@ -84,10 +84,9 @@ impl Playbook {
         for (name, input) in &self.inputs {
             let value = match given.get(name) {
                 Some(text) => input.read(text),
-                None => match &input.default {
-                    Some(default) => Ok(default.clone()),
-                    None => Err(format!("is missing: add {name}=VALUE")),
-                },
+                None => {
+                    input.default.clone().ok_or_else(|| format!("is missing: add {name}=VALUE"))
+                }
             };
             match value {
                 Ok(value) => drop(bound.insert(name.clone(), value)),
@@ -162,10 +161,8 @@ impl Input {
 
     /// Checks that a value has the right type and is allowed.
     pub(crate) fn check(&self, value: &Value) -> Result<(), String> {
-        let shown = || match self.secret {
-            true => "[redacted]".to_owned(),
-            false => format!("{:?}", as_text(value)),
-        };
+        let shown =
+            || if self.secret { "[redacted]".to_owned() } else { format!("{:?}", as_text(value)) };
         let (fits, kind) = match self.kind {
             InputKind::Any => (!value.is_null(), "a value"),
             InputKind::String => (value.is_string(), "a string"),

@@ -206,10 +206,8 @@ impl Agenda {
             self.events.clear();
             return Some((crash, RESUMED));
         }
-        match self.events.first_entry().filter(|first| first.key().0 <= at) {
-            Some(first) => Some((at, first.remove())),
-            None => Some((at, Event::Tick)),
-        }
+        let due = self.events.first_entry().filter(|first| first.key().0 <= at);
+        Some((at, due.map_or(Event::Tick, |first| first.remove())))
     }
 }
 

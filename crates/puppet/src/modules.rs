@@ -264,10 +264,8 @@ fn below(folder: &Path) -> Result<Vec<PathBuf>, ModuleError> {
 /// Returns the entries of a folder, sorted and without hidden ones.
 fn list(folder: &Path) -> Result<Vec<PathBuf>, ModuleError> {
     let failed = |source| ModuleError::Read { path: folder.to_owned(), source };
-    let mut paths = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(failed)? {
-        paths.push(entry.map_err(failed)?.path());
-    }
+    let paths = std::fs::read_dir(folder).map_err(failed)?.map(|entry| Ok(entry?.path()));
+    let mut paths = paths.collect::<Result<Vec<_>, _>>().map_err(failed)?;
     paths.retain(|path| !file_name(path).starts_with('.'));
     paths.sort();
     Ok(paths)

@@ -159,10 +159,8 @@ impl Decoder {
         }
         self.scanned = 0;
         let mut line = buffer.split_to(end + 1);
-        match line.strip_suffix(CRLF).map(<[u8]>::len) {
-            Some(len) => line.truncate(len),
-            None => return Err(unknown(&line)),
-        }
+        let len = line.strip_suffix(CRLF).ok_or_else(|| unknown(&line))?.len();
+        line.truncate(len);
         Ok(Some(line))
     }
 

@@ -118,10 +118,7 @@ fn callers_cas(evidence: &Evidence) -> BTreeMap<&RegionId, BTreeSet<&AuthorityFa
     let mut cas: BTreeMap<&RegionId, BTreeSet<&AuthorityFacts>> = BTreeMap::new();
     for report in evidence.reports() {
         let trust = &report.daemon.trust;
-        let of_gateway = match &trust.broker_issuer {
-            Some(issuer) => std::slice::from_ref(issuer),
-            None => trust.broker.as_slice(),
-        };
+        let of_gateway = trust.broker_issuer.as_ref().map_or(&*trust.broker, std::slice::from_ref);
         if !of_gateway.is_empty() {
             cas.entry(&report.core.region).or_default().extend(of_gateway);
         }

@@ -1,7 +1,5 @@
 //! Answers as JUnit XML, which CI systems can show: one suite per category, one case per check.
 
-use std::fmt::Write;
-
 use super::{Answer, CATEGORIES, State, show::Checked, show::next_of};
 
 /// Returns the XML document. A warning fails its case only if `strict` is set.
@@ -63,13 +61,10 @@ fn case(suite: &str, answer: &Answer, strict: bool) -> String {
 }
 
 fn details(answer: &Answer) -> String {
-    let mut text = String::new();
-    for finding in &answer.outcome.findings {
-        let next = next_of(answer, finding);
-        // Writing to a string cannot fail.
-        writeln!(text, "{}\n  -> {next}", finding.text).unwrap_or_default();
-    }
-    text + &answer.check.anchor()
+    let findings = answer.outcome.findings.iter();
+    let lines =
+        findings.map(|finding| format!("{}\n  -> {}\n", finding.text, next_of(answer, finding)));
+    lines.collect::<String>() + &answer.check.anchor()
 }
 
 /// Escapes a text for XML 1.0, for use in and outside of attributes. Characters that XML cannot

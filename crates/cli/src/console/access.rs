@@ -10,7 +10,6 @@
 //! address. So that address has a token of its own, which can be exchanged only once.
 
 use std::{
-    fmt::Write as _,
     net::SocketAddr,
     sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
@@ -136,10 +135,7 @@ impl Access {
 fn new_token() -> Result<String, getrandom::Error> {
     let mut random = [0_u8; 24];
     getrandom::fill(&mut random)?;
-    Ok(random.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string can be written");
-        text
-    }))
+    Ok(random.map(|byte| format!("{byte:02x}")).concat())
 }
 
 fn is_ours(host: &str) -> bool {

@@ -14,7 +14,7 @@ use antiphon_core::{
     ExplainQuery, Explanation, Gateway, GatewayId, Now, RegionId, RequestsQuery, RequestsView,
 };
 use antiphon_sim::{BEGIN, Plan, Scenario, Schedule, Slot, World, gateway, watch, world_at};
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 
 use super::Subject;
 use crate::{
@@ -164,10 +164,8 @@ impl SimulatedFabric {
     }
 
     fn gateway(&self, name: &GatewayId) -> anyhow::Result<(&Gateway, Now)> {
-        let named = self.world.slots().find(|slot| {
-            self.world.config(*slot).gateway == *name && self.world.gateway(*slot).is_some()
-        });
-        let found = named.and_then(|slot| self.world.gateway(slot));
+        let mut named = self.world.slots().filter(|slot| self.world.config(*slot).gateway == *name);
+        let found = named.find_map(|slot| self.world.gateway(slot));
         found.with_context(|| format!("no gateway {name} is running at that time"))
     }
 
@@ -180,12 +178,10 @@ impl SimulatedFabric {
 
 /// Returns the plan of the simulation from which the archive comes.
 fn plan(archive: &Archive) -> anyhow::Result<(Plan, &Simulated)> {
-    let Some(simulated) = &archive.simulated else {
-        return Err(anyhow!(
-            "the archive contains only reports of real gateways; such questions need a running \
-             gateway or the snapshot of a simulation"
-        ));
-    };
+    let simulated = archive.simulated.as_ref().context(
+        "the archive contains only reports of real gateways; such questions need a running \
+             gateway or the snapshot of a simulation",
+    )?;
     let Simulated { file, scenario: text, .. } = simulated;
     Ok((Scenario::parse(file, text)?.plan(file, text)?, simulated))
 }

@@ -30,10 +30,8 @@ pub(super) fn print(format: &str, arguments: &[String]) -> String {
 const WIDTH_MAX: usize = 200;
 
 fn pad(spec: &str, argument: &str, out: &mut String) {
-    let (left, spec) = match spec.strip_prefix('-') {
-        Some(spec) => (true, spec),
-        None => (false, spec),
-    };
+    let left = spec.starts_with('-');
+    let spec = spec.strip_prefix('-').unwrap_or(spec);
     let (width, precision) = spec.split_once('.').unwrap_or((spec, ""));
     let width = width.parse().unwrap_or(0).min(WIDTH_MAX);
     let text = match (precision.parse::<usize>(), argument.parse::<f64>()) {

@@ -54,6 +54,7 @@ pub struct DiscoveryArgs {
 }
 
 /// The nodes that were found.
+#[derive(Default)]
 pub(super) struct Found {
     /// The name of the discovery method.
     pub(super) method: String,
@@ -82,12 +83,8 @@ impl Found {
     /// Returns the verdict of a command that used these nodes. It is partial if a source did not
     /// answer, or if a region was not reached.
     pub(super) fn verdict(&self, verdict: Verdict) -> Verdict {
-        match verdict {
-            Verdict::Good if !self.missing.is_empty() => Verdict::Partial,
-            Verdict::Good | Verdict::Partial | Verdict::Nobody | Verdict::Usage => {
-                self.reach.verdict(verdict)
-            }
-        }
+        let is_partial = verdict == Verdict::Good && !self.missing.is_empty();
+        if is_partial { Verdict::Partial } else { self.reach.verdict(verdict) }
     }
 
     /// Returns what the result lacks.
@@ -107,10 +104,9 @@ impl Way {
     /// Returns true if the nodes themselves are asked. Sources that ignore the filter only name
     /// nodes, of which those count that match it.
     pub(super) fn asks_nodes(&self, wanted: &Wanted) -> bool {
-        match &self.source {
-            Some(source) => source.ignores_filter() && !is_empty(&wanted.filter),
-            None => true,
-        }
+        self.source
+            .as_ref()
+            .is_none_or(|source| source.ignores_filter() && !is_empty(&wanted.filter))
     }
 
     /// Returns the nodes that the source names.
@@ -143,16 +139,7 @@ impl Way {
         }
         print_warnings(&discovered, console);
         let Discovered { nodes, missing, .. } = discovered;
-        let (reach, duration) = (Reach::default(), start.elapsed());
-        Found {
-            method: self.method,
-            nodes,
-            missing,
-            reach,
-            have_answered: false,
-            duration,
-            duplicates: None,
-        }
+        Found { method: self.method, nodes, missing, duration: start.elapsed(), ..Found::default() }
     }
 }
 
@@ -375,10 +362,8 @@ impl DiscoveryArgs {
         let file = self.file(options).or_else(|| sources.inventory.clone());
         let (needing, missing) = ("--dm inventory", "--do file=FILE");
         let file = file.ok_or(CommandError::Needs { needing, missing })?;
-        let validation = match options.contains_key("novalidate") {
-            true => Validation::Off,
-            false => Validation::Strict,
-        };
+        let validation =
+            if options.contains_key("novalidate") { Validation::Off } else { Validation::Strict };
         Ok(Source::Inventory { file, validation })
     }
 

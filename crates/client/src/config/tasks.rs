@@ -54,10 +54,8 @@ impl TaskSettings {
     /// Looks up the DNS records, if there are any to look up. Their first server replaces the
     /// configured one, as in `mco tasks`.
     pub async fn look_up(mut self) -> Self {
-        let servers = match &self.srv {
-            Some(srv) => srv.look_up().await.unwrap_or_default(),
-            None => Vec::new(),
-        };
+        let Some(srv) = &self.srv else { return self };
+        let servers = srv.look_up().await.unwrap_or_default();
         if let Some(server) = servers.first() {
             self.server = Some(format!("https://{}:{}", server.host(), server.port()));
         }

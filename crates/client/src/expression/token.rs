@@ -80,10 +80,8 @@ fn next(rest: &str) -> Result<(usize, Option<Token<'_>>), (usize, String)> {
         return Ok((length, rest.get(..length).map(word)));
     }
     let length = SIGNS.iter().filter(|sign| rest.starts_with(**sign)).map(|sign| sign.len()).max();
-    match length {
-        Some(length) => Ok((length, rest.get(..length).map(Token::Sign))),
-        None => Err((0, format!("unexpected character {first:?}"))),
-    }
+    let length = length.ok_or_else(|| (0, format!("unexpected character {first:?}")))?;
+    Ok((length, rest.get(..length).map(Token::Sign)))
 }
 
 const SIGNS: [&str; 34] = [

@@ -100,10 +100,8 @@ impl Run<'_> {
         for program in programs.iter().flatten() {
             self.files(program)?;
         }
-        match programs.into_iter().reduce(Result::or) {
-            Some(Err(error)) => Err(error.into()),
-            Some(Ok(_)) | None => Ok(()),
-        }
+        programs.into_iter().reduce(Result::or).transpose()?;
+        Ok(())
     }
 
     /// Returns the inputs of the action `download`, for nodes with these features.

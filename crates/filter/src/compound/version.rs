@@ -10,19 +10,13 @@ use semver::{Comparator, Op, Version, VersionReq};
 /// Returns true if `version` satisfies `constraint`, or `None` if either is invalid.
 pub(super) fn satisfies(version: &str, constraint: &str) -> Option<bool> {
     let version = lenient_version(version)?;
-    let mut any = false;
-    for alternative in constraint.split("||") {
-        any |= all_hold(&version, alternative)?;
-    }
-    Some(any)
+    constraint.split("||").try_fold(false, |any, part| Some(any | all_hold(&version, part)?))
 }
 
 fn all_hold(version: &Version, conditions: &str) -> Option<bool> {
-    let mut all = true;
-    for condition in join_operators(conditions).split([',', ' ']).filter(|part| !part.is_empty()) {
-        all &= holds(version, condition)?;
-    }
-    Some(all)
+    let joined = join_operators(conditions);
+    let mut conditions = joined.split([',', ' ']).filter(|part| !part.is_empty());
+    conditions.try_fold(true, |all, condition| Some(all & holds(version, condition)?))
 }
 
 /// Removes white space after operators, so that `>= 1.0` becomes `>=1.0`.

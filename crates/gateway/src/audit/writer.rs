@@ -220,9 +220,6 @@ impl Writer {
                 work.await
             }
         };
-        match done {
-            Ok(result) => result.map_err(|error| with_sources(&error)),
-            Err(error) => Err(error.to_string()),
-        }
+        done.map_err(|error| error.to_string())?.map_err(|error| with_sources(&error))
     }
 }

@@ -35,10 +35,7 @@ impl TlsFiles {
 
     /// Returns the credentials in the files.
     pub(crate) fn credentials(&self) -> Result<LoadedCredentials, CredentialsError> {
-        match &self.loaded {
-            Some(loaded) => Ok(LoadedCredentials::clone(loaded)),
-            None => LoadedCredentials::load(&self.files),
-        }
+        self.loaded.as_deref().cloned().map_or_else(|| LoadedCredentials::load(&self.files), Ok)
     }
 
     /// Returns the reason why the configured CAs do not accept the certificate for one of these

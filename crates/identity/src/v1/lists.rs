@@ -41,9 +41,8 @@ impl CallerLists {
         allowed: Option<&[String]>,
         privileged: Option<&[String]>,
     ) -> Result<Self, PatternError> {
-        let or = |given: Option<&[String]>, default: &[&str]| match given {
-            Some(given) => compile(given),
-            None => compile(default),
+        let or = |given: Option<&[String]>, default: &[&str]| {
+            given.map_or_else(|| compile(default), compile)
         };
         let allowed = or(allowed, &ALLOWED_DEFAULT)?;
         Ok(Self { allowed, privileged: or(privileged, &PRIVILEGED_DEFAULT)?, services: Vec::new() })

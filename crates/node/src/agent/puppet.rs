@@ -184,10 +184,7 @@ fn arguments(data: &Map<String, Value>, default: PuppetSplay) -> Vec<String> {
 
 /// Returns the host and the port of `host`, `host:port` or an IPv6 address.
 fn server(text: &str) -> (&str, &str) {
-    match text.split_once(':') {
-        Some((host, port)) if !port.contains(':') => (host, port),
-        Some(_) | None => (text, ""),
-    }
+    text.split_once(':').filter(|(_, port)| !port.contains(':')).unwrap_or((text, ""))
 }
 
 /// Returns the statistics of the last run, or zeros if Puppet never ran. The log is in a report of

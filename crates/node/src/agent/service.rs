@@ -28,10 +28,7 @@ async fn status(services: &Services, name: &str) -> Result<Value, Failure> {
 /// state, as for Choria's agent.
 async fn change(services: &Services, name: &str, verb: Verb) -> Result<Value, Failure> {
     let before = services.status(name).await?;
-    let needless = match (verb, before) {
-        (Verb::Start, "running") | (Verb::Stop, "stopped") => true,
-        (Verb::Start | Verb::Stop | Verb::Restart, _) => false,
-    };
+    let needless = matches!((verb, before), (Verb::Start, "running") | (Verb::Stop, "stopped"));
     if needless {
         let verb = verb.name();
         let reason = format!("Could not {verb} '{name}': Service is already {before}");

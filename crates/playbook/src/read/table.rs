@@ -153,13 +153,8 @@ impl Reader {
     }
 
     pub(super) fn map(&mut self, field: &Field<'_>) -> Map<String, Value> {
-        let mut map = Map::new();
-        for (name, field) in self.entries(field) {
-            if let Some(value) = self.value(&field) {
-                map.insert(name.to_owned(), value);
-            }
-        }
-        map
+        let entries = self.entries(field).into_iter();
+        entries.filter_map(|(name, field)| Some((name.to_owned(), self.value(&field)?))).collect()
     }
 
     /// Parses a text that may contain placeholders.

@@ -103,10 +103,7 @@ impl Run {
             "" => step.name.clone(),
             around => format!("{around} / {}", step.name),
         };
-        let all = match &step.on {
-            Some(set) => self.setup.fleet.set(set).to_vec(),
-            None => list.nodes.clone(),
-        };
+        let all = step.on.as_ref().map_or(&*list.nodes, |set| self.setup.fleet.set(set)).to_vec();
         let nodes = self.alive(&all);
         let outermost = self.stack.is_empty();
         let mut open =

@@ -68,11 +68,8 @@ impl Parser {
         let mut arguments = Vec::new();
         while self.tokens.front() != Some(&Token::Mark(']')) {
             arguments.push(self.argument()?);
-            if self.tokens.front() == Some(&Token::Mark(',')) {
-                self.tokens.pop_front();
-            } else {
-                break;
-            }
+            let Some(Token::Mark(',')) = self.tokens.front() else { break };
+            self.tokens.pop_front();
         }
         self.expect(&Token::Mark(']'))?;
         self.depth -= 1;
@@ -111,10 +108,8 @@ impl Parser {
             };
             let optional = optional.unwrap_or_else(|| kind.takes_nothing());
             members.push(Member { name, optional, kind });
-            match self.tokens.front() {
-                Some(Token::Mark(',')) => drop(self.tokens.pop_front()),
-                Some(_) | None => break,
-            }
+            let Some(Token::Mark(',')) = self.tokens.front() else { break };
+            self.tokens.pop_front();
         }
         self.expect(&Token::Mark('}'))?;
         self.depth -= 1;
@@ -134,14 +129,8 @@ impl Parser {
 /// Returns the type of this name with these arguments, or `None` if it does not accept them.
 fn of_arguments(name: &str, arguments: Vec<Argument>) -> Option<Type> {
     let kind = match name {
-        "Any" | "Data" | "RichData" | "Optional" | "NotUndef" | "Sensitive"
-            if arguments.is_empty() =>
-        {
-            match name {
-                "NotUndef" => Type::NotUndef(Box::new(Type::Any)),
-                _ => Type::Any,
-            }
-        }
+        "Any" | "Data" | "RichData" | "Optional" | "Sensitive" if arguments.is_empty() => Type::Any,
+        "NotUndef" if arguments.is_empty() => Type::NotUndef(Box::new(Type::Any)),
         "Optional" => Type::Variant(vec![Type::Undef, single_type(arguments)?]),
         "NotUndef" => Type::NotUndef(Box::new(single_type(arguments)?)),
         "Sensitive" => single_type(arguments)?,

@@ -7,7 +7,7 @@ use std::{
 
 use antiphon_sim::Scenario;
 use antiphon_text::read_sound_text;
-use anyhow::{Context, anyhow};
+use anyhow::{Context, ensure};
 
 use crate::Failure;
 
@@ -36,9 +36,7 @@ pub(super) fn file(path: &Path) -> anyhow::Result<File> {
     let text = read_sound_text(path).with_context(|| name.clone())?;
     let scenario = Scenario::parse(&name, &text)?;
     scenario.plan(&name, &text)?;
-    if scenario.seeds.is_empty() {
-        return Err(anyhow!("{name}: seeds: expected at least one"));
-    }
+    ensure!(!scenario.seeds.is_empty(), "{name}: seeds: expected at least one");
     Ok(File { name, text, scenario })
 }
 
@@ -54,9 +52,7 @@ fn scenarios(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
             found.push(path);
         }
     }
-    if found.is_empty() {
-        return Err(anyhow!("{}: no scenario (*.toml) in this folder", name()));
-    }
+    ensure!(!found.is_empty(), "{}: no scenario (*.toml) in this folder", name());
     found.sort();
     Ok(found)
 }

@@ -44,13 +44,9 @@ pub(super) fn timeline(run: &Run) -> Timeline {
 
 /// Returns the times of the violations, at most one for each second.
 fn marks(run: &Run) -> Vec<f64> {
-    let mut marks: Vec<f64> = Vec::new();
-    for seen in &run.outcome.violations {
-        let at = seen.at.as_secs_f64();
-        if marks.last().is_none_or(|last| at - last >= 1.0) {
-            marks.push(at);
-        }
-    }
+    let mut marks: Vec<f64> =
+        run.outcome.violations.iter().map(|seen| seen.at.as_secs_f64()).collect();
+    marks.dedup_by(|at, last| *at - *last < 1.0);
     marks
 }
 

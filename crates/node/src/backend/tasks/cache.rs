@@ -84,9 +84,8 @@ impl Cache {
         program: &TaskFile,
     ) -> Result<(), CacheError> {
         let (cache, program) = (self.clone(), program.clone());
-        let check = move || match cache.find(&program) {
-            Some(path) => script::check(&path, &program.filename),
-            None => Ok(()),
+        let check = move || {
+            cache.find(&program).map_or(Ok(()), |path| script::check(&path, &program.filename))
         };
         Ok(spawn_blocking(check).await.expect(NOT_CANCELLED)?)
     }
