@@ -20,10 +20,8 @@ const ADDRESSES_MAX: usize = 64;
 
 /// Returns the address of this machine for itself: 127.0.0.1, or ::1 without IPv4.
 pub fn loopback() -> IpAddr {
-    match UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)) {
-        Ok(_) => Ipv4Addr::LOCALHOST.into(),
-        Err(_) => Ipv6Addr::LOCALHOST.into(),
-    }
+    let has_ipv4 = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).is_ok();
+    if has_ipv4 { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() }
 }
 
 /// Resolves a name, and returns at least one address, in the order in which to try them. IPv4 and

@@ -85,10 +85,8 @@ impl FactsArgs {
         } else {
             let nodes = self.show_nodes || self.verbose;
             let report = facts_text(&self.fact, &counts, nodes, self.reverse);
-            let footer = match self.verbose {
-                true => verbose_footer(&results.stats, console.style),
-                false => footer(&results.stats, console.style),
-            };
+            let render = if self.verbose { verbose_footer } else { footer };
+            let footer = render(&results.stats, console.style);
             console.print(&format!("{report}{footer}{}", found.lacks().footer()))?;
         }
         Ok(found.verdict(Verdict::of(&results.stats)))

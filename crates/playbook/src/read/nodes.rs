@@ -50,10 +50,8 @@ pub(super) fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
         let message = "use only one way to find nodes: list, command, or filters (agents, classes, facts, identities, select) with a source or query";
         reader.problem(field, message.to_owned());
     }
-    let source = source.unwrap_or(match query {
-        Some(_) => NodeSource::PuppetDb,
-        None => NodeSource::Nodes,
-    });
+    let default = if query.is_some() { NodeSource::PuppetDb } else { NodeSource::Nodes };
+    let source = source.unwrap_or(default);
     if query.is_some() && source != NodeSource::PuppetDb {
         reader.problem(field, "query needs source: puppetdb".to_owned());
     }

@@ -144,10 +144,8 @@ impl ReqArgs {
         if self.format.is_document() {
             return self.format.write(&render::results_document(results, action, missing), 3);
         }
-        let footer = match self.verbose {
-            true => render::verbose_footer(&results.stats, style),
-            false => render::footer(&results.stats, style),
-        };
+        let render = if self.verbose { render::verbose_footer } else { render::footer };
+        let footer = render(&results.stats, style);
         let replies = render::replies(results, action, self.show(), self.verbose, style);
         let summaries = render::summaries(results, action, style);
         format!("{replies}{summaries}\n{footer}{}", missing.footer())

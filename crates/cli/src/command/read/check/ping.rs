@@ -37,10 +37,8 @@ struct Caller {
 /// Pings from every region that has a client, and records the result for each pair of regions.
 pub(super) async fn ping(evidence: &mut Evidence, who: &ClientSource<'_>, quiet: bool) {
     let regions = regions(evidence);
-    let (mut clients, mut facts) = match quiet {
-        true => (Vec::new(), ClientFacts::default()),
-        false => clients(evidence, who, &regions),
-    };
+    let (mut clients, mut facts) =
+        if quiet { (Vec::new(), ClientFacts::default()) } else { clients(evidence, who, &regions) };
     clients.retain(|caller| !evidence.broker_is_away(&caller.region));
     let collective =
         clients.first().map(|caller| caller.profile.config.main_collective.to_string());
