@@ -12,7 +12,7 @@ use serde_json::Map;
 use super::PlaybookError;
 use super::duplicates::answering_twice;
 use crate::cli::reach::Reach;
-use crate::cli::{CommandError, DiscoveryArgs, FilterArgs};
+use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery};
 use crate::cli::{answering::answering, progress::call_with_bar};
 use crate::client::Client;
 use crate::console::Console;
@@ -81,10 +81,7 @@ pub(super) async fn find_nodes(
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
         let Members { collective, mut nodes, mut silent, duplicates, reach } =
-            one_set(&set, context, client, console).await.map_err(|error| match error {
-                SetError::Wrong(detail) => wrong(detail),
-                SetError::Command(error) => error.into(),
-            })?;
+            one_set(name, &set, context, client, console).await?;
         if reach.is_partial() {
             return Err(PlaybookError::Unreached { set: name.clone(), allow: reach.to_allow() });
         }
@@ -129,18 +126,14 @@ pub(super) async fn find_nodes(
     Ok(found)
 }
 
-enum SetError {
-    Wrong(String),
-    Command(CommandError),
-}
-
 async fn one_set(
+    name: &str,
     set: &NodeSet,
     context: &SearchContext<'_>,
     client: &mut Client,
     console: &mut Console,
-) -> Result<Members, SetError> {
-    let wrong = SetError::Command;
+) -> Result<Members, PlaybookError> {
+    let wrong = |detail| PlaybookError::Nodes { set: name.to_owned(), detail };
     let words = FilterArgs {
         facts: set.facts.clone(),
         classes: set.classes.clone(),
@@ -150,12 +143,11 @@ async fn one_set(
         target: set.collective.clone(),
         ..FilterArgs::default()
     };
-    let wanted = words.wanted(AGENT, &client.config).map_err(wrong)?;
+    let wanted = words.wanted(AGENT, &client.config)?;
     let way = DiscoveryArgs::default();
     if !set.command.is_empty() {
-        let names = printed(&set.command, context.folder).await.map_err(SetError::Wrong)?;
-        let (nodes, silent) =
-            answering(names, &wanted.collective, client, console).await.map_err(wrong)?;
+        let names = printed(&set.command, context.folder).await.map_err(wrong)?;
+        let (nodes, silent) = answering(names, &wanted.collective, client, console).await?;
         let mut reach = Reach::default();
         if !silent.is_empty() {
             reach = way.inquire(client, &wanted).finish(std::iter::empty(), client, console).await;
@@ -182,18 +174,13 @@ async fn one_set(
         folder: context.folder.to_owned(),
         ..way
     };
-    let (found, silent) = way.answering_nodes(client, &wanted, console).await.map_err(wrong)?;
+    let (found, silent) = way.answering_nodes(client, &wanted, console).await?;
     // A run would not notice the nodes that are missing.
-    match &*found.missing {
-        [] => Ok(Members {
-            collective: wanted.collective,
-            nodes: found.nodes,
-            silent,
-            duplicates: found.duplicates,
-            reach: found.reach,
-        }),
-        missing => Err(SetError::Wrong(missing.join("; "))),
+    if !found.missing.is_empty() {
+        return Err(wrong(found.missing.join("; ")));
     }
+    let discovery::Found { nodes, duplicates, reach, .. } = found;
+    Ok(Members { collective: wanted.collective, nodes, silent, duplicates, reach })
 }
 
 /// Checks that no name of these sorted nodes is among the duplicates.
