@@ -151,6 +151,15 @@ impl Server {
         }
         result
     }
+
+    fn run(&mut self, port: Port, nodes: Vec<Arc<Node>>) {
+        for node in &nodes {
+            let (node, commands) = (node.clone(), port.broker.commands.clone());
+            self.tasks.spawn(routine::run(node, commands, self.stop.clone()));
+        }
+        self.tasks.spawn(Connection::new(port, nodes.clone()).run(self.stop.clone()));
+        self.nodes.extend(nodes);
+    }
 }
 
 /// The error for a node, or its broker connection, that stopped unexpectedly. This is a defect; the
@@ -265,17 +274,6 @@ impl Starter {
         let first = shared.clone();
         drop(tokio::task::spawn_blocking(move || first.log_problems()));
         shared
-    }
-}
-
-impl Server {
-    fn run(&mut self, port: Port, nodes: Vec<Arc<Node>>) {
-        for node in &nodes {
-            let (node, commands) = (node.clone(), port.broker.commands.clone());
-            self.tasks.spawn(routine::run(node, commands, self.stop.clone()));
-        }
-        self.tasks.spawn(Connection::new(port, nodes.clone()).run(self.stop.clone()));
-        self.nodes.extend(nodes);
     }
 }
 

@@ -42,6 +42,16 @@ impl ServerUrl {
     pub fn wants_tls(&self) -> bool {
         self.scheme == Scheme::Tls
     }
+
+    /// Returns the DNS name or address.
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
+    /// Returns the port.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
 }
 
 impl FromStr for ServerUrl {
@@ -111,18 +121,6 @@ fn presentable(text: &str) -> String {
         None => text.to_owned(),
     };
     shown.chars().take(URL_BYTES_MAX).collect()
-}
-
-impl ServerUrl {
-    /// Returns the DNS name or address.
-    pub fn host(&self) -> &str {
-        &self.host
-    }
-
-    /// Returns the port.
-    pub fn port(&self) -> u16 {
-        self.port
-    }
 }
 
 impl fmt::Display for ServerUrl {

@@ -80,6 +80,23 @@ impl RegionOutcome {
         let is_away = |problem: &Problem| problem.reason == Some(DropReason::Away);
         !self.problems.is_empty() && self.problems.iter().all(is_away)
     }
+
+    /// Returns short texts that describe the outcome in this region.
+    #[must_use]
+    pub fn words(&self) -> Vec<String> {
+        let sent = match &self.sent {
+            Some(Sent { all, delivered, pending }) if *pending > 0 => {
+                Some(format!("{delivered} of {all} delivered, {pending} on the way"))
+            }
+            Some(Sent { all: 1, delivered: 1, .. }) => Some("delivered".to_owned()),
+            Some(Sent { all, delivered, .. }) => Some(format!("{delivered} of {all} delivered")),
+            None => self.not_sent.as_deref().map(not_sent),
+        };
+        let client = self.has_client.then(|| "asked from here".to_owned());
+        let observed = human::count(self.observed, "message");
+        let observed = (self.observed > 0).then(|| format!("only observed: {observed} not sent"));
+        client.into_iter().chain(sent).chain(observed).collect()
+    }
 }
 
 impl fmt::Display for Problem {
@@ -230,25 +247,6 @@ impl Outcome {
                 outcome.problems.push(Problem { kind, count: kept.count, reason: Some(reason) });
             }
         }
-    }
-}
-
-impl RegionOutcome {
-    /// Returns short texts that describe the outcome in this region.
-    #[must_use]
-    pub fn words(&self) -> Vec<String> {
-        let sent = match &self.sent {
-            Some(Sent { all, delivered, pending }) if *pending > 0 => {
-                Some(format!("{delivered} of {all} delivered, {pending} on the way"))
-            }
-            Some(Sent { all: 1, delivered: 1, .. }) => Some("delivered".to_owned()),
-            Some(Sent { all, delivered, .. }) => Some(format!("{delivered} of {all} delivered")),
-            None => self.not_sent.as_deref().map(not_sent),
-        };
-        let client = self.has_client.then(|| "asked from here".to_owned());
-        let observed = human::count(self.observed, "message");
-        let observed = (self.observed > 0).then(|| format!("only observed: {observed} not sent"));
-        client.into_iter().chain(sent).chain(observed).collect()
     }
 }
 
