@@ -124,7 +124,7 @@ impl<'t> File<'t> {
                 Mistake::Unknown { .. } => Some((0, problem)),
                 Mistake::Type { line, .. } => Some((0, Problem { line: Some(line), ..problem })),
                 Mistake::Missing => Some((1, problem)),
-                Mistake::Invalid(_) => None,
+                Mistake::Temporary(_) | Mistake::Invalid(_) => None,
             }
         });
         ranked.min_by_key(|(rank, problem)| (*rank, problem.line)).map(|(_, problem)| problem)
@@ -154,7 +154,8 @@ impl<'t> File<'t> {
 
     fn problem(&self, key: &str, mistake: &Mistake) -> Problem {
         let reason = mistake.reason(key, self.program);
-        Problem { line: self.line_of(key), ..Problem::new(self.path, key, reason) }
+        let is_temporary = matches!(mistake, Mistake::Temporary(_));
+        Problem { line: self.line_of(key), is_temporary, ..Problem::new(self.path, key, reason) }
     }
 
     /// Returns the line of a dotted key. A key that is not set gets the line of its table, but in a

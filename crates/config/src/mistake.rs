@@ -28,6 +28,8 @@ pub(crate) enum Mistake {
         /// The line of the wrong part, which may be an element of a long list.
         line: usize,
     },
+    /// A fault that may pass by itself, with its reason.
+    Temporary(String),
     /// Any other mistake, with its reason.
     Invalid(String),
 }
@@ -50,7 +52,8 @@ impl Mistake {
             (Self::Missing, Program::Gateway | Program::Node) => "is missing".to_owned(),
             (Self::Missing, Program::Client) => format!("missing field `{name}`"),
             (Self::Type { expected: Some(kind), .. }, Program::Node) => format!("must be {kind}"),
-            (Self::Type { message: reason, .. } | Self::Invalid(reason), _) => reason.clone(),
+            (Self::Type { message, .. }, _) => message.clone(),
+            (Self::Temporary(reason) | Self::Invalid(reason), _) => reason.clone(),
         }
     }
 }

@@ -16,6 +16,8 @@ pub struct Problem {
     pub key: String,
     /// The reason, for example `is missing`.
     pub reason: String,
+    /// True if the problem may pass without a change of any file.
+    pub is_temporary: bool,
 }
 
 /// All problems of a configuration that cannot be used, one on each line.
@@ -26,7 +28,8 @@ pub struct Problems(pub Vec<Problem>);
 impl Problem {
     /// Creates a problem without a line.
     pub fn new(file: &Path, key: impl Into<String>, reason: impl fmt::Display) -> Self {
-        Self { file: file.into(), line: None, key: key.into(), reason: reason.to_string() }
+        let reason = reason.to_string();
+        Self { file: file.into(), line: None, key: key.into(), reason, is_temporary: false }
     }
 }
 

@@ -166,6 +166,11 @@ impl<'f> Table<'f> {
         self.report(name, Mistake::Invalid(reason.to_string()));
     }
 
+    /// Reports a problem that may pass by itself, so that a later start is worth trying.
+    pub fn temporary_problem(&self, name: &str, reason: impl Display) {
+        self.report(name, Mistake::Temporary(reason.to_string()));
+    }
+
     /// Returns the value of a result, or reports its error like [`Table::problem`].
     pub fn keep<T>(&self, name: &str, result: Result<T, impl Display>) -> Option<T> {
         result.map_err(|error| self.problem(name, error)).ok()

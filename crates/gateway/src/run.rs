@@ -7,7 +7,6 @@ use std::{io, path::Path, pin::pin, process::ExitCode, time::Duration};
 use antiphon_admin::ReloadQuery;
 use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
-use antiphon_identity::CLOCK_IS_BEHIND;
 use anyhow::Context;
 use futures_util::stream::{Stream, StreamExt as _, poll_fn, select};
 use sd_notify::NotifyState;
@@ -55,7 +54,7 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
         Err(problems) => {
             eprintln!("{problems}");
             // The supervisor has to try again, because the clock may still be set.
-            let may_pass = problems.list().iter().all(|it| it.reason.contains(CLOCK_IS_BEHIND));
+            let may_pass = problems.list().iter().all(|problem| problem.is_temporary);
             return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
         }
     };

@@ -22,10 +22,6 @@ pub use files::{CredentialFiles, KeyAccess};
 
 mod files;
 
-/// The end of the error for a certificate that is not valid yet. A machine without a battery boots
-/// with an old date, so this error may pass by itself.
-pub const CLOCK_IS_BEHIND: &str = "this machine's clock may be behind";
-
 /// The identity of a process: its certificate chain, the key of the first certificate, and the CAs
 /// that it trusts. Cheap to clone.
 ///
@@ -105,7 +101,7 @@ pub enum CredentialsError {
         not_after: Date,
     },
     /// The certificate is not valid yet.
-    #[error("certificate file {}: not valid before {not_before}: {CLOCK_IS_BEHIND}", path.display())]
+    #[error("certificate file {}: not valid before {not_before}: this machine's clock may be behind", path.display())]
     NotYetValid {
         /// The file.
         path: PathBuf,
@@ -115,6 +111,14 @@ pub enum CredentialsError {
     /// The bundle of CAs cannot be used.
     #[error(transparent)]
     Trust(#[from] TrustError),
+}
+
+impl CredentialsError {
+    /// Returns true if a certificate or its CA is not valid yet. That may pass by itself, because a
+    /// machine without a battery boots with an old date.
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::NotYetValid { .. } | Self::Trust(TrustError::NotYetValid { .. }))
+    }
 }
 
 impl Credentials {

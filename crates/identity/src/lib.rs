@@ -32,7 +32,7 @@ pub mod vault;
 pub mod vouch;
 
 pub use certificate::{Fingerprint, Leaf, earliest_expiry};
-pub use credentials::{CLOCK_IS_BEHIND, CredentialFiles, Credentials, CredentialsError, KeyAccess};
+pub use credentials::{CredentialFiles, Credentials, CredentialsError, KeyAccess};
 pub use date::Date;
 pub use error::IdentityError;
 pub use lifetime::{ExpiryStage, Lifetime};

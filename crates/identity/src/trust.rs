@@ -97,7 +97,7 @@ pub struct Authority<'a> {
 #[non_exhaustive]
 pub enum TrustError {
     /// No CA of the file is valid yet.
-    #[error("CA file {}: not valid yet at {now}: {}", path.display(), crate::CLOCK_IS_BEHIND)]
+    #[error("CA file {}: not valid yet at {now}: this machine's clock may be behind", path.display())]
     NotYetValid {
         /// The file.
         path: PathBuf,

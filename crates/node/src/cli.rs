@@ -33,8 +33,7 @@ pub async fn run(configs: Vec<PathBuf>, options: Options) -> ExitCode {
         Err(ConfigError(problems)) => {
             problems.iter().for_each(|problem| error!("{problem}"));
             // The supervisor has to try again, because the clock may still be set.
-            let may_pass =
-                problems.iter().all(|it| it.reason.contains(antiphon_identity::CLOCK_IS_BEHIND));
+            let may_pass = problems.iter().all(|problem| problem.is_temporary);
             return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
         }
     };

@@ -59,8 +59,9 @@ impl Files {
             Ok(tls) if !by_vault => return tls,
             Ok(_) => {}
             Err(_) if files.paths().any(|path| self.is_to_be_made(path)) => {}
-            Err(CredentialsError::Trust(error)) => table.problem("", with_sources(&error)),
-            Err(_) if by_vault => {}
+            // A new certificate does not mend the file of CAs.
+            Err(error) if by_vault && !matches!(error, CredentialsError::Trust(_)) => {}
+            Err(error) if error.is_temporary() => table.temporary_problem("", with_sources(&error)),
             Err(error) => table.problem("", with_sources(&error)),
         }
         files.into()

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use antiphon_broker::Srv;
 use antiphon_config::Table;
 use antiphon_errors::with_sources;
-use antiphon_puppet::{ENVIRONMENT, Modules, Server, TlsFiles};
+use antiphon_puppet::{ENVIRONMENT, Modules, Server, ServerError, TlsFiles};
 
 /// The default folder for runs of tasks.
 const SPOOL: &str = "/var/lib/antiphon-node/tasks";
@@ -128,7 +128,13 @@ pub(super) fn read(table: &Table<'_>) -> Option<TasksConfig> {
                 table.problem("tls", "is missing: set `certificate`, `key` and `ca`");
             }
             let tls = tls?;
-            table.keep("server", Server::new(&url, &tls).map_err(|error| with_sources(&error)))?;
+            match Server::new(&url, &tls) {
+                Ok(_) => {}
+                Err(ServerError::Tls(error)) if error.is_temporary() => {
+                    table.temporary_problem("server", error);
+                }
+                Err(error) => table.problem("server", with_sources(&error)),
+            }
             TaskFiles::Server(PuppetServer { url, srv: None, tls })
         }
         (None, Some(folders)) => TaskFiles::Modules(Modules::new(folders)),

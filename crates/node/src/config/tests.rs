@@ -132,3 +132,23 @@ fn environments_that_no_task_can_have_are_refused() {
         assert!(error.contains(&format!("tasks.environments: {problem}")), "{error}");
     }
 }
+
+#[test]
+fn certificate_is_a_temporary_problem_only_before_its_time() {
+    use antiphon_testkit::pki::{Authority, Subject};
+
+    let cases =
+        [(Subject::nameless().far_future(), true), (Subject::nameless().long_expired(), false)];
+    for (subject, is_temporary) in cases {
+        let issued = Authority::new("ca").issue(&subject);
+        let [certificate, key, ca] =
+            ["certificate.pem", "key.pem", "ca.pem"].map(|name| issued.path(name));
+        let tls = format!("{{ certificate = {certificate:?}, key = {key:?}, ca = {ca:?} }}");
+
+        let loaded = load(&format!("{SMALL}[tasks]\nserver = 'https://localhost'\ntls = {tls}\n"));
+
+        let ConfigError(problems) = loaded.unwrap_err();
+        let found: Vec<_> = problems.iter().map(|it| (it.key.as_str(), it.is_temporary)).collect();
+        assert_eq!(found, [("tasks.server", is_temporary)]);
+    }
+}
