@@ -487,7 +487,7 @@ fn orders(evidence: &Evidence) -> Outcome {
             false => "antiphon link up REGION, once the reason is gone",
         })
     });
-    Outcome::of(findings, "nothing is halted")
+    Outcome::of(findings, "nothing is halted").lacking(halts::doubt(evidence.reports()))
 }
 
 #[cfg(test)]

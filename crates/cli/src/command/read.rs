@@ -29,7 +29,7 @@ use crate::{
         summary::{Detail, names},
         table::{Column, Table},
     },
-    resource::{Resource, document::AllGateways},
+    resource::{Resource, document::AllGateways, halts},
     source::{
         SourceArgs, absence,
         view::{Scope, View},
@@ -132,6 +132,9 @@ async fn once(resource: &Resource, args: &ReadArgs, lines: Lines) -> Result<Exit
         show_summary(brief)?;
     } else {
         args.output.screen().show_tables(&tables(resource, &view, &args.pick)?)?;
+    }
+    if let (Resource::Halts, Some(doubt)) = (resource, halts::doubt(view.reports())) {
+        message(doubt);
     }
     Ok(if print_unanswered(&view) { exit.max(Exit::Problem) } else { exit })
 }

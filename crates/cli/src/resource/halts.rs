@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::document::{Header, Timestamp};
 use crate::output::{
     CommandLine, human,
+    summary::names,
     table::{Cell, Column, Table, Tone},
 };
 
@@ -28,12 +29,19 @@ pub fn rows(report: &Report) -> Table {
     ];
     let rows = standing(&report.core).map(|view| row(view, report));
     let usual = "nothing is halted, and no link is held down";
-    Table::new(columns).or_say(doubt(&report.core).unwrap_or(usual)).with_rows(rows)
+    let empty = if report.core.is_uncompared {
+        "no halt is known, but this gateway has reached no other yet"
+    } else {
+        usual
+    };
+    Table::new(columns).or_say(empty).with_rows(rows)
 }
 
-/// Returns the words for a gateway without halts, if it may have missed some.
-pub(crate) fn doubt(core: &Snapshot) -> Option<&'static str> {
-    core.is_uncompared.then_some("no halt is known, but this gateway has reached no other yet")
+/// Returns a warning that names the gateways which may have missed halts or lifts.
+pub(crate) fn doubt<'a>(reports: impl IntoIterator<Item = &'a Report>) -> Option<String> {
+    let alone = reports.into_iter().filter(|report| report.core.is_uncompared);
+    let names = names(alone.map(|report| &report.core.gateway))?;
+    Some(format!("the halts of {names} were not compared with any peer"))
 }
 
 /// Returns the orders that are in force here or that our region does not follow. Orders that were

@@ -179,12 +179,14 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
         let wanted = "nothing to resume: add --collective, --caller, --between or --all";
         return Err(Failure::usage(anyhow!(wanted)));
     }
-    let core = args.admin.connect().await?.report().await?.core;
-    let halts = core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
+    let report = args.admin.connect().await?.report().await?;
+    let halts = report.core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
-    if lifts.is_empty() {
-        message(doubt(&core).unwrap_or("nothing is halted"));
+    if let Some(doubt) = doubt([&report]) {
+        message(doubt);
+    } else if lifts.is_empty() {
+        message("nothing is halted");
     }
     give(&args.admin, lifts, args.wait.wait).await
 }

@@ -118,3 +118,12 @@ fn a_region_without_an_audit_log_is_named() {
     assert_eq!(failed(&check::run(&evidence)), BTreeSet::new());
     assert_eq!(gap(&evidence, "RUNT-010"), "no audit log is kept in regions ap, us");
 }
+
+#[test]
+fn halts_are_unknown_at_a_gateway_that_has_not_compared() {
+    let mut evidence = good::evidence();
+    let core = &mut evidence.asked.first_mut().unwrap().report.core;
+    core.is_uncompared = true;
+    let expected = format!("the halts of {} were not compared with any peer", core.gateway);
+    assert_eq!(gap(&evidence, "POLI-015"), expected);
+}

@@ -288,7 +288,7 @@ impl Gateway {
         let decision = self.decide(&asked);
         let ours = origin == *self.region();
         let rejected = decision.rejected.as_ref();
-        explanation.checks.extend(rules(rejected, &asked, ours));
+        explanation.checks.extend(rules(rejected, &asked, ours.then_some(self.fabric.start)));
         let sample = SampleMessage::request(head, target.clone(), &entering.reply_to);
         let view = |region: &RegionId, verdict: &Verdict| {
             let hint = self.hint_said(region, head, target, now);

@@ -5,7 +5,8 @@ use super::{
     *,
 };
 use crate::{
-    FOREVER, ORDERS_MAX, OrderEntry, OrderGiven, OrderKey, OrdersMessage, Release, Spokes, Stop,
+    CheckResult, ExplainQuery, FOREVER, ORDERS_MAX, OrderEntry, OrderGiven, OrderKey,
+    OrdersMessage, Release, Spokes, Stop,
     policy::{Follow, Policy},
 };
 
@@ -259,9 +260,18 @@ fn gateway_that_reaches_no_peer_works_alone_and_reports_that() {
     net.run(20);
     let is_uncompared = |net: &Net| net.gateways["eu"].snapshot(at(20)).is_uncompared;
     assert!(net.gateways["eu"].is_ready() && is_uncompared(&net));
+    assert_eq!(explained_halts(&net), CheckResult::Unknown);
     net.start("us", |_| {});
     net.link("eu", "us");
     assert!(!is_uncompared(&net));
+    assert_eq!(explained_halts(&net), CheckResult::Passed);
+}
+
+fn explained_halts(net: &Net) -> CheckResult {
+    let subject = "mcollective.broadcast.agent.discovery".to_owned();
+    let query = ExplainQuery { subject, ..ExplainQuery::default() };
+    let checks = net.gateways["eu"].explain(&query, at(20)).unwrap().checks;
+    checks.into_iter().find(|check| check.name == "halts").unwrap().result
 }
 
 #[test]

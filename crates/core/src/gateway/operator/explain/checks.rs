@@ -5,7 +5,10 @@ use bytes::Bytes;
 
 use crate::{
     Check, CheckResult, DropReason, NodeHint, Rejection, Target,
-    gateway::message::{decide::DecisionInput, read::MessageRejection},
+    gateway::{
+        fabric::start::Start,
+        message::{decide::DecisionInput, read::MessageRejection},
+    },
 };
 
 pub(super) fn check(name: &str, result: CheckResult, detail: String) -> Check {
@@ -104,13 +107,14 @@ pub(super) fn hint_detail(hint: Option<NodeHint>) -> String {
     format!("its hints, read {age} s ago, are complete and do not list the node")
 }
 
-/// Returns the checks of the request itself. Their results are unknown if its region is not ours.
+/// Returns the checks of the request itself. `start` is that of the gateway where it enters. It is
+/// `None` for another region, whose results are unknown.
 pub(super) fn rules(
     rejected: Option<&Rejection>,
     asked: &DecisionInput<'_>,
-    ours: bool,
+    start: Option<Start>,
 ) -> Vec<Check> {
-    if !ours {
+    let Some(start) = start else {
         let detail = "only that region knows which halts it follows";
         let halts = check("halts", CheckResult::Unknown, detail.to_owned());
         let detail = "only that region knows its rules: ask one of its gateways";
@@ -121,7 +125,12 @@ pub(super) fn rules(
     if let Some(rejection @ Rejection::Halted { .. }) = rejected {
         return vec![fails(rejection, "halts")];
     }
-    passed(&mut checks, "halts", check_halts(asked.intent.orders.halts()));
+    if start.is_uncompared() {
+        let detail = "no known halt applies, but this gateway has reached no other yet";
+        checks.push(check("halts", CheckResult::Unknown, detail.to_owned()));
+    } else {
+        passed(&mut checks, "halts", check_halts(asked.intent.orders.halts()));
+    }
     if let Some(rejection @ Rejection::RateLimited) = rejected {
         checks.push(fails(rejection, "rate"));
         return checks;
