@@ -33,9 +33,8 @@ IMAGE ?= antiphon:latest
 GROWTH_FLAGS ?=
 # Builds the command with the profile and the features of its tests, so that nothing is compiled twice.
 COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon-tests/as-tested
-# The first build of a user is not optimised, and so takes half the time. It keeps no data for
-# incremental builds, which tests could not use. Where tests were built, their build is used.
-FIRST_COMMAND = $(if $(wildcard target/debug/deps/workspace-*),$(COMMAND),$(COMMAND:test=dev) --config build.incremental=false)
+# The same without optimisation of core and simulator. `demo`, `test` and `test-quick` share this build.
+QUICK_COMMAND = $(COMMAND:test=dev)
 # Builds the command together with a benchmark (--bin NAME), so that both have the same features.
 PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
 # The allocator of packages and images, which takes long to compile.
@@ -51,7 +50,7 @@ TEST = $(CARGO_TEST) --workspace
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
-.PHONY: help build demo test test-real test-all test-quick check sim sim-spokes sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
+.PHONY: help build demo test test-real test-simulations test-all test-quick lint check sim sim-spokes sim-speed soak replay outages bench bench-fabric bench-growth bench-nodes bench-commands bench-audit bench-events bench-hostile nats-server
 
 # Lists the targets whose line ends with "## GROUP: description".
 list = printf '$(2)\n'; sed -n 's/^\([a-z-]*\):.*\#\# $(1): /  \1\t/p' Makefile | expand -t 22
@@ -70,28 +69,33 @@ build: ## build: Build the antiphon command: target/debug/antiphon
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
 	  || echo "Building Antiphon. The first time, this takes some 14 minutes of processor time."
-	$(WITH_NATS) && $(CARGO) build $(FIRST_COMMAND) && target/debug/antiphon lab demo
+	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # The tests with real brokers that `make test` runs: one for each of the main promises.
 DOZEN = a_ping_from_any_region audit::every_request buckets::operators_see_copies events::an_event_arrives \
   federated::a_federated_client guide:: lasting_halts::gateways_with_old_files outage::a_killed_gateway \
   own_cas::nodes_of_every_region policy::a_region_refuses protocol2:: services::a_service_request_runs
-test: ## start: Run all tests without brokers, and a dozen with real ones
-	$(WITH_NATS) && $(CARGO) build $(COMMAND) || exit; failed=0; \
-	$(CARGO_TEST) --profile dev -p antiphon-core -p antiphon-sim --lib $(TEST_FLAGS) || failed=1; \
-	$(TEST) $(TEST_FLAGS) -- --skip real:: || failed=1; \
-	$(TEST) --test workspace $(TEST_FLAGS) -- $(addprefix real::,$(DOZEN)) || failed=1; exit $$failed
+# The simulations that take too long without optimisation.
+LONG = scenarios::every_scenario_holds scenarios::the_same_seed swarm::the_same_seed swarm::seeds_that_once_failed \
+  folding::folding_pings slow_region::a_stopped_region trust::nodes_run_only buckets::copies_converge_after_faults
+# The tests of `cli` make cargo build the command, which the tests with real brokers run too.
+test: ## start: Run the quick tests, and a dozen with real brokers
+	$(WITH_NATS) || exit; failed=0; \
+	$(TEST) --profile dev $(TEST_FLAGS) -- $(addprefix --skip ,real:: $(LONG)) || failed=1; \
+	$(TEST) --profile dev --test workspace $(TEST_FLAGS) -- $(addprefix real::,$(DOZEN)) || failed=1; exit $$failed
+
+test-simulations: ## test: Run the long simulations: all scenarios, and the seeds that once failed
+	$(TEST) --test sim $(TEST_FLAGS) -- $(LONG)
 
 test-real: ## test: Run the other tests with real brokers
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
-	  && $(TEST) --tests $(TEST_FLAGS) -- real:: $(addprefix --skip real::,$(DOZEN))
+	  && $(TEST) --test workspace --test client $(TEST_FLAGS) -- real:: $(addprefix --skip real::,$(DOZEN))
 
-test-all: test test-real ## start: Run all tests, including all those with real brokers
+test-all: test test-real test-simulations ## start: Run all tests, including the long simulations and all with real brokers
 
 # Tests that start a broker, and those that simulate or try random cases for several seconds each.
 NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
   explain_reports_what_handle_does false_positives daemon::tests::renewed::
-# Without optimisation, because that takes most of the time after a change in the core.
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
 	$(TEST) --profile dev --lib --test cli --test client --test proto --test wire \
 	  $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
@@ -304,14 +308,16 @@ check-scripts: ## test: Check shell scripts and Python
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
 	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py tests/network/lines tests/chaos
 
-check: check-scripts ## start: Check format, lints, documentation and dependencies
+lint: check-scripts ## test: Check format, lints and documentation
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
-	$(CARGO) test --locked --workspace --test workspace -- architecture:: dependencies::
 
-sim: ## simulate: Run the long simulations, which must find planted defects
+check: lint ## start: Check format, lints, documentation and dependencies
+	$(TEST) --profile dev --test workspace -- architecture:: dependencies::
+
+sim: ## simulate: Run random simulations, which must find planted defects
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
 
 sim-spokes: ## measure: Simulate a hub with two gateways and SITES=1000 sites: their bytes, and three nights
