@@ -10,7 +10,7 @@ const MAGIC: [u8; 4] = [0x1f, 0x8b, 8, 0];
 const HEADER_BYTES: usize = 10;
 /// The work for a block, in bytes of content. A block of two bytes makes the decoder build its
 /// tables again, so a limit on the content is not enough.
-const BLOCK_WORK: u64 = 512;
+const BLOCK_WORK: u64 = 2048;
 
 /// The work of unpacking, in bytes of content.
 #[derive(Debug)]
