@@ -18,7 +18,7 @@ use super::{
 };
 use crate::credentials::{
     callers::CallerTrust,
-    vouch::{DelegatorFiles, RegionTemplate, Vouch, VouchProblems, VouchedCallers, Vouching},
+    vouch::{DelegatorFiles, RegionTemplate, Vouch, VouchedCallers, Vouching},
 };
 
 /// The shortest ttl that Choria's nodes accept in protocol v1.
@@ -76,10 +76,7 @@ pub(super) fn vouch(
         return None;
     }
     names::check(&vouch.callers, &table);
-    let report = |problems: VouchProblems| {
-        problems.list().for_each(|(key, reason)| root.problem(key, reason));
-    };
-    Vouching::load(vouch).map_err(report).ok().map(Arc::new)
+    Vouching::load(vouch).map_err(|problems| problems.report(root)).ok().map(Arc::new)
 }
 
 /// Returns true if the section has keys to sign requests of protocol v1.

@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, error::Error, fmt, fs, path::Path, sync::Arc};
 
+use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_identity::{
-    CredentialFiles, OtherCas, TrustBundle, UnixTime,
+    CredentialFiles, CredentialsError, OtherCas, TrustBundle, UnixTime,
     v1::{self, CallerLists},
     v2::{self, PublicKey, Seed},
     vouch::{CallerGroup, CallerToken, Delegator, Keys, PrivilegedCertificate, Trust},
@@ -16,18 +17,31 @@ use crate::credentials::{callers, renewal::FileDigests};
 /// The problems of the files that `[vouch]` names, each with its configuration key, such as
 /// `vouch.callers.0.ca`. Never empty.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub struct VouchProblems(Vec<(String, String)>);
+pub struct VouchProblems(Vec<Problem>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Problem {
+    key: String,
+    reason: String,
+    is_temporary: bool,
+}
 
 impl VouchProblems {
-    /// Returns key and reason of each problem.
-    pub fn list(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().map(|(key, reason)| (&**key, &**reason))
+    /// Reports the problems as those of a configuration file.
+    pub(crate) fn report(&self, root: &Table<'_>) {
+        for Problem { key, reason, is_temporary } in &self.0 {
+            if *is_temporary {
+                root.temporary_problem(key, reason);
+            } else {
+                root.problem(key, reason);
+            }
+        }
     }
 }
 
 impl fmt::Display for VouchProblems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, (key, reason)) in self.0.iter().enumerate() {
+        for (index, Problem { key, reason, .. }) in self.0.iter().enumerate() {
             let separator = if index == 0 { "" } else { "; " };
             write!(f, "{separator}{key}: {reason}")?;
         }
@@ -53,7 +67,7 @@ impl Vouching {
 /// Loads the files as of one time, and collects the problems.
 struct FileLoader {
     now: UnixTime,
-    problems: Vec<(String, String)>,
+    problems: Vec<Problem>,
 }
 
 impl FileLoader {
@@ -82,7 +96,12 @@ impl FileLoader {
         nodes: &CallerLists,
     ) -> Option<PrivilegedCertificate> {
         const KEY: &str = "vouch.certificate";
-        let credentials = self.good(KEY, tls.load())?;
+        let problem = |error: CredentialsError| Problem {
+            key: KEY.to_owned(),
+            reason: with_sources(&error),
+            is_temporary: error.is_temporary(),
+        };
+        let credentials = tls.load().map_err(|error| self.problems.push(problem(error))).ok()?;
         let certificate = PrivilegedCertificate::new(credentials, nodes, self.now);
         let file = tls.certificate.display();
         certificate
@@ -209,6 +228,7 @@ impl FileLoader {
     }
 
     fn add(&mut self, key: &str, reason: impl fmt::Display) {
-        self.problems.push((key.to_owned(), reason.to_string()));
+        let reason = reason.to_string();
+        self.problems.push(Problem { key: key.to_owned(), reason, is_temporary: false });
     }
 }

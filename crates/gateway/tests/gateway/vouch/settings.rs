@@ -4,6 +4,7 @@ use std::{fs, sync::Arc};
 
 use antiphon_gateway::{config, vouch::Vouching};
 use antiphon_identity::v2::ClientPermissions;
+use antiphon_testkit::pki::{Authority, Subject};
 
 use super::region::Region;
 
@@ -150,5 +151,24 @@ fn relative_paths_start_at_the_file_from_any_folder() {
         };
         let [from, to] = [&relative, &absolute].map(|folder| folder.trim_end_matches('/'));
         assert_eq!(read(&relative).replace(from, to), read(&absolute), "{login}");
+    }
+}
+
+#[test]
+fn certificates_are_temporary_problems_only_before_their_time() {
+    let fabric = Fabric::new();
+    let text = format!("{GATEWAY}{V1}").replace("{us}/", &fabric.us.path("").display().to_string());
+    let cases =
+        [(Subject::nameless().far_future(), true), (Subject::nameless().long_expired(), false)];
+    for (subject, is_temporary) in cases {
+        let issued = Authority::new("ca").issue(&subject);
+        for file in ["gw.pem", "eu.privileged.mcollective.pem"] {
+            fs::copy(issued.path("certificate.pem"), fabric.eu.path(file)).unwrap();
+        }
+
+        let problems = config::check_text(&fabric.eu.path("gateway.toml"), &text).unwrap_err();
+
+        let found: Vec<_> = problems.list().iter().map(|it| (&*it.key, it.is_temporary)).collect();
+        assert_eq!(found, [("link.tls", is_temporary), ("vouch.certificate", is_temporary)]);
     }
 }
