@@ -43,8 +43,6 @@ impl Gateway {
         let Some((gateway, peer)) = self.peers.of(link) else { return };
         if answered {
             peer.on_synchronised();
-        }
-        if answered {
             self.local.joining.wake();
             self.gossip.task.wake();
         }
