@@ -184,7 +184,9 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
     if let Some(doubt) = doubt([&report]) {
-        message(doubt);
+        message(format_args!(
+            "{doubt}: to lift those that it lacks, repeat this when it has a link"
+        ));
     } else if lifts.is_empty() {
         message("nothing is halted");
     }
