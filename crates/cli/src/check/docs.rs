@@ -5,7 +5,7 @@ use super::{Advice, CATEGORIES, Category, Check};
 const HEAD: &str = "\
 # Checks
 
-<!-- Generated from crates/cli/src/check: UPDATE=1 cargo test --workspace --test cli check:: -->
+<!-- Generated from crates/cli/src/check: UPDATE=1 cargo test --workspace --profile dev --test cli check:: -->
 
 `antiphon check` tests a running fabric: the gateways that it can reach, and the monitoring ports of the
 brokers in the region of the gateway that you ask. If it finds a client's configuration, it also sends real

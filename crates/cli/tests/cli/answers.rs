@@ -1,6 +1,6 @@
 //! Tests of the tables and documents of explain, requests and trace, from recorded answers.
 //!
-//! `UPDATE=1 cargo test --workspace --test cli answers::` rewrites the golden files. Review the
+//! `UPDATE=1 cargo test --workspace --profile dev --test cli answers::` rewrites the golden files. Review the
 //! difference.
 
 use std::{fs, path::PathBuf, process::Command, time::Duration};

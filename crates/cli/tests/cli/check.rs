@@ -1,7 +1,7 @@
 //! Tests of all checks: healthy evidence passes, and evidence with one fault fails only the check
 //! for that fault.
 //!
-//! `UPDATE=1 cargo test --workspace --test cli check::` rewrites `docs/checks.md` and the golden
+//! `UPDATE=1 cargo test --workspace --profile dev --test cli check::` rewrites `docs/checks.md` and the golden
 //! files.
 
 mod authorities;

@@ -1,6 +1,6 @@
 //! Tests of all tables, at two widths, and of all documents, from one recorded report.
 //!
-//! `UPDATE=1 cargo test --workspace --test cli golden::` rewrites the golden files. Review the
+//! `UPDATE=1 cargo test --workspace --profile dev --test cli golden::` rewrites the golden files. Review the
 //! difference.
 
 use std::{fs, path::PathBuf, time::Duration};
