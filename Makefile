@@ -68,7 +68,7 @@ build: ## build: Build the antiphon command: target/debug/antiphon
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes some 14 minutes of processor time."
+	  || echo "Building Antiphon. The first time, this takes some 12 minutes of processor time."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # The tests with real brokers that `make test` runs: one for each of the main promises.
@@ -95,7 +95,8 @@ test-all: test test-real test-simulations ## start: Run all tests, including the
 
 # Tests that start a broker, and those that simulate or try random cases for several seconds each.
 NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
-  explain_reports_what_handle_does false_positives daemon::tests::renewed::
+  explain_reports_what_handle_does false_positives daemon::tests::renewed:: restarted_2000_times mesh_of_32 \
+  any_frames_survive
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
 	$(TEST) --profile dev --lib --test cli --test client --test proto --test wire \
 	  $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
