@@ -44,9 +44,8 @@ VERSION = $(shell deploy/package/version package)
 # The commit that `antiphon version` shows, with "-dirty" if tracked files have changed.
 export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
 # Runs tests of the workspace, each program within TEST_LIMIT.
-CARGO_TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked \
-  --config "target.'cfg(unix)'.runner = 'timeout --foreground --verbose $(TEST_LIMIT)'"
-TEST = $(CARGO_TEST) --workspace
+TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked \
+  --config "target.'cfg(unix)'.runner = 'timeout --foreground --verbose $(TEST_LIMIT)'" --workspace
 # Finds or fetches nats-server, for tests and demonstrations with real brokers.
 WITH_NATS = NATS_SERVER="$$(.ci/nats-server)" && export NATS_SERVER
 
@@ -87,6 +86,7 @@ test: ## start: Run the quick tests, and a dozen with real brokers
 test-simulations: ## test: Run the long simulations: all scenarios, and the seeds that once failed
 	$(TEST) --test sim $(TEST_FLAGS) -- $(LONG)
 
+# `make test` skips `real::` everywhere, so each test program with such a module must be named here.
 test-real: ## test: Run the other tests with real brokers
 	$(WITH_NATS) && $(CARGO) build $(COMMAND) \
 	  && $(TEST) --test workspace --test client $(TEST_FLAGS) -- real:: $(addprefix --skip real::,$(DOZEN))
