@@ -165,7 +165,7 @@ impl Peer {
         self.link().map(|link| link.id)
     }
 
-    /// Returns how long the current link has been up, or zero if there is none.
+    /// Returns how long the current link has been up, or zero without a link.
     pub(crate) fn link_age(&self, now: Duration) -> Duration {
         self.link().map_or(Duration::ZERO, |link| now.saturating_sub(link.since))
     }
