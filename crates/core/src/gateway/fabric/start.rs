@@ -12,8 +12,11 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The progress of the first comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Start {
-    /// Requests wait, at most until this time.
-    Waiting(Duration),
+    /// Requests wait for the answers of all peers. `has_answer` is true after the first one.
+    Waiting {
+        until: Duration,
+        has_answer: bool,
+    },
     /// No peer has answered in time.
     Uncompared,
     Compared,
@@ -21,7 +24,7 @@ pub(crate) enum Start {
 
 impl Start {
     pub(crate) fn new(now: Duration) -> Self {
-        Self::Waiting(now + WAIT_MAX)
+        Self::Waiting { until: now + WAIT_MAX, has_answer: false }
     }
 
     pub(crate) fn is_waiting(self) -> bool {
@@ -29,12 +32,12 @@ impl Start {
     }
 
     pub(crate) fn is_uncompared(self) -> bool {
-        self == Self::Uncompared
+        matches!(self, Self::Uncompared | Self::Waiting { has_answer: false, .. })
     }
 
     pub(crate) fn next_deadline(self) -> Option<Duration> {
         match self {
-            Self::Waiting(until) => Some(until),
+            Self::Waiting { until, .. } => Some(until),
             Self::Uncompared | Self::Compared => None,
         }
     }
@@ -58,8 +61,10 @@ impl Gateway {
             self.hasten_presence();
         }
         let has_answer = self.advisers().any(|peer| self.has_compared(peer));
-        let is_over = start.next_deadline().is_none_or(|until| until <= self.now.mono);
-        if !(is_over || has_answer && self.has_all_answers()) {
+        if let Some(until) = start.next_deadline().filter(|until| self.now.mono < *until)
+            && !(has_answer && self.has_all_answers())
+        {
+            self.fabric.start = Start::Waiting { until, has_answer };
             return;
         }
         self.fabric.start = if has_answer { Start::Compared } else { Start::Uncompared };

@@ -250,6 +250,7 @@ fn starting_gateway_waits_for_a_silent_seed_for_five_seconds() {
     bench.seconds = 1;
     let waiting = [bench.frame(0, request_frame(0, broadcast(), None)), bench.wait(3)].concat();
     assert!(published(&waiting).is_empty());
+    assert!(!bench.gateway.snapshot(at(4)).is_uncompared, "one peer has answered");
     assert_eq!(published(&bench.wait(1)).len(), 1);
     assert!(!bench.gateway.snapshot(at(5)).is_uncompared);
 }
@@ -257,8 +258,9 @@ fn starting_gateway_waits_for_a_silent_seed_for_five_seconds() {
 #[test]
 fn gateway_that_reaches_no_peer_works_alone_and_reports_that() {
     let mut net = Net::row(&["eu"]);
-    net.run(20);
     let is_uncompared = |net: &Net| net.gateways["eu"].snapshot(at(20)).is_uncompared;
+    assert!(!net.gateways["eu"].is_ready() && is_uncompared(&net));
+    net.run(20);
     assert!(net.gateways["eu"].is_ready() && is_uncompared(&net));
     assert_eq!(explained_halts(&net), CheckResult::Unknown);
     net.start("us", |_| {});
