@@ -24,7 +24,9 @@ pub(super) async fn until_halted(fabric: &Fabric, gateways: &[&str], callers: &[
     for gateway in gateways {
         let halted = async || {
             let text = at(fabric, gateway, "halt list -o json").await;
-            let list: serde_json::Value = serde_json::from_str(&text).unwrap();
+            // A warning follows the document while the gateway has reached no peer.
+            let mut documents = serde_json::Deserializer::from_str(&text).into_iter();
+            let list: serde_json::Value = documents.next().unwrap().unwrap();
             let halts = list["halts"].as_array().unwrap().iter();
             let in_force = halts.filter(|halt| halt["state"] == "in force");
             in_force.map(|halt| halt["caller"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
@@ -77,6 +79,33 @@ async fn a_halt_and_its_lift_survive_the_death_of_all_gateways() {
     assert_eq!(status.and_then(|status| status.code()), Some(64));
     let log = fs::read_to_string(gateway.process().log()).unwrap();
     assert!(log.contains("eu-1.orders: cannot read the stored halts"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateway_that_starts_alone_warns_that_it_may_lack_halts() {
+    const WARNING: &str = "the halts of eu-1 were not compared with any peer";
+    let mut fabric =
+        Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (2, 1, 1)).await;
+    kill(&mut fabric, "eu-1");
+    at(&fabric, "us-1", "halt --caller choria=missed --wait 0s").await;
+    kill(&mut fabric, "us-1");
+    fabric.lab.gateway_mut("eu-1").unwrap().process_mut().start().unwrap();
+    let admin = fabric.lab.gateway("eu-1").unwrap().admin();
+    let answers = async || run(&["halt", "--admin", &admin]).await.status.success().then_some(());
+    wait::until(PATIENCE, answers).await.expect("eu-1 has started");
+
+    let resume = "resume --caller choria=missed --wait 0s";
+    for command in ["halt", "halt list", "halt list -o json", "resume --all", resume] {
+        let text = at(&fabric, "eu-1", command).await;
+        assert_eq!(text.matches(WARNING).count(), 1, "{command}: {text}");
+        assert!(!text.contains("nothing is halted"), "{command}: {text}");
+    }
+
+    fabric.lab.gateway_mut("us-1").unwrap().process_mut().start().unwrap();
+    fabric.whole().await;
+    until_halted(&fabric, &GATEWAYS, &["missed"]).await;
+    assert!(!at(&fabric, "eu-1", resume).await.contains(WARNING));
+    until_halted(&fabric, &GATEWAYS, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,11 +29,7 @@ pub fn rows(report: &Report) -> Table {
     ];
     let rows = standing(&report.core).map(|view| row(view, report));
     let usual = "nothing is halted, and no link is held down";
-    let empty = if report.core.is_uncompared {
-        "no halt is known, but this gateway has reached no other yet"
-    } else {
-        usual
-    };
+    let empty = if report.core.is_uncompared { "no halt is known" } else { usual };
     Table::new(columns).or_say(empty).with_rows(rows)
 }
 

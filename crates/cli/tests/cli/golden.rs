@@ -101,7 +101,7 @@ fn drawn(resource: &Resource, width: u16) -> String {
 fn gateway_that_has_not_compared_does_not_deny_halts() {
     let mut report = report();
     report.core.orders.clear();
-    for (is_uncompared, words) in [(false, "nothing is halted"), (true, "has reached no other")] {
+    for (is_uncompared, words) in [(false, "nothing is halted"), (true, "no halt is known")] {
         report.core.is_uncompared = is_uncompared;
         let sentence = resource::halts::rows(&report).empty.unwrap();
         assert!(sentence.contains(words), "{sentence}");

@@ -155,6 +155,7 @@ pub async fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
         None => {
             let report = args.admin.connect().await?.report().await?;
             Screen::detect().show_tables(&Resource::Halts.tables(&report, &Held::new()))?;
+            doubt([&report]).into_iter().for_each(message);
             Ok(Exit::Good)
         }
     }
@@ -183,11 +184,7 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     let halts = report.core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
-    if let Some(doubt) = doubt([&report]) {
-        message(format_args!(
-            "{doubt}: to lift those that it lacks, repeat this when it has a link"
-        ));
-    } else if lifts.is_empty() {
+    if lifts.is_empty() && !report.core.is_uncompared {
         message("nothing is halted");
     }
     give(&args.admin, lifts, args.wait.wait).await
@@ -248,13 +245,21 @@ fn accepted(given: &OrderGiven, known: &Answer<Vec<OrderView>>) -> Option<OrderI
         .then(|| OrderId { region: ours.region.clone(), made: ours.order.made })
 }
 
-/// Prints notes if an order seems to stop nothing, or if the gateway could not store it.
+/// Prints notes if an order seems to stop nothing, if a lift may have missed halts, or if the gateway
+/// could not store an order.
 async fn tell_doubts(mut asked: AdminConnection, orders: &[OrderGiven]) {
     for order in orders.iter().filter(|order| order.is_stop) {
         effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
     }
     // An operator who may give orders may lack the right to read reports.
     let Ok(report) = asked.report().await else { return };
+    // Also true without orders, which `resume --all` sends if the gateway knows no halt.
+    let resumes = orders.iter().all(|order| !order.is_stop && order.stop.is_halt());
+    if let Some(doubt) = doubt([&report]).filter(|_| resumes) {
+        message(format_args!(
+            "{doubt}: to lift those that it lacks, repeat this when it has a link"
+        ));
+    }
     if let Some(reason) = &report.daemon.files.orders_problem {
         message(Finding::of(&Fault::OrdersNotStored(reason)).text);
     }
