@@ -36,10 +36,11 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn agreed(evidence: &Evidence) -> Outcome {
-    let findings = evidence.findings(|fault| {
-        matches!(fault, Fault::Disagreement(_) | Fault::NotCompared | Fault::OutdatedHalt(_))
-    });
-    Outcome::of(findings, evidence.gateways_asked())
+    let different =
+        evidence.findings(|fault| matches!(fault, Fault::Disagreement(_) | Fault::OutdatedHalt(_)));
+    let alone = evidence.findings(|fault| matches!(fault, Fault::NotCompared));
+    let alone = alone.map(|finding| finding.next(Advice::run("antiphon links")));
+    Outcome::of(different.chain(alone), evidence.gateways_asked())
 }
 
 fn applied(evidence: &Evidence) -> Outcome {
