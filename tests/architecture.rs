@@ -200,6 +200,18 @@ fn every_crate_obeys_the_lints_of_the_workspace() {
     }
 }
 
+/// `make test` skips these modules in all programs, so they would not run at all.
+#[test]
+fn make_test_real_names_every_program_with_a_module_real() {
+    let makefile = fs::read_to_string(workspace_root().join("Makefile")).unwrap();
+    let recipe = makefile.split("\n\n").find(|rule| rule.contains("test-real:")).unwrap();
+    for target in metadata().workspace_packages().iter().flat_map(|package| &package.targets) {
+        let root = fs::read_to_string(&target.src_path).unwrap();
+        let is_named = target.is_test() && recipe.contains(&format!("--test {} ", target.name));
+        assert_eq!(root.contains("mod real"), is_named, "{}", target.src_path);
+    }
+}
+
 /// Returns the dependencies of each workspace crate on other workspace crates, without the prefix
 /// `antiphon-`. Dependencies of tests do not count.
 fn arrows() -> BTreeMap<String, BTreeSet<String>> {
