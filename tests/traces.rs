@@ -117,8 +117,8 @@ fn check(name: &str, scenario: &str) {
 
 fn stale<T>(name: &str, number: usize, what: &dyn std::fmt::Display) -> T {
     panic!(
-        "traces/{name}.jsonl:{}: {what}\nIf the change is intended: UPDATE=1 cargo test -p antiphon-tests \
-         --test workspace traces::, and review the difference.",
+        "traces/{name}.jsonl:{}: {what}\nIf the change is intended: UPDATE=1 cargo test --workspace \
+         --profile dev --test workspace traces::, and review the difference.",
         number + 1
     )
 }
