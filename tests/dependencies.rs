@@ -95,8 +95,8 @@ fn command_and_tests_use_the_same_features() {
 /// Returns the packages from outside the workspace that a build for this machine uses.
 fn others() -> Vec<Package> {
     let metadata = metadata();
-    let ours = metadata.workspace_members.clone();
-    metadata.packages.into_iter().filter(|package| !ours.contains(&package.id)).collect()
+    let ours = &metadata.workspace_members;
+    metadata.packages.iter().filter(|package| !ours.contains(&package.id)).cloned().collect()
 }
 
 fn is_permitted(licence: Option<&str>) -> bool {

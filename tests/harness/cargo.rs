@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 use cargo_metadata::{Metadata, MetadataCommand};
 
@@ -23,7 +24,12 @@ pub fn workspace_root() -> PathBuf {
 /// # Panics
 /// If cargo fails.
 #[must_use]
-pub fn metadata() -> Metadata {
+pub fn metadata() -> &'static Metadata {
+    static METADATA: OnceLock<Metadata> = OnceLock::new();
+    METADATA.get_or_init(query_metadata)
+}
+
+fn query_metadata() -> Metadata {
     let only_this_machine = ["--locked", "--offline", "--filter-platform", &host()];
     MetadataCommand::new()
         .current_dir(workspace_root())

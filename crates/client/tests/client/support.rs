@@ -2,7 +2,7 @@
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use antiphon_broker::{
@@ -267,6 +267,9 @@ pub(crate) async fn until(
     tokio::time::timeout(Duration::from_secs(30), found).await.unwrap()
 }
 
+/// Shared by all nodes, because compiling the patterns takes longer than verifying a request.
+static CALLERS: LazyLock<CallerLists> = LazyLock::new(CallerLists::default);
+
 /// Verifies a request as a real node does. The client is defective if this fails.
 fn verify(request: &Request) {
     request.check_schema().unwrap();
@@ -278,7 +281,7 @@ fn verify(request: &Request) {
         pubcert,
         caller_id: request.head.caller.as_str(),
     };
-    let verifier = Verifier::new(Arc::new(trust), CallerLists::default());
+    let verifier = Verifier::new(Arc::new(trust), CALLERS.clone());
     verifier.verify(&secure, UnixTime::now()).unwrap();
 }
 
