@@ -93,14 +93,24 @@ test-real: ## test: Run the other tests with real brokers
 
 test-all: test test-real test-simulations ## start: Run all tests, including the long simulations and all with real brokers
 
-# Tests that start a broker, and those that simulate or try random cases for several seconds each.
+# Tests that start a broker, and those that compute for several seconds each.
 NOT_QUICK = real:: nats::tests simulation:: answers::healthy:: schemas::simulations_fit tests::random:: \
   explain_reports_what_handle_does false_positives daemon::tests::renewed:: restarted_2000_times mesh_of_32 \
-  any_frames_survive
+  any_frames_survive matter_stay_one_order questions_of_many_commands memory_with_large_lines nothing_between_spokes
+QUICK_PROGRAMS = --test cli --test client --test proto --test wire
+# Huge pages save rustc most of its page faults. The tests then run in two halves, because cargo runs
+# one program at a time, which leaves cores idle at the end of each.
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
-	$(TEST) --profile dev --lib --test cli --test client --test proto --test wire \
-	  $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
-	$(TEST) --profile dev --test workspace $(TEST_FLAGS) -- architecture:: traces::
+	MALLOC_CONF=thp:always $(TEST) --profile dev --no-run --lib $(QUICK_PROGRAMS) --test workspace
+	@$(MAKE) --jobs=2 --output-sync --no-print-directory quick-units quick-programs
+
+.PHONY: quick-units quick-programs
+quick-units:
+	$(TEST) --profile dev --quiet --lib $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
+
+quick-programs:
+	$(TEST) --profile dev --quiet --test workspace $(TEST_FLAGS) -- architecture:: traces::
+	$(TEST) --profile dev --quiet $(QUICK_PROGRAMS) $(TEST_FLAGS) -- $(addprefix --skip ,$(NOT_QUICK))
 
 .PHONY: image-root test-image deb test-package
 # Builds the program of packages and images without any path of this machine. PROFILE=dev keeps them,
