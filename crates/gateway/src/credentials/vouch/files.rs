@@ -7,8 +7,8 @@ use antiphon_errors::with_sources;
 use antiphon_identity::{
     CredentialFiles, CredentialsError, OtherCas, TrustBundle, UnixTime,
     v1::{self, CallerLists},
-    v2::{self, PublicKey, Seed},
-    vouch::{CallerGroup, CallerToken, Delegator, Keys, PrivilegedCertificate, Trust},
+    v2::{self, PublicKey, Seed, TokenError},
+    vouch::{CallerGroup, CallerToken, Delegator, KeyError, Keys, PrivilegedCertificate, Trust},
 };
 
 use super::{DelegatorFiles, Group, Vouch, VouchedCallers, Vouching};
@@ -114,7 +114,7 @@ impl FileLoader {
         let private = self.good("vouch.signer.seed", files.key_access.check(&files.seed));
         let seed = self.good("vouch.signer.seed", Seed::from_file(&files.seed))?;
         private?;
-        self.good("vouch.signer.token", Delegator::new(&token, seed, self.now))
+        self.token("vouch.signer.token", Delegator::new(&token, seed, self.now))
     }
 
     /// Checks that the issuer of our nodes made all tokens, because nodes reject a request if its
@@ -167,7 +167,7 @@ impl FileLoader {
         let token = callers.token.as_deref().map(|path| {
             let key = format!("{key}.token");
             let text = self.text(&key, path)?;
-            self.good(&key, CallerToken::new(&text, self.now))
+            self.token(&key, CallerToken::new(&text, self.now))
         });
         let none: &[String] = &[];
         let privileged = trust.privileged.as_deref().unwrap_or(none);
@@ -221,6 +221,15 @@ impl FileLoader {
             self.add(key, format_args!("{} cannot be read: {error}", path.display()))
         })
         .ok()
+    }
+
+    fn token<T>(&mut self, key: &str, read: Result<T, KeyError>) -> Option<T> {
+        let problem = |error: KeyError| Problem {
+            key: key.to_owned(),
+            reason: with_sources(&error),
+            is_temporary: matches!(error, KeyError::Token(TokenError::NotYetValid { .. })),
+        };
+        read.map_err(|error| self.problems.push(problem(error))).ok()
     }
 
     fn good<T, E: Error + 'static>(&mut self, key: &str, read: Result<T, E>) -> Option<T> {

@@ -32,6 +32,8 @@ pub(crate) const YEAR: Duration = Duration::from_secs(365 * 86_400);
 pub(crate) struct Region {
     ca: Authority,
     issuer: Issuer,
+    /// The time from which new tokens are valid.
+    pub(crate) tokens_from: UnixTime,
 }
 
 /// The content and the time of a request.
@@ -68,7 +70,7 @@ impl Region {
     }
 
     fn with_ca(ca: Authority) -> Self {
-        Self { ca, issuer: Issuer::new(Seed::generate().unwrap()) }
+        Self { ca, issuer: Issuer::new(Seed::generate().unwrap()), tokens_from: UnixTime::now() }
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {
@@ -119,7 +121,7 @@ impl Region {
             public_key: seed.public(),
             validity: YEAR,
         };
-        let token = self.issuer.client(&token, UnixTime::now()).unwrap();
+        let token = self.issuer.client(&token, self.tokens_from).unwrap();
         fs::write(self.path(&format!("{name}.jwt")), token).unwrap();
         self.secret(&format!("{name}.seed"), &seed.reveal_hex());
     }

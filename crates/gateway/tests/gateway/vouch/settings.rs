@@ -1,9 +1,9 @@
 //! Two regions with different CAs, and the configuration of a gateway in one of them.
 
-use std::{fs, sync::Arc};
+use std::{fs, sync::Arc, time::Duration};
 
 use antiphon_gateway::{config, vouch::Vouching};
-use antiphon_identity::v2::ClientPermissions;
+use antiphon_identity::{UnixTime, v2::ClientPermissions};
 use antiphon_testkit::pki::{Authority, Subject};
 
 use super::region::Region;
@@ -170,5 +170,27 @@ fn certificates_are_temporary_problems_only_before_their_time() {
 
         let found: Vec<_> = problems.list().iter().map(|it| (&*it.key, it.is_temporary)).collect();
         assert_eq!(found, [("link.tls", is_temporary), ("vouch.certificate", is_temporary)]);
+    }
+}
+
+#[test]
+fn tokens_are_temporary_problems_only_before_their_time() {
+    let Fabric { mut eu, us } = Fabric::new();
+    let settings = V2.replace("{issuer}", &us.issuer()).replace("{own-issuer}", &eu.issuer());
+    let text = format!("{GATEWAY}{settings}");
+    let may = ClientPermissions {
+        fleet_management: true,
+        authentication_delegator: true,
+        ..ClientPermissions::default()
+    };
+    for (seconds, is_temporary) in [(UnixTime::now().as_secs() + 86_400, true), (1, false)] {
+        eu.tokens_from = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+        eu.token("gw", "up=gw", &[], may.clone());
+        eu.token("callers-of-us", "up=us", &["*"], may.clone());
+
+        let problems = config::check_text(&eu.path("gateway.toml"), &text).unwrap_err();
+
+        let found: Vec<_> = problems.list().iter().map(|it| it.is_temporary).collect();
+        assert_eq!(found, [is_temporary; 2], "{problems}");
     }
 }
