@@ -10,11 +10,15 @@ const GATEWAYS: [&str; 2] = ["eu-1", "us-1"];
 
 /// Runs a command at a gateway, and returns all that it prints.
 pub(super) async fn at(fabric: &Fabric, gateway: &str, command: &str) -> String {
+    exiting_with(0, fabric, gateway, command).await
+}
+
+async fn exiting_with(code: i32, fabric: &Fabric, gateway: &str, command: &str) -> String {
     let admin = fabric.lab.gateway(gateway).unwrap().admin();
     let words: Vec<_> = command.split(' ').chain(["--admin", &admin]).collect();
     let output = run(&words).await;
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(output.status.success(), "{text}");
+    assert_eq!(output.status.code(), Some(code), "{text}");
     text
 }
 
@@ -95,8 +99,15 @@ async fn gateway_that_starts_alone_warns_that_it_may_lack_halts() {
     wait::until(PATIENCE, answers).await.expect("eu-1 has started");
 
     let resume = "resume --caller choria=missed --wait 0s";
-    for command in ["halt", "halt list", "halt list -o json", "resume --all", resume] {
-        let text = at(&fabric, "eu-1", command).await;
+    for (command, code) in [
+        ("halt", 0),
+        ("halt list", 0),
+        ("halt list -o json", 0),
+        ("resume --all", 0),
+        (resume, 2),
+        ("link up us", 2),
+    ] {
+        let text = exiting_with(code, &fabric, "eu-1", command).await;
         assert_eq!(text.matches(WARNING).count(), 1, "{command}: {text}");
         assert!(!text.contains("nothing is halted"), "{command}: {text}");
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use antiphon_admin::{Answer, Fault};
+use antiphon_admin::{Answer, Fault, Report};
 use antiphon_core::{
     FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderId, OrderView, RegionId, Stop,
     policy::{Pattern, PatternError},
@@ -174,7 +174,7 @@ fn require_callers(stop: &Stop) -> Result<(), Failure> {
 pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     let lift = |stop| order(stop, false, &args.reason, None);
     if let Some(stop) = args.what.stop()? {
-        return give(&args.admin, vec![lift(stop)], args.wait.wait).await;
+        return give_lift(&args.admin, lift(stop), args.wait.wait).await;
     }
     if !args.all {
         let wanted = "nothing to resume: add --collective, --caller, --between or --all";
@@ -184,10 +184,31 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     let halts = report.core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
+    warn_of_missed_halts(&report);
     if lifts.is_empty() && !report.core.is_uncompared {
         message("nothing is halted");
     }
     give(&args.admin, lifts, args.wait.wait).await
+}
+
+/// Sends one lift. The warning comes first, because the gateway refuses to lift an order that it missed.
+pub(super) async fn give_lift(
+    admin: &AdminArgs,
+    lift: OrderGiven,
+    wait: Duration,
+) -> Result<Exit, Failure> {
+    // An operator who may give orders may lack the right to read reports.
+    if let Ok(report) = admin.connect().await?.report().await {
+        warn_of_missed_halts(&report);
+    }
+    give(admin, vec![lift], wait).await
+}
+
+fn warn_of_missed_halts(report: &Report) {
+    if let Some(doubt) = doubt([report]) {
+        let gateway = &report.core.gateway;
+        message(format_args!("{doubt}: repeat this command when {gateway} has a link"));
+    }
 }
 
 pub(super) fn order(
@@ -245,21 +266,13 @@ fn accepted(given: &OrderGiven, known: &Answer<Vec<OrderView>>) -> Option<OrderI
         .then(|| OrderId { region: ours.region.clone(), made: ours.order.made })
 }
 
-/// Prints notes if an order seems to stop nothing, if a lift may have missed halts, or if the gateway
-/// could not store an order.
+/// Prints notes if an order seems to stop nothing, or if the gateway could not store it.
 async fn tell_doubts(mut asked: AdminConnection, orders: &[OrderGiven]) {
     for order in orders.iter().filter(|order| order.is_stop) {
         effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
     }
     // An operator who may give orders may lack the right to read reports.
     let Ok(report) = asked.report().await else { return };
-    // Also true without orders, which `resume --all` sends if the gateway knows no halt.
-    let resumes = orders.iter().all(|order| !order.is_stop && order.stop.is_halt());
-    if let Some(doubt) = doubt([&report]).filter(|_| resumes) {
-        message(format_args!(
-            "{doubt}: to lift those that it lacks, repeat this when it has a link"
-        ));
-    }
     if let Some(reason) = &report.daemon.files.orders_problem {
         message(Finding::of(&Fault::OrdersNotStored(reason)).text);
     }

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 
 use super::{
     effect::unknown_region,
-    halt::{Terms, give, order},
+    halt::{Terms, give, give_lift, order},
 };
 use crate::{Exit, Failure, source::admin::AdminArgs};
 
@@ -47,7 +47,7 @@ pub async fn run(command: Command) -> Result<Exit, Failure> {
         }
         Command::Up { region, reason, admin } => {
             let order = order(Stop::Link { with: region }, false, &reason, None);
-            give(&admin, vec![order], Duration::ZERO).await
+            give_lift(&admin, order, Duration::ZERO).await
         }
     }
 }
