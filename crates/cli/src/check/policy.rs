@@ -487,7 +487,9 @@ fn orders(evidence: &Evidence) -> Outcome {
             false => "antiphon link up REGION, once the reason is gone",
         })
     });
-    Outcome::of(findings, "nothing is halted").lacking(halts::doubt(evidence.reports()))
+    let is_known = evidence.reports().any(|report| !report.core.is_uncompared);
+    let good = if is_known { "nothing is halted" } else { "" };
+    Outcome::of(findings, good).lacking(halts::doubt(evidence.reports()))
 }
 
 #[cfg(test)]

@@ -127,3 +127,15 @@ fn halts_are_unknown_at_a_gateway_that_has_not_compared() {
     let expected = format!("the halts of {} were not compared with any peer", core.gateway);
     assert_eq!(gap(&evidence, "POLI-015"), expected);
 }
+
+#[test]
+fn gateway_without_peers_denies_no_halt_and_is_advised_to_link() {
+    let mut evidence = good::evidence();
+    evidence.asked.truncate(1);
+    evidence.asked.first_mut().unwrap().report.core.is_uncompared = true;
+    let answers = check::run(&evidence);
+    let outcome = |code| &answer_of(&answers, code).outcome;
+    assert_eq!(outcome("POLI-015").line(), gap(&evidence, "POLI-015"));
+    let advice = outcome("RUNT-030").findings.first().unwrap().next.as_ref().unwrap();
+    assert!(advice.to_string().starts_with("antiphon links"), "{advice}");
+}
