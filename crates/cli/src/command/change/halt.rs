@@ -146,7 +146,8 @@ pub async fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
     match args.what.stop()? {
         Some(stop) => {
             require_callers(&stop)?;
-            give(&args.admin, vec![order(stop, true, reason, lasts)], args.wait.wait).await
+            let asked = args.admin.connect().await?;
+            give(asked, vec![order(stop, true, reason, lasts)], args.wait.wait).await
         }
         None if lasts.is_some() || !reason.is_empty() => {
             let wanted = "nothing to halt: add --collective, --caller or --between";
@@ -180,15 +181,16 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
         let wanted = "nothing to resume: add --collective, --caller, --between or --all";
         return Err(Failure::usage(anyhow!(wanted)));
     }
-    let report = args.admin.connect().await?.report().await?;
+    let mut asked = args.admin.connect().await?;
+    let report = asked.report().await?;
     let halts = report.core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
     warn_of_missed_halts(&report);
-    if lifts.is_empty() && !report.core.is_uncompared {
-        message("nothing is halted");
+    if lifts.is_empty() {
+        message(if report.core.is_uncompared { "no halt is known" } else { "nothing is halted" });
     }
-    give(&args.admin, lifts, args.wait.wait).await
+    give(asked, lifts, args.wait.wait).await
 }
 
 /// Sends one lift. The warning comes first, because the gateway refuses to lift an order that it missed.
@@ -197,17 +199,18 @@ pub(super) async fn give_lift(
     lift: OrderGiven,
     wait: Duration,
 ) -> Result<Exit, Failure> {
+    let mut asked = admin.connect().await?;
     // An operator who may give orders may lack the right to read reports.
-    if let Ok(report) = admin.connect().await?.report().await {
+    if let Ok(report) = asked.report().await {
         warn_of_missed_halts(&report);
     }
-    give(admin, vec![lift], wait).await
+    give(asked, vec![lift], wait).await
 }
 
 fn warn_of_missed_halts(report: &Report) {
     if let Some(doubt) = doubt([report]) {
         let gateway = &report.core.gateway;
-        message(format_args!("{doubt}: repeat this command when {gateway} has a link"));
+        message(format_args!("{doubt}: see antiphon halt list when {gateway} has a link"));
     }
 }
 
@@ -223,11 +226,10 @@ pub(super) fn order(
 /// Sends an operator's orders to the gateway, one after the other, and prints the result of each. Then
 /// waits for the other gateways to confirm them, for `wait` at most.
 pub(super) async fn give(
-    admin: &AdminArgs,
+    mut asked: AdminConnection,
     orders: Vec<OrderGiven>,
     wait: Duration,
 ) -> Result<Exit, Failure> {
-    let mut asked = admin.connect().await?;
     let (mut exit, mut in_force, mut giver) = (Exit::Good, Vec::new(), None);
     for order in &orders {
         let known = asked.order(order.clone()).await?;

@@ -10,7 +10,10 @@ use super::{
     effect::unknown_region,
     halt::{Terms, give, give_lift, order},
 };
-use crate::{Exit, Failure, source::admin::AdminArgs};
+use crate::{
+    Exit, Failure,
+    source::admin::{AdminArgs, AdminConnection},
+};
 
 /// The subcommands of `antiphon link`.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -41,9 +44,10 @@ pub enum Command {
 pub async fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::Down { region, terms, admin } => {
-            require_known(&admin, &region).await?;
+            let mut asked = admin.connect().await?;
+            require_known(&mut asked, &region).await?;
             let order = order(Stop::Link { with: region }, true, &terms.reason, terms.lasts());
-            give(&admin, vec![order], Duration::ZERO).await
+            give(asked, vec![order], Duration::ZERO).await
         }
         Command::Up { region, reason, admin } => {
             let order = order(Stop::Link { with: region }, false, &reason, None);
@@ -52,9 +56,9 @@ pub async fn run(command: Command) -> Result<Exit, Failure> {
     }
 }
 
-async fn require_known(admin: &AdminArgs, region: &RegionId) -> Result<(), Failure> {
+async fn require_known(asked: &mut AdminConnection, region: &RegionId) -> Result<(), Failure> {
     // An operator who may give orders may lack the right to read.
-    let report = admin.connect().await?.report().await.ok();
+    let report = asked.report().await.ok();
     let unknown = report.and_then(|report| unknown_region(&report, region));
     unknown.map_or(Ok(()), |text| Err(Failure::usage(anyhow!(text))))
 }

@@ -51,5 +51,6 @@ pub async fn run(args: &Args) -> Result<Exit, Failure> {
         Some(Change::On(args)) => (true, args),
     };
     let stop = Stop::Forwarding { collective: args.collective.clone() };
-    give(&args.admin, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO).await
+    let asked = args.admin.connect().await?;
+    give(asked, vec![order(stop, is_stop, &args.reason, None)], Duration::ZERO).await
 }
