@@ -103,7 +103,7 @@ QUICK_PROGRAMS = --test cli --test client --test proto --test wire
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
 	MALLOC_CONF=thp:always $(TEST) --profile dev --no-run --lib $(QUICK_PROGRAMS) --test workspace
 	@$(MAKE) --jobs=2 --output-sync --no-print-directory quick-units quick-programs \
-	  || { echo "A test failed: see FAILED above. The output of the other half may follow it."; exit 1; }
+	  || { echo "A test failed. Its error is above, possibly before the output of tests that passed."; exit 1; }
 
 .PHONY: quick-units quick-programs
 quick-units:

@@ -200,7 +200,7 @@ fn every_crate_obeys_the_lints_of_the_workspace() {
     }
 }
 
-/// `make test` skips `real::` in all programs, so the tests of an unnamed one would never run.
+/// `make test` skips `real::` in all programs, so those that `make test-real` omits would never run.
 #[test]
 fn make_test_real_names_every_program_with_a_module_real() {
     let makefile = fs::read_to_string(workspace_root().join("Makefile")).unwrap();

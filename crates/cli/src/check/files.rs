@@ -39,7 +39,7 @@ fn agreed(evidence: &Evidence) -> Outcome {
     let different =
         evidence.findings(|fault| matches!(fault, Fault::Disagreement(_) | Fault::OutdatedHalt(_)));
     let alone = evidence.findings(|fault| matches!(fault, Fault::NotCompared));
-    let hint = "shows failed attempts; start another gateway, or correct [link] seeds";
+    let hint = "shows any failed attempts; start another gateway, or correct [link] seeds";
     let alone = alone.map(|finding| finding.next(Advice::run_and("antiphon links", " ", hint)));
     Outcome::of(different.chain(alone), evidence.gateways_asked())
 }

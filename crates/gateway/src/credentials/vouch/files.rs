@@ -223,6 +223,7 @@ impl FileLoader {
         .ok()
     }
 
+    /// Counts a token that is not valid yet as a temporary problem, because the clock may be behind.
     fn token<T>(&mut self, key: &str, read: Result<T, KeyError>) -> Option<T> {
         let problem = |error: KeyError| Problem {
             key: key.to_owned(),
