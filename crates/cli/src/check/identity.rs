@@ -307,9 +307,16 @@ fn latest_refusal(refusals: &[(&Report, &RefusalFacts)]) -> Option<Finding> {
 }
 
 fn duplicates(evidence: &Evidence) -> Outcome {
-    let alarmed =
-        evidence.alarms().filter(|(_, alarm)| matches!(alarm, Alarm::DuplicateGateway { .. }));
-    let alarmed = alarmed.map(|(_, alarm)| Finding::of(&Fault::Alarm(alarm)));
+    // Each peer sees the two processes at other ports, and they do not see each other's address.
+    let mut alarms = BTreeMap::new();
+    for (_, alarm) in evidence.alarms() {
+        if let Alarm::DuplicateGateway { gateway, region, addresses } = alarm
+            && (addresses.len() == 2 || !alarms.contains_key(&(gateway, region)))
+        {
+            alarms.insert((gateway, region), alarm);
+        }
+    }
+    let alarmed = alarms.into_values().map(|alarm| Finding::of(&Fault::Alarm(alarm)));
     let mut lives: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for report in evidence.reports() {
         let place = (&report.daemon.endpoint, &report.daemon.config, report.core.incarnation);

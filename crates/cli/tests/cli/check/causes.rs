@@ -152,3 +152,18 @@ fn status_names_what_was_refused() {
     let text = render::table(&status::rows(&report), Screen { width: None, colour: false });
     assert!(text.contains("8 beacons (expired), 3 links (expired) since the start"), "{text}");
 }
+
+#[test]
+fn one_name_for_two_gateways_is_one_finding_with_addresses() {
+    let mut evidence = good::evidence();
+    for (asked, ports) in evidence.asked.iter_mut().zip([&[][..], &[1, 2], &[3, 4], &[]]) {
+        let addresses = ports.iter().map(|port| format!("192.0.2.1:{port}")).collect();
+        let gateway = "us-2".parse().unwrap();
+        let alarm = Alarm::DuplicateGateway { gateway, region: None, addresses };
+        cases::raise(&mut asked.report, alarm);
+    }
+    let answers = check::run(&evidence);
+    let findings = &answer_of(&answers, "IDENT-008").outcome.findings;
+    assert_eq!(findings.len(), 1, "{findings:?}");
+    assert!(findings[0].text.contains("us-2: at 192.0.2.1:"), "{findings:?}");
+}
