@@ -28,7 +28,6 @@ async fn the_cause_of_each_fault_comes_first() {
     brokers::of_another_region(&mut bench).await;
     processes::killed(&mut bench).await;
     processes::frozen(&mut bench).await;
-    processes::one_name_twice(&mut bench).await;
     processes::clock_ten_minutes_off(&mut bench).await;
     processes::port_blocked_in_one_direction(&mut bench).await;
     certificates::wrong_fabric(&mut bench).await;
@@ -50,6 +49,15 @@ async fn the_cause_comes_first_if_each_region_has_its_own_ca() {
     .await;
     certificates::callers_without_an_entry(&mut bench).await;
     processes::all_seeds_down(&mut bench).await;
+    bench.end();
+}
+
+/// Has its own fabric, because the alarm outlasts its cause by ten minutes.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes some seconds: make test-causes"]
+async fn two_gateways_with_one_name_come_first() {
+    let mut bench = Bench::up(|options| options.relayed = Relayed::Links).await;
+    processes::one_name_twice(&mut bench).await;
     bench.end();
 }
 

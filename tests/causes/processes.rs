@@ -38,10 +38,8 @@ pub(crate) async fn one_name_twice(bench: &mut Bench) {
     let arguments = vec!["gateway".into(), "run".into(), "--config".into(), file.into()];
     let mut process = Process::new("copy", &program(), arguments, &folder.join("copy.log"));
     process.start().unwrap();
-    bench.names("two gateways have one name", &["another process", "us-2"]).await;
+    bench.names("two gateways have one name", &["IDENT-008 problem", "us-2"]).await;
     process.kill();
-    // Other gateways know the adverts of the copy, whose incarnation is newer.
-    bench.start_again("us-2");
 }
 
 pub(crate) async fn clock_ten_minutes_off(bench: &mut Bench) {
