@@ -67,7 +67,7 @@ build: ## build: Build the antiphon command: target/debug/antiphon
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes some 12 minutes of processor time."
+	  || echo "Building Antiphon. The first time, this takes some 13 minutes of processor time."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # The tests with real brokers that `make test` runs: one for each of the main promises.
@@ -182,7 +182,7 @@ test-install: ## package: Install a release from its packages, its image, a fold
 	export DEB_COMPRESS="-Zgzip -z1" RPM_COMPRESS=w1.gzdio && $(MAKE) release-files PROFILE=dev
 	$(WITH_NATS) && tests/release/install target/dist || [ $$? = 77 ]
 
-# Not part of .ci/run, because it compiles everything twice: some 35 minutes of processor time.
+# Not part of .ci/run, because it compiles everything twice: some 45 minutes of processor time.
 test-reproducible: ## package: Build a release of this commit in two folders, and compare the files
 	tests/release/twice
 
