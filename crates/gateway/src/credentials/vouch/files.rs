@@ -96,12 +96,7 @@ impl FileLoader {
         nodes: &CallerLists,
     ) -> Option<PrivilegedCertificate> {
         const KEY: &str = "vouch.certificate";
-        let problem = |error: CredentialsError| Problem {
-            key: KEY.to_owned(),
-            reason: with_sources(&error),
-            is_temporary: error.is_temporary(),
-        };
-        let credentials = tls.load().map_err(|error| self.problems.push(problem(error))).ok()?;
+        let credentials = self.good(KEY, tls.load())?;
         let certificate = PrivilegedCertificate::new(credentials, nodes, self.now);
         let file = tls.certificate.display();
         certificate
@@ -114,7 +109,7 @@ impl FileLoader {
         let private = self.good("vouch.signer.seed", files.key_access.check(&files.seed));
         let seed = self.good("vouch.signer.seed", Seed::from_file(&files.seed))?;
         private?;
-        self.token("vouch.signer.token", Delegator::new(&token, seed, self.now))
+        self.good("vouch.signer.token", Delegator::new(&token, seed, self.now))
     }
 
     /// Checks that the issuer of our nodes made all tokens, because nodes reject a request if its
@@ -167,7 +162,7 @@ impl FileLoader {
         let token = callers.token.as_deref().map(|path| {
             let key = format!("{key}.token");
             let text = self.text(&key, path)?;
-            self.token(&key, CallerToken::new(&text, self.now))
+            self.good(&key, CallerToken::new(&text, self.now))
         });
         let none: &[String] = &[];
         let privileged = trust.privileged.as_deref().unwrap_or(none);
@@ -223,22 +218,23 @@ impl FileLoader {
         .ok()
     }
 
-    /// Counts a token that is not valid yet as a temporary problem, because the clock may be behind.
-    fn token<T>(&mut self, key: &str, read: Result<T, KeyError>) -> Option<T> {
-        let problem = |error: KeyError| Problem {
+    fn good<T, E: Error + 'static>(&mut self, key: &str, read: Result<T, E>) -> Option<T> {
+        let problem = |error: E| Problem {
             key: key.to_owned(),
             reason: with_sources(&error),
-            is_temporary: matches!(error, KeyError::Token(TokenError::NotYetValid { .. })),
+            is_temporary: is_temporary(&error),
         };
         read.map_err(|error| self.problems.push(problem(error))).ok()
-    }
-
-    fn good<T, E: Error + 'static>(&mut self, key: &str, read: Result<T, E>) -> Option<T> {
-        read.map_err(|error| self.add(key, with_sources(&error))).ok()
     }
 
     fn add(&mut self, key: &str, reason: impl fmt::Display) {
         let reason = reason.to_string();
         self.problems.push(Problem { key: key.to_owned(), reason, is_temporary: false });
     }
+}
+
+/// Returns true for a certificate or token that is not valid yet, because the clock may be behind.
+fn is_temporary(error: &(dyn Error + 'static)) -> bool {
+    error.downcast_ref().is_some_and(CredentialsError::is_temporary)
+        || matches!(error.downcast_ref(), Some(KeyError::Token(TokenError::NotYetValid { .. })))
 }
