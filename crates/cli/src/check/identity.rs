@@ -307,7 +307,8 @@ fn latest_refusal(refusals: &[(&Report, &RefusalFacts)]) -> Option<Finding> {
 }
 
 fn duplicates(evidence: &Evidence) -> Outcome {
-    // Each peer sees the two processes at other ports, and they do not see each other's address.
+    // The alarms for one name differ: each peer sees other source ports, and the two processes
+    // report no addresses. One alarm is kept, if possible with both addresses.
     let mut alarms = BTreeMap::new();
     for (_, alarm) in evidence.alarms() {
         if let Alarm::DuplicateGateway { gateway, region, addresses } = alarm
