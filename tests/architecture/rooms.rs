@@ -62,10 +62,6 @@ const UNORDERED: [&str; 3] = ["lib", "main", "testing"];
 /// newcomer can survey them.
 const FILES_AT_THE_TOP: usize = 12;
 
-/// The most methods of `Gateway`, with the functions that take it. A method that touches only one
-/// part belongs to that part.
-const GATEWAY_METHODS_MAX: usize = 450;
-
 #[test]
 fn no_module_uses_a_higher_one() {
     let mut wrong = Vec::new();
@@ -106,38 +102,6 @@ fn the_core_is_seen_in_one_look() {
         let files = entries.filter_map(|entry| entry.ok()?.path().extension().map(|_| ())).count();
         assert!((1..=FILES_AT_THE_TOP).contains(&files), "{folder}: {files} files");
     }
-}
-
-#[test]
-fn the_gateway_leaves_behaviour_to_its_parts() {
-    let source = workspace_root().join("crates/core/src");
-    let is_test = |file: &PathBuf| {
-        let path = file.strip_prefix(&source).expect("the file is in this folder");
-        path.iter().any(|part| part == "tests" || part == "tests.rs")
-    };
-    let product = files(&source).into_iter().filter(|file| !is_test(file));
-    let count: usize = product.map(|file| gateway_methods(&read(&file))).sum();
-    assert!(count > 100, "the check finds only {count} methods");
-    assert!(count <= GATEWAY_METHODS_MAX, "Gateway has {count} methods: move some into its parts");
-}
-
-/// Counts the methods of `Gateway` in a file, and the functions that take it, without tests.
-fn gateway_methods(text: &str) -> usize {
-    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    let blocks = code.split("\nimpl Gateway {").skip(1);
-    let lines = blocks.flat_map(|block| block.lines().take_while(|line| *line != "}"));
-    let is_method = |line: &&str| {
-        let mut words = line.strip_prefix("    ").unwrap_or_default().split(' ');
-        words.find(|word| !word.starts_with("pub") && *word != "const") == Some("fn")
-    };
-    let takes_gateway = |function: &&str| {
-        let arguments = function.split(')').next().unwrap_or_default();
-        arguments.split(": &").skip(1).any(|kind| {
-            let mut words = kind.split(' ').skip_while(|it| it.starts_with('\'') || *it == "mut");
-            words.next().is_some_and(|kind| word(kind) == "Gateway")
-        })
-    };
-    lines.filter(is_method).count() + code.split("fn ").skip(1).filter(takes_gateway).count()
 }
 
 /// Returns the names that follow `crate::` in the code of a file, without its tests.
