@@ -9,6 +9,7 @@ use cargo_metadata::DependencyKind;
 use toml::Table;
 
 mod rooms;
+mod tiers;
 
 /// The crates of the workspace, and the workspace crates that each may depend on. Add a new crate
 /// or dependency here and to `ARCHITECTURE.md`, with a reason.
@@ -197,18 +198,6 @@ fn every_crate_obeys_the_lints_of_the_workspace() {
         let manifest: Table = text.parse().expect("cargo has parsed this file");
         let obeys = manifest.get("lints").and_then(|lints| lints.get("workspace"));
         assert_eq!(obeys.and_then(toml::Value::as_bool), Some(true), "{}", package.name);
-    }
-}
-
-/// `make test` skips `real::` in all programs, so those that `make test-real` omits would never run.
-#[test]
-fn make_test_real_names_every_program_with_a_module_real() {
-    let makefile = fs::read_to_string(workspace_root().join("Makefile")).unwrap();
-    let recipe = makefile.split("\n\n").find(|rule| rule.contains("test-real:")).unwrap();
-    for target in metadata().workspace_packages().iter().flat_map(|package| &package.targets) {
-        let root = fs::read_to_string(&target.src_path).unwrap();
-        let is_named = target.is_test() && recipe.contains(&format!("--test {} ", target.name));
-        assert_eq!(root.contains("mod real"), is_named, "{}", target.src_path);
     }
 }
 

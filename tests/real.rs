@@ -54,15 +54,19 @@ async fn a_task_runs_in_every_region_as_its_page_says() {
     fabric.conserved().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_ping_from_any_region_is_answered_by_every_node_once() {
-    let fabric = Fabric::up(|options| options.nodes = 3).await;
-    for region in ["eu", "us", "ap"] {
-        let answers = fabric.ping(region).await;
-        assert_eq!(answers.keys().cloned().collect::<Vec<_>>(), fabric.identities());
-        assert!(answers.values().all(|count| *count == 1), "{answers:?}");
+mod smoke {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_ping_from_any_region_is_answered_by_every_node_once() {
+        let fabric = Fabric::up(|options| options.nodes = 3).await;
+        for region in ["eu", "us", "ap"] {
+            let answers = fabric.ping(region).await;
+            assert_eq!(answers.keys().cloned().collect::<Vec<_>>(), fabric.identities());
+            assert!(answers.values().all(|count| *count == 1), "{answers:?}");
+        }
+        metrics::exist(&fabric).await;
+        guide::works(&fabric).await;
+        fabric.conserved().await;
     }
-    metrics::exist(&fabric).await;
-    guide::works(&fabric).await;
-    fabric.conserved().await;
 }

@@ -158,7 +158,7 @@ fn exports(lib: &str) -> BTreeMap<String, String> {
 }
 
 /// Returns the source files below a folder, without tests.
-fn files(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn files(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).expect("a folder of sources").filter_map(Result::ok);
     let paths = entries
         .map(|entry| entry.path())

@@ -312,13 +312,16 @@ async fn links(gateway: &Gateway) -> usize {
     links.map_or(0, |links| links.iter().filter(|link| link["state"] == "up").count())
 }
 
-/// Returns the path of the `antiphon` binary of the same build. Cargo puts it beside a benchmark,
-/// and one folder above a test.
+/// Returns the path of the `antiphon` binary: the one in the variable `ANTIPHON`, or else that of
+/// the same build. Cargo puts it beside a benchmark, and one folder above a test.
 ///
 /// # Panics
 /// If the binary has not been built.
 #[must_use]
 pub fn program() -> PathBuf {
+    if let Some(path) = std::env::var_os("ANTIPHON").filter(|path| !path.is_empty()) {
+        return crate::workspace_root().join(path);
+    }
     let own = std::env::current_exe().expect("a program has a path");
     let folders = own.ancestors().skip(1).take(2);
     let found = folders.map(|folder| folder.join("antiphon")).find(|path| path.exists());

@@ -90,46 +90,52 @@ async fn logged(fabric: &Fabric, options: &[&str], expected: &BTreeSet<String>) 
     assert!(complete.await.is_some(), "nodes: {expected:?}, gateways: {last:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn every_request_that_nodes_executed_is_in_the_audit_log_once() {
-    let (mut fabric, logs) = audited().await;
-    let named = ["-I", "n1.us.example.net", "-I", "n2.us.example.net", "-I", "n1.eu.example.net"];
-    let dir = fabric.lab.dir().display().to_string();
-    let ask = async |nodes: &[&str]| {
-        let asked = run(&[&["req", "rpcutil", "ping", "--lab", &dir], nodes].concat()).await;
-        assert!(asked.status.success(), "{asked:?}");
-    };
-    for nodes in [&[][..], &named[..2], &named, &[], &named] {
-        ask(nodes).await;
-    }
-    let before = executed(&logs);
-    assert_eq!(before.len(), 5, "{before:?}");
-    logged(&fabric, &[], &before).await;
+mod smoke {
+    use super::*;
 
-    // One of two gateways is killed. The other one writes the log.
-    fabric.lab.gateway_mut("eu-1").expect("a gateway").process_mut().kill();
-    answered(&fabric).await;
-    for nodes in [&[][..], &named, &[]] {
-        ask(nodes).await;
-    }
-    let all = executed(&logs);
-    let after: BTreeSet<String> = all.difference(&before).cloned().collect();
-    assert_eq!(after.len(), 3, "{after:?}");
-    logged(&fabric, &["--gateway", "eu-2"], &after).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn every_request_that_nodes_executed_is_in_the_audit_log_once() {
+        let (mut fabric, logs) = audited().await;
+        let named =
+            ["-I", "n1.us.example.net", "-I", "n2.us.example.net", "-I", "n1.eu.example.net"];
+        let dir = fabric.lab.dir().display().to_string();
+        let ask = async |nodes: &[&str]| {
+            let asked = run(&[&["req", "rpcutil", "ping", "--lab", &dir], nodes].concat()).await;
+            assert!(asked.status.success(), "{asked:?}");
+        };
+        for nodes in [&[][..], &named[..2], &named, &[], &named] {
+            ask(nodes).await;
+        }
+        let before = executed(&logs);
+        assert_eq!(before.len(), 5, "{before:?}");
+        logged(&fabric, &[], &before).await;
 
-    // For a while, the region has no gateway.
-    fabric.lab.gateway_mut("eu-2").expect("a gateway").process_mut().kill();
-    for name in ["eu-1", "eu-2"] {
-        fabric.lab.gateway_mut(name).expect("a gateway").start().await.expect("it starts");
+        // One of two gateways is killed. The other one writes the log.
+        fabric.lab.gateway_mut("eu-1").expect("a gateway").process_mut().kill();
+        answered(&fabric).await;
+        for nodes in [&[][..], &named, &[]] {
+            ask(nodes).await;
+        }
+        let all = executed(&logs);
+        let after: BTreeSet<String> = all.difference(&before).cloned().collect();
+        assert_eq!(after.len(), 3, "{after:?}");
+        logged(&fabric, &["--gateway", "eu-2"], &after).await;
+
+        // For a while, the region has no gateway.
+        fabric.lab.gateway_mut("eu-2").expect("a gateway").process_mut().kill();
+        for name in ["eu-1", "eu-2"] {
+            fabric.lab.gateway_mut(name).expect("a gateway").start().await.expect("it starts");
+        }
+        fabric.whole().await;
+        logged(&fabric, &[], &all).await;
+        let found = requests(&fabric, &[]).await;
+        assert!(found.len() == all.len() && found.values().all(|count| *count == 1), "{found:?}");
+        let events = events(&fabric, &[]).await;
+        let count =
+            |key: &str, value: Value| events.iter().filter(|event| event[key] == value).count();
+        assert_eq!((count("unexpected", true.into()), count("event", "gap".into())), (2, 1));
+        assert!(requests(&fabric, &["--region", "us"]).await.is_empty(), "us gives no access");
     }
-    fabric.whole().await;
-    logged(&fabric, &[], &all).await;
-    let found = requests(&fabric, &[]).await;
-    assert!(found.len() == all.len() && found.values().all(|count| *count == 1), "{found:?}");
-    let events = events(&fabric, &[]).await;
-    let count = |key: &str, value: Value| events.iter().filter(|event| event[key] == value).count();
-    assert_eq!((count("unexpected", true.into()), count("event", "gap".into())), (2, 1));
-    assert!(requests(&fabric, &["--region", "us"]).await.is_empty(), "us gives no access");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -265,44 +265,54 @@ async fn copy_follows_while_its_home_gateway_drains() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
-async fn previous_release_at_either_end_writes_each_value_once() {
-    let previous = PathBuf::from(std::env::var_os("PREVIOUS").expect("PREVIOUS is a program"));
-    let mut fabric = Fabric::up(|options| {
-        with_jetstream(options);
-        (options.regions, options.gateways) = (2, 1);
-    })
-    .await;
-    let (home, copy) = (copy_config(&fabric).await, streams(&fabric, "us").await);
-    let writes =
-        async || copy.get_stream("KV_CONFIG").await.unwrap().cached_info().state.last_sequence;
-    let present = antiphon_tests::program();
-    let steps = [("eu-1", &previous), ("us-1", &previous), ("eu-1", &present), ("us-1", &present)];
-    until_current(&fabric, "us", home.put("first", "1".into()).await.unwrap()).await;
-    for (number, (gateway, program)) in (1..).zip(steps) {
-        fabric.restart_as(gateway, program).await;
-        home.put(format!("key.{number}"), "1".into()).await.unwrap();
-        until_current(&fabric, "us", home.put("purged", "1".into()).await.unwrap()).await;
-        home.stream.purge().filter("$KV.CONFIG.purged").await.unwrap();
-        until_equal(&fabric, "us").await;
-        assert_eq!(writes().await, 1 + 3 * number, "after {gateway} became {}", program.display());
-    }
+mod upgrade {
+    use super::*;
 
-    // The previous release keeps the keys of an earlier home bucket. So does this one after it.
-    fabric.restart_as("us-1", &previous).await;
-    streams(&fabric, HOME).await.delete_stream("KV_CONFIG").await.unwrap();
-    let home = create(&fabric, HOME, "CONFIG").await;
-    for _ in 0..20 {
-        home.put("first", "2".into()).await.unwrap();
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
+    async fn previous_release_at_either_end_writes_each_value_once() {
+        let previous = PathBuf::from(std::env::var_os("PREVIOUS").expect("PREVIOUS is a program"));
+        let mut fabric = Fabric::up(|options| {
+            with_jetstream(options);
+            (options.regions, options.gateways) = (2, 1);
+        })
+        .await;
+        let (home, copy) = (copy_config(&fabric).await, streams(&fabric, "us").await);
+        let writes =
+            async || copy.get_stream("KV_CONFIG").await.unwrap().cached_info().state.last_sequence;
+        let present = antiphon_tests::program();
+        let steps =
+            [("eu-1", &previous), ("us-1", &previous), ("eu-1", &present), ("us-1", &present)];
+        until_current(&fabric, "us", home.put("first", "1".into()).await.unwrap()).await;
+        for (number, (gateway, program)) in (1..).zip(steps) {
+            fabric.restart_as(gateway, program).await;
+            home.put(format!("key.{number}"), "1".into()).await.unwrap();
+            until_current(&fabric, "us", home.put("purged", "1".into()).await.unwrap()).await;
+            home.stream.purge().filter("$KV.CONFIG.purged").await.unwrap();
+            until_equal(&fabric, "us").await;
+            assert_eq!(
+                writes().await,
+                1 + 3 * number,
+                "after {gateway} became {}",
+                program.display()
+            );
+        }
+
+        // The previous release keeps the keys of an earlier home bucket. So does this one after it.
+        fabric.restart_as("us-1", &previous).await;
+        streams(&fabric, HOME).await.delete_stream("KV_CONFIG").await.unwrap();
+        let home = create(&fabric, HOME, "CONFIG").await;
+        for _ in 0..20 {
+            home.put("first", "2".into()).await.unwrap();
+        }
+        until_current(&fabric, "us", 20).await;
+        let before = writes().await;
+        fabric.restart_as("us-1", &present).await;
+        until_printed(fabric.lab.gateway("us-1").unwrap(), &["status"], "differs in 4 keys").await;
+        assert_eq!(writes().await, before);
+        consent(&fabric, "us").await;
+        until_equal(&fabric, "us").await;
     }
-    until_current(&fabric, "us", 20).await;
-    let before = writes().await;
-    fabric.restart_as("us-1", &present).await;
-    until_printed(fabric.lab.gateway("us-1").unwrap(), &["status"], "differs in 4 keys").await;
-    assert_eq!(writes().await, before);
-    consent(&fabric, "us").await;
-    until_equal(&fabric, "us").await;
 }
 
 /// A change costs three messages: a notice, a pull and a page. An unchanged bucket costs the last
@@ -335,52 +345,58 @@ async fn unchanged_buckets_cost_less_than_a_megabyte_a_day() {
     assert!(2 * summaries < 1_000_000);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn operators_see_copies_and_what_stays_in_a_region() {
-    let fabric = Fabric::up(|options| {
-        with_jetstream(options);
-        (options.regions, options.gateways) = (2, 1);
-        let settings = "audit.file = 'audit-{gateway}.jsonl'";
-        options.gateway_settings.extend(settings.parse::<toml::Table>().unwrap());
-    })
-    .await;
-    let (eu, us) = (fabric.lab.gateway("eu-1").unwrap(), fabric.lab.gateway("us-1").unwrap());
-    for region in [HOME, "us"] {
-        create(&fabric, region, "PLUGINS").await;
-        create(&fabric, region, "CHORIA_LEADER_ELECTION").await;
-        streams(&fabric, region).await.create_stream("GOVERNOR_backup").await.unwrap();
+mod smoke {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn operators_see_copies_and_what_stays_in_a_region() {
+        let fabric = Fabric::up(|options| {
+            with_jetstream(options);
+            (options.regions, options.gateways) = (2, 1);
+            let settings = "audit.file = 'audit-{gateway}.jsonl'";
+            options.gateway_settings.extend(settings.parse::<toml::Table>().unwrap());
+        })
+        .await;
+        let (eu, us) = (fabric.lab.gateway("eu-1").unwrap(), fabric.lab.gateway("us-1").unwrap());
+        for region in [HOME, "us"] {
+            create(&fabric, region, "PLUGINS").await;
+            create(&fabric, region, "CHORIA_LEADER_ELECTION").await;
+            streams(&fabric, region).await.create_stream("GOVERNOR_backup").await.unwrap();
+        }
+        let monitor = fabric.lab.region("us").unwrap().broker().monitors().remove(0);
+        let monitor = format!("127.0.0.1:{}", monitor.rsplit(':').next().unwrap()).parse().unwrap();
+        let has_second =
+            async || http::get(monitor, "/connz").await.unwrap().body.contains("buckets of");
+        assert!(!has_second().await);
+        let home = copy_config(&fabric).await;
+        home.put("version", "secret".into()).await.unwrap();
+        until_printed(us, &["status"], "CONFIG from eu, current at revision 1, 1 key").await;
+        assert!(has_second().await);
+        assert_eq!(fabric.metric("us", "antiphon_bucket_writes_total", &["CONFIG"]).await, 1);
+        let page = http::get(us.http(), "/metrics").await.unwrap().body;
+        assert!(
+            crate::real::metrics::OF_COPIES
+                .iter()
+                .all(|name| page.contains(&format!("\n{name}{{"))),
+            "{page}"
+        );
+        until_printed(us, &["audit"], "bucket CONFIG: 1 written").await;
+
+        let check = ["check", "-o", "json"];
+        until_printed(eu, &check, "governor backup exists in regions eu, us").await;
+        let checked = antiphon(eu, &check).await;
+        assert!(checked.contains("bucket PLUGINS exists in regions eu, us"), "{checked}");
+        assert!(!checked.contains("bucket CONFIG") && !checked.contains("ELECTION"), "{checked}");
+
+        antiphon(eu, &["halt", "--between", "eu", "us", "--reason", "test"]).await;
+        until_printed(us, &["status"], "a halt applies").await;
+        let revision = home.put("version", "2".into()).await.unwrap();
+        until_printed(eu, &check, "us-1: bucket CONFIG is not up to date").await;
+        assert_eq!(
+            values(&streams(&fabric, "us").await).await.unwrap()["$KV.CONFIG.version"],
+            "secret"
+        );
+        antiphon(eu, &["resume", "--between", "eu", "us"]).await;
+        until_current(&fabric, "us", revision).await;
     }
-    let monitor = fabric.lab.region("us").unwrap().broker().monitors().remove(0);
-    let monitor = format!("127.0.0.1:{}", monitor.rsplit(':').next().unwrap()).parse().unwrap();
-    let has_second =
-        async || http::get(monitor, "/connz").await.unwrap().body.contains("buckets of");
-    assert!(!has_second().await);
-    let home = copy_config(&fabric).await;
-    home.put("version", "secret".into()).await.unwrap();
-    until_printed(us, &["status"], "CONFIG from eu, current at revision 1, 1 key").await;
-    assert!(has_second().await);
-    assert_eq!(fabric.metric("us", "antiphon_bucket_writes_total", &["CONFIG"]).await, 1);
-    let page = http::get(us.http(), "/metrics").await.unwrap().body;
-    assert!(
-        super::metrics::OF_COPIES.iter().all(|name| page.contains(&format!("\n{name}{{"))),
-        "{page}"
-    );
-    until_printed(us, &["audit"], "bucket CONFIG: 1 written").await;
-
-    let check = ["check", "-o", "json"];
-    until_printed(eu, &check, "governor backup exists in regions eu, us").await;
-    let checked = antiphon(eu, &check).await;
-    assert!(checked.contains("bucket PLUGINS exists in regions eu, us"), "{checked}");
-    assert!(!checked.contains("bucket CONFIG") && !checked.contains("ELECTION"), "{checked}");
-
-    antiphon(eu, &["halt", "--between", "eu", "us", "--reason", "test"]).await;
-    until_printed(us, &["status"], "a halt applies").await;
-    let revision = home.put("version", "2".into()).await.unwrap();
-    until_printed(eu, &check, "us-1: bucket CONFIG is not up to date").await;
-    assert_eq!(
-        values(&streams(&fabric, "us").await).await.unwrap()["$KV.CONFIG.version"],
-        "secret"
-    );
-    antiphon(eu, &["resume", "--between", "eu", "us"]).await;
-    until_current(&fabric, "us", revision).await;
 }

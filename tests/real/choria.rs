@@ -255,23 +255,28 @@ async fn choria_shows_starts_stops_and_states_of_all_regions_once() {
     assert_eq!(screen.states(), states);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Choria's commands: make test-choria"]
-async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
-    const NODE: &str = "choria.ap.example.net";
-    let program = PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
-    let mut operator = Operator::with_two_regions().await;
-    let _server = start(&program, &operator.fabric, "ap", NODE, ["server", "run"]);
-    let stay = operator.load(&["eu", "us"]).await;
+mod smoke {
+    use super::*;
 
-    operator.follow("add-region").await;
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs Choria's commands: make test-choria"]
+    async fn choria_node_of_a_new_region_answers_callers_of_other_cas() {
+        const NODE: &str = "choria.ap.example.net";
+        let program =
+            PathBuf::from(env::var_os("CHORIA").expect("CHORIA is the path of a program"));
+        let mut operator = Operator::with_two_regions().await;
+        let _server = start(&program, &operator.fabric, "ap", NODE, ["server", "run"]);
+        let stay = operator.load(&["eu", "us"]).await;
 
-    let mut all = operator.nodes(&["eu", "us", "ap"]);
-    all.insert(NODE.to_owned());
-    operator.until_answered("us", &all).await;
-    operator.finish("add a region", stay).await;
-    let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
-    operator.finish("with Choria's node", load).await;
+        operator.follow("add-region").await;
+
+        let mut all = operator.nodes(&["eu", "us", "ap"]);
+        all.insert(NODE.to_owned());
+        operator.until_answered("us", &all).await;
+        operator.finish("add a region", stay).await;
+        let load = Load::for_nodes(&operator.fabric, "eu", rate(), all).await;
+        operator.finish("with Choria's node", load).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -58,47 +58,51 @@ async fn the_registration_data_of_all_nodes_arrives() {
     assert!(arrived.values().all(|copies| copies.len() == 1), "each once");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_event_arrives_once_in_every_region_that_wants_it() {
-    let fabric = Fabric::up(|options| {
-        permissions::settle(options);
-        settle(options);
-    })
-    .await;
-    fabric.sends_events("eu", "us").await;
-    let mut here = Peer::connect(&fabric.lab, "eu").await;
-    let mut there = Peer::connect(&fabric.lab, "us").await;
-    for peer in [&mut here, &mut there] {
-        for subject in ["choria.lifecycle.event.>", "choria.machine.>", REGISTRATION] {
-            peer.subscribe(subject).await;
-        }
-    }
-    let mut node = Peer::connect(&fabric.lab, "eu").await;
-    let (_, startup) = vector("lifecycle-and-registration.json", 0);
-    for number in 0..20 {
-        let event = String::from_utf8_lossy(&startup).replace("n5.", &format!("n{number}."));
-        node.publish(STARTUP, event.into()).await;
-    }
-    node.publish("choria.machine.transition", "{}".into()).await;
-    let (_, registration) = vector("lifecycle-and-registration.json", 1);
-    node.publish(REGISTRATION, registration.clone()).await;
+mod smoke {
+    use super::*;
 
-    let arrived = heard(&mut there, 22).await;
-    assert_eq!(arrived.len(), 22);
-    let from_eu = vec![Some("eu".to_owned())];
-    assert!(arrived.values().all(|marks| *marks == from_eu), "{arrived:?}");
-    assert!(arrived.contains_key(registration.as_ref()), "the bytes are unchanged");
-    let own = heard(&mut here, 22).await;
-    assert!(own.values().all(|marks| *marks == [None]), "no event comes back: {own:?}");
-    let admin = fabric.gateways().last().unwrap().admin();
-    let args = ["events", "--region", "eu", "--no-follow", "-o", "json", "--admin", &admin];
-    let output = run(&args).await;
-    let documents = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-    let events = documents.flat_map(|one| one.unwrap()["events"].as_array().unwrap().clone());
-    assert_eq!(events.filter(|one| one["event"] == "server started").count(), 20);
-    let traced = run(&["trace", STARTUP, "--admin", &admin]).await;
-    assert!(traced.status.success(), "{traced:?}");
-    for gateway in fabric.gateways() {
-        assert!(drops(gateway).await.is_empty(), "{}", gateway.name());
+    #[tokio::test(flavor = "multi_thread")]
+    async fn an_event_arrives_once_in_every_region_that_wants_it() {
+        let fabric = Fabric::up(|options| {
+            permissions::settle(options);
+            settle(options);
+        })
+        .await;
+        fabric.sends_events("eu", "us").await;
+        let mut here = Peer::connect(&fabric.lab, "eu").await;
+        let mut there = Peer::connect(&fabric.lab, "us").await;
+        for peer in [&mut here, &mut there] {
+            for subject in ["choria.lifecycle.event.>", "choria.machine.>", REGISTRATION] {
+                peer.subscribe(subject).await;
+            }
+        }
+        let mut node = Peer::connect(&fabric.lab, "eu").await;
+        let (_, startup) = vector("lifecycle-and-registration.json", 0);
+        for number in 0..20 {
+            let event = String::from_utf8_lossy(&startup).replace("n5.", &format!("n{number}."));
+            node.publish(STARTUP, event.into()).await;
+        }
+        node.publish("choria.machine.transition", "{}".into()).await;
+        let (_, registration) = vector("lifecycle-and-registration.json", 1);
+        node.publish(REGISTRATION, registration.clone()).await;
+
+        let arrived = heard(&mut there, 22).await;
+        assert_eq!(arrived.len(), 22);
+        let from_eu = vec![Some("eu".to_owned())];
+        assert!(arrived.values().all(|marks| *marks == from_eu), "{arrived:?}");
+        assert!(arrived.contains_key(registration.as_ref()), "the bytes are unchanged");
+        let own = heard(&mut here, 22).await;
+        assert!(own.values().all(|marks| *marks == [None]), "no event comes back: {own:?}");
+        let admin = fabric.gateways().last().unwrap().admin();
+        let args = ["events", "--region", "eu", "--no-follow", "-o", "json", "--admin", &admin];
+        let output = run(&args).await;
+        let documents = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+        let events = documents.flat_map(|one| one.unwrap()["events"].as_array().unwrap().clone());
+        assert_eq!(events.filter(|one| one["event"] == "server started").count(), 20);
+        let traced = run(&["trace", STARTUP, "--admin", &admin]).await;
+        assert!(traced.status.success(), "{traced:?}");
+        for gateway in fabric.gateways() {
+            assert!(drops(gateway).await.is_empty(), "{}", gateway.name());
+        }
     }
 }

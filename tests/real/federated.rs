@@ -28,37 +28,41 @@ async fn ask(fabric: &Fabric, region: &str, subject: &str, file: &str) -> (Trans
     (request, Transport::decode(answer.payload).unwrap())
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_federated_client_is_answered_as_by_choria() {
-    let fabric = Fabric::up(|options| {
-        options.regions = 2;
-        options.nodes = 0;
-    })
-    .await;
-    let (_, at_node) = vector("v1-federated-ping.json", 2);
-    let (_, at_client) = vector("v1-federated-ping.json", 9);
-    let recorded_request = Transport::decode(at_node).unwrap();
-    let recorded_answer = Transport::decode(at_client).unwrap();
-    let recorded_hops = vector("v1-federated-ping.json", 5).1;
-    let recorded_hops = Transport::decode(recorded_hops).unwrap().seen_by().len();
-    for region in ["us", "eu"] {
-        let broadcast = "mcollective.broadcast.agent.discovery";
-        let (request, answer) = ask(&fabric, region, broadcast, "v1-federated-ping.json").await;
-        assert_eq!(request.seen_by().len(), recorded_request.seen_by().len());
-        assert!(request.seen_by().iter().all(|hop| hop.len() == 3), "{:?}", request.seen_by());
-        assert!(request.federation().unwrap().targets.is_empty());
-        assert_eq!(answer.seen_by().len(), recorded_hops);
-        assert!(answer.federation().is_none());
-        assert_eq!(answer.reply_to(), None);
+mod smoke {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_federated_client_is_answered_as_by_choria() {
+        let fabric = Fabric::up(|options| {
+            options.regions = 2;
+            options.nodes = 0;
+        })
+        .await;
+        let (_, at_node) = vector("v1-federated-ping.json", 2);
+        let (_, at_client) = vector("v1-federated-ping.json", 9);
+        let recorded_request = Transport::decode(at_node).unwrap();
+        let recorded_answer = Transport::decode(at_client).unwrap();
+        let recorded_hops = vector("v1-federated-ping.json", 5).1;
+        let recorded_hops = Transport::decode(recorded_hops).unwrap().seen_by().len();
+        for region in ["us", "eu"] {
+            let broadcast = "mcollective.broadcast.agent.discovery";
+            let (request, answer) = ask(&fabric, region, broadcast, "v1-federated-ping.json").await;
+            assert_eq!(request.seen_by().len(), recorded_request.seen_by().len());
+            assert!(request.seen_by().iter().all(|hop| hop.len() == 3), "{:?}", request.seen_by());
+            assert!(request.federation().unwrap().targets.is_empty());
+            assert_eq!(answer.seen_by().len(), recorded_hops);
+            assert!(answer.federation().is_none());
+            assert_eq!(answer.reply_to(), None);
+        }
+        assert!(recorded_answer.federation().is_some() || recorded_answer.seen_by().len() >= 3);
+        let subject = "mcollective.node.n1.example.net";
+        let (request, _) = ask(&fabric, "us", subject, "v1-federated-directed.json").await;
+        assert_eq!(request.seen_by().len(), 2);
+        let subject = "choria.broadcast.agent.discovery";
+        let (request, answer) = ask(&fabric, "us", subject, "v2-federated.json").await;
+        assert_eq!((request.seen_by().len(), answer.seen_by().len()), (2, 4));
+        fabric.conserved().await;
     }
-    assert!(recorded_answer.federation().is_some() || recorded_answer.seen_by().len() >= 3);
-    let subject = "mcollective.node.n1.example.net";
-    let (request, _) = ask(&fabric, "us", subject, "v1-federated-directed.json").await;
-    assert_eq!(request.seen_by().len(), 2);
-    let subject = "choria.broadcast.agent.discovery";
-    let (request, answer) = ask(&fabric, "us", subject, "v2-federated.json").await;
-    assert_eq!((request.seen_by().len(), answer.seen_by().len()), (2, 4));
-    fabric.conserved().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

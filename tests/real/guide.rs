@@ -51,46 +51,51 @@ pub(crate) fn links_and_http() -> u16 {
     }
 }
 
-/// Runs the marked blocks of the guide, on other ports.
-#[tokio::test]
-async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
-    let folder = tempfile::tempdir().unwrap();
-    // The port of the gateway's HTTP server is that of its links plus 2.
-    let [broker, monitor] = [(); 2].map(|()| ports::free().unwrap());
-    let link = links_and_http();
-    let changed = [(4222, broker), (8222, monitor), (7440, link), (7442, link + 2)];
-    let mut script = blocks("first-fabric.md", &["walk"]);
-    for (usual, free) in changed {
-        script = script.replace(&usual.to_string(), &free.to_string());
-    }
-    // `config new` would write the default port of the broker's monitor.
-    let script =
-        script.replace("--broker $3", &format!("--monitor http://$3:{monitor} --broker $3"));
-    // Bash stops all processes that it started, also when it is terminated.
-    let script = format!("set -e\ntrap 'kill $(jobs -p); wait' EXIT\ntrap 'exit 1' TERM\n{script}");
-    let (antiphon, nats) = (program(), nats::find().unwrap());
-    let folders =
-        [antiphon.parent().unwrap(), nats.parent().unwrap()].map(|one| one.display().to_string());
-    let path = format!("{}:{}", folders.join(":"), std::env::var("PATH").unwrap());
-    let mut bash = Command::new("bash");
-    bash.args(["-c", &script])
-        .current_dir(folder.path())
-        .env("PATH", path)
-        .env("XDG_CONFIG_HOME", folder.path())
-        .env_remove("STATE_DIRECTORY")
-        .stdin(Stdio::null())
-        .env_remove("ANTIPHON_ADMIN");
-    let bash = bash.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let id = bash.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
-    let ended = timeout(PATIENCE, bash.wait_with_output()).await;
-    if ended.is_err() {
-        rustix::process::kill_process(id.unwrap(), rustix::process::Signal::TERM).unwrap();
-    }
-    let output = ended.expect("the process ends").unwrap();
-    let (said, error) =
-        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{said}{error}");
-    for answer in ["web1.eu ", "web1.us ", "reaches the broker of us", "confirmed by 2 of 2"] {
-        assert!(said.contains(answer) || error.contains(answer), "{answer}: {said}{error}");
+mod smoke {
+    use super::*;
+
+    /// Runs the marked blocks of the guide, on other ports.
+    #[tokio::test]
+    async fn the_guide_ends_with_a_ping_that_two_regions_answer() {
+        let folder = tempfile::tempdir().unwrap();
+        // The port of the gateway's HTTP server is that of its links plus 2.
+        let [broker, monitor] = [(); 2].map(|()| ports::free().unwrap());
+        let link = links_and_http();
+        let changed = [(4222, broker), (8222, monitor), (7440, link), (7442, link + 2)];
+        let mut script = blocks("first-fabric.md", &["walk"]);
+        for (usual, free) in changed {
+            script = script.replace(&usual.to_string(), &free.to_string());
+        }
+        // `config new` would write the default port of the broker's monitor.
+        let script =
+            script.replace("--broker $3", &format!("--monitor http://$3:{monitor} --broker $3"));
+        // Bash stops all processes that it started, also when it is terminated.
+        let script =
+            format!("set -e\ntrap 'kill $(jobs -p); wait' EXIT\ntrap 'exit 1' TERM\n{script}");
+        let (antiphon, nats) = (program(), nats::find().unwrap());
+        let folders = [antiphon.parent().unwrap(), nats.parent().unwrap()]
+            .map(|one| one.display().to_string());
+        let path = format!("{}:{}", folders.join(":"), std::env::var("PATH").unwrap());
+        let mut bash = Command::new("bash");
+        bash.args(["-c", &script])
+            .current_dir(folder.path())
+            .env("PATH", path)
+            .env("XDG_CONFIG_HOME", folder.path())
+            .env_remove("STATE_DIRECTORY")
+            .stdin(Stdio::null())
+            .env_remove("ANTIPHON_ADMIN");
+        let bash = bash.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let id = bash.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
+        let ended = timeout(PATIENCE, bash.wait_with_output()).await;
+        if ended.is_err() {
+            rustix::process::kill_process(id.unwrap(), rustix::process::Signal::TERM).unwrap();
+        }
+        let output = ended.expect("the process ends").unwrap();
+        let (said, error) =
+            (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        assert!(output.status.success(), "{said}{error}");
+        for answer in ["web1.eu ", "web1.us ", "reaches the broker of us", "confirmed by 2 of 2"] {
+            assert!(said.contains(answer) || error.contains(answer), "{answer}: {said}{error}");
+        }
     }
 }

@@ -119,37 +119,42 @@ async fn gateway_that_starts_alone_warns_that_it_may_lack_halts() {
     until_halted(&fabric, &GATEWAYS, &[]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn gateways_with_old_files_or_none_learn_the_halts_of_a_lost_region() {
-    let mut fabric =
-        Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (3, 1, 1)).await;
-    let file = |fabric: &Fabric, name: &str| {
-        fabric.lab.gateway(name).unwrap().config().with_file_name(format!("{name}.orders"))
-    };
-    let given = at(&fabric, "us-1", "halt --caller choria=old --forever --wait 30s").await;
-    assert!(given.contains("confirmed by 3 of 3 gateways"), "{given}");
-    let last_week = fs::read(file(&fabric, "us-1")).unwrap();
-    at(&fabric, "us-1", "resume --caller choria=old --wait 30s").await;
-    at(&fabric, "ap-1", "halt --caller choria=lost --forever --wait 30s").await;
-    kill(&mut fabric, "ap-1");
-    let given = at(&fabric, "us-1", "halt --caller choria=new --forever").await;
-    assert!(given.contains("not confirmed by ap-1"), "{given}");
-    until_halted(&fabric, &["eu-1"], &["lost", "new"]).await;
+mod smoke {
+    use super::*;
 
-    for (name, content) in [("us-1", Some(last_week)), ("eu-1", None)] {
-        kill(&mut fabric, name);
-        let file = file(&fabric, name);
-        content.map_or_else(|| fs::remove_file(&file), |old| fs::write(&file, old)).unwrap();
-        fabric.lab.gateway_mut(name).unwrap().process_mut().start().unwrap();
-        let has_signed_halts = async || {
-            let stored = fs::read_to_string(&file).ok()?;
-            ["ap-1", "us-1"]
-                .map(|signer| format!("\"signer\":\"{signer}\""))
-                .iter()
-                .all(|it| stored.contains(it))
-                .then_some(())
+    #[tokio::test(flavor = "multi_thread")]
+    async fn gateways_with_old_files_or_none_learn_the_halts_of_a_lost_region() {
+        let mut fabric =
+            Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (3, 1, 1))
+                .await;
+        let file = |fabric: &Fabric, name: &str| {
+            fabric.lab.gateway(name).unwrap().config().with_file_name(format!("{name}.orders"))
         };
-        assert!(wait::until(PATIENCE, has_signed_halts).await.is_some(), "{name}");
-        until_halted(&fabric, &GATEWAYS, &["lost", "new"]).await;
+        let given = at(&fabric, "us-1", "halt --caller choria=old --forever --wait 30s").await;
+        assert!(given.contains("confirmed by 3 of 3 gateways"), "{given}");
+        let last_week = fs::read(file(&fabric, "us-1")).unwrap();
+        at(&fabric, "us-1", "resume --caller choria=old --wait 30s").await;
+        at(&fabric, "ap-1", "halt --caller choria=lost --forever --wait 30s").await;
+        kill(&mut fabric, "ap-1");
+        let given = at(&fabric, "us-1", "halt --caller choria=new --forever").await;
+        assert!(given.contains("not confirmed by ap-1"), "{given}");
+        until_halted(&fabric, &["eu-1"], &["lost", "new"]).await;
+
+        for (name, content) in [("us-1", Some(last_week)), ("eu-1", None)] {
+            kill(&mut fabric, name);
+            let file = file(&fabric, name);
+            content.map_or_else(|| fs::remove_file(&file), |old| fs::write(&file, old)).unwrap();
+            fabric.lab.gateway_mut(name).unwrap().process_mut().start().unwrap();
+            let has_signed_halts = async || {
+                let stored = fs::read_to_string(&file).ok()?;
+                ["ap-1", "us-1"]
+                    .map(|signer| format!("\"signer\":\"{signer}\""))
+                    .iter()
+                    .all(|it| stored.contains(it))
+                    .then_some(())
+            };
+            assert!(wait::until(PATIENCE, has_signed_halts).await.is_some(), "{name}");
+            until_halted(&fabric, &GATEWAYS, &["lost", "new"]).await;
+        }
     }
 }

@@ -48,26 +48,30 @@ pub(crate) async fn assert_by_way_of(fabric: &Fabric, region: &str) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_killed_gateway_costs_little_and_doubles_nothing() {
-    let mut fabric = Fabric::up(|options| options.regions = 2).await;
-    let stream = Stream::begin(&fabric.lab, "eu").await;
-    let killed = Instant::now();
-    fabric.lab.gateway_mut("us-1").unwrap().process_mut().kill();
-    until_complete(&fabric).await;
-    fabric.lab.gateway_mut("eu-1").unwrap().process_mut().kill();
-    until_complete(&fabric).await;
-    let whole = Instant::now();
-    let seen = stream.end().await;
-    let (us, eu) = (fabric.nodes_of("us"), fabric.nodes_of("eu"));
-    assert_eq!(seen.doubled(), 0, "of {}", seen.requests());
-    assert_eq!(seen.outage(whole, &us, &eu).lost, 0, "of the requests after the recovery");
-    println!(
-        "{} requests, two gateways killed: {:?}",
-        seen.requests(),
-        seen.outage(killed, &us, &eu)
-    );
-    fabric.conserved().await;
+mod smoke {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_killed_gateway_costs_little_and_doubles_nothing() {
+        let mut fabric = Fabric::up(|options| options.regions = 2).await;
+        let stream = Stream::begin(&fabric.lab, "eu").await;
+        let killed = Instant::now();
+        fabric.lab.gateway_mut("us-1").unwrap().process_mut().kill();
+        until_complete(&fabric).await;
+        fabric.lab.gateway_mut("eu-1").unwrap().process_mut().kill();
+        until_complete(&fabric).await;
+        let whole = Instant::now();
+        let seen = stream.end().await;
+        let (us, eu) = (fabric.nodes_of("us"), fabric.nodes_of("eu"));
+        assert_eq!(seen.doubled(), 0, "of {}", seen.requests());
+        assert_eq!(seen.outage(whole, &us, &eu).lost, 0, "of the requests after the recovery");
+        println!(
+            "{} requests, two gateways killed: {:?}",
+            seen.requests(),
+            seen.outage(killed, &us, &eu)
+        );
+        fabric.conserved().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -28,34 +28,39 @@ fn all_once(number: u8) -> BTreeMap<String, u32> {
     REGIONS.iter().map(|region| (format!("n{number}.{region}.example.net"), 1)).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn nodes_of_every_region_answer_callers_of_each_ca_once() {
-    let fabric = Fabric::up(|options| {
-        (options.nodes, options.v2_nodes) = (1, 1);
-        options.own_cas = true;
-        options.relayed = Relayed::Links;
-        options.gateway_settings = even_costs();
-        options
-            .gateway_settings
-            .extend(toml::from_str::<toml::Table>("hints.poll = '1s'").unwrap());
-    })
-    .await;
-    let asked = REGIONS.iter().flat_map(|region| [("v1", 1), ("v2", 2)].map(|one| (region, one)));
-    join_all(asked.map(async |(region, (protocol, number))| {
-        let ping = ["ping", "--region", region, "--protocol", protocol, "--timeout", "5"];
-        assert_eq!(fabric.answers(&ping).await, all_once(number), "{protocol} in {region}");
-    }))
-    .await;
-    are_seen_as_strangers(&fabric).await;
-    directed(&fabric).await;
-    federated(&fabric).await;
-    service(&fabric).await;
-    for relay in fabric.lab.link_relays("eu", "us") {
-        relay.cut();
+mod smoke {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn nodes_of_every_region_answer_callers_of_each_ca_once() {
+        let fabric = Fabric::up(|options| {
+            (options.nodes, options.v2_nodes) = (1, 1);
+            options.own_cas = true;
+            options.relayed = Relayed::Links;
+            options.gateway_settings = even_costs();
+            options
+                .gateway_settings
+                .extend(toml::from_str::<toml::Table>("hints.poll = '1s'").unwrap());
+        })
+        .await;
+        let asked =
+            REGIONS.iter().flat_map(|region| [("v1", 1), ("v2", 2)].map(|one| (region, one)));
+        join_all(asked.map(async |(region, (protocol, number))| {
+            let ping = ["ping", "--region", region, "--protocol", protocol, "--timeout", "5"];
+            assert_eq!(fabric.answers(&ping).await, all_once(number), "{protocol} in {region}");
+        }))
+        .await;
+        are_seen_as_strangers(&fabric).await;
+        directed(&fabric).await;
+        federated(&fabric).await;
+        service(&fabric).await;
+        for relay in fabric.lab.link_relays("eu", "us") {
+            relay.cut();
+        }
+        outage::assert_by_way_of(&fabric, "ap").await;
+        assert_eq!(fabric.ping("eu").await, all_once(1), "through a third region");
+        fabric.conserved().await;
     }
-    outage::assert_by_way_of(&fabric, "ap").await;
-    assert_eq!(fabric.ping("eu").await, all_once(1), "through a third region");
-    fabric.conserved().await;
 }
 
 /// Checks that the operators of `us` see each caller from another region, and the identity that its
@@ -186,18 +191,22 @@ async fn what_proves_nobody_is_refused_with_its_reason_and_reaches_no_node() {
     fabric.conserved().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "a minute of load: cargo test --workspace --test workspace -- --ignored a_minute"]
-async fn a_minute_of_vouched_requests_loses_and_doubles_nothing() {
-    let fabric = Fabric::up(|options| {
-        options.regions = 2;
-        options.own_cas = true;
-    })
-    .await;
-    let load = Load::begin(&fabric, "eu", RATE).await;
-    tokio::time::sleep(Duration::from_secs(60)).await;
-    let answered = load.end().await;
-    println!("{answered}");
-    answered.is_whole(&fabric).await;
-    fabric.conserved().await;
+mod soak {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "a minute of load: make soak-real"]
+    async fn a_minute_of_vouched_requests_loses_and_doubles_nothing() {
+        let fabric = Fabric::up(|options| {
+            options.regions = 2;
+            options.own_cas = true;
+        })
+        .await;
+        let load = Load::begin(&fabric, "eu", RATE).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        let answered = load.end().await;
+        println!("{answered}");
+        answered.is_whole(&fabric).await;
+        fabric.conserved().await;
+    }
 }

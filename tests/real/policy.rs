@@ -50,30 +50,34 @@ fn of_region(answers: &std::collections::BTreeMap<String, u32>, region: &str) ->
     answers.keys().filter(|name| name.contains(&format!(".{region}."))).count()
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_region_refuses_an_agent_from_another_without_a_restart() {
-    let fabric = Fabric::up(|options| {
-        options.nodes = 2;
-        options.gateway_settings = even_costs();
-    })
-    .await;
-    assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2);
-    would_change_requests(&fabric, NO_DISCOVERY).await;
-    assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2, "a dry run changes nothing");
-    let applied = apply(&fabric, NO_DISCOVERY, &[]).await;
-    assert!(applied.iter().all(|(one, code)| one["applied"] == true && *code == Some(0)));
-    let answers = fabric.ping("eu").await;
-    assert_eq!((of_region(&answers, "us"), of_region(&answers, "ap")), (0, 2), "{answers:?}");
-    refusals_are_shown(&fabric).await;
-    check_notes_the_caller(&fabric).await;
-    assert_eq!(of_region(&fabric.ping("ap").await, "us"), 2, "requests from ap are allowed");
-    let refused = apply(&fabric, "[[accept]]\nname = \"a\"\n", &[]).await;
-    assert!(refused.iter().all(|(one, code)| one["applied"] == false && *code == Some(64)));
-    assert_eq!(of_region(&fabric.ping("eu").await, "us"), 0, "the old policy stays in force");
-    apply(&fabric, "", &[]).await;
-    assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2);
-    halted(&fabric).await;
-    around_a_link(&fabric).await;
+mod smoke {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_region_refuses_an_agent_from_another_without_a_restart() {
+        let fabric = Fabric::up(|options| {
+            options.nodes = 2;
+            options.gateway_settings = even_costs();
+        })
+        .await;
+        assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2);
+        would_change_requests(&fabric, NO_DISCOVERY).await;
+        assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2, "a dry run changes nothing");
+        let applied = apply(&fabric, NO_DISCOVERY, &[]).await;
+        assert!(applied.iter().all(|(one, code)| one["applied"] == true && *code == Some(0)));
+        let answers = fabric.ping("eu").await;
+        assert_eq!((of_region(&answers, "us"), of_region(&answers, "ap")), (0, 2), "{answers:?}");
+        refusals_are_shown(&fabric).await;
+        check_notes_the_caller(&fabric).await;
+        assert_eq!(of_region(&fabric.ping("ap").await, "us"), 2, "requests from ap are allowed");
+        let refused = apply(&fabric, "[[accept]]\nname = \"a\"\n", &[]).await;
+        assert!(refused.iter().all(|(one, code)| one["applied"] == false && *code == Some(64)));
+        assert_eq!(of_region(&fabric.ping("eu").await, "us"), 0, "the old policy stays in force");
+        apply(&fabric, "", &[]).await;
+        assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2);
+        halted(&fabric).await;
+        around_a_link(&fabric).await;
+    }
 }
 
 /// Checks that the operators of both regions see that a rule of `us` refuses requests of `eu`.

@@ -52,52 +52,56 @@ async fn dropped(fabric: &Fabric, reason: &str) -> u64 {
     count
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_service_request_runs_on_one_node_of_the_fabric() {
-    let fabric = Fabric::up(|options| {
-        options.regions = 2;
-        options.nodes = 0;
-        options.gateway_settings = toml::from_str("[hints]\npoll = '1s'").unwrap();
-    })
-    .await;
-    let mut far = Vec::new();
-    for _ in 0..3 {
-        let mut peer = Peer::connect(&fabric.lab, "us").await;
-        peer.join(SUBJECT, "discovery").await;
-        far.push(peer);
-    }
-    known(&fabric).await;
-    let mut client = Peer::connect(&fabric.lab, "eu").await;
-    let (_, request) = vector("v1-ping.json", 0);
-    for _ in 0..4 {
-        client.publish(SUBJECT, request.clone()).await;
-    }
-    assert_eq!(heard(&mut far, 4).await, 4, "each on one node");
+mod smoke {
+    use super::*;
 
-    let mut near = [Peer::connect(&fabric.lab, "eu").await];
-    near[0].join(SUBJECT, "discovery").await;
-    for _ in 0..4 {
-        client.publish(SUBJECT, request.clone()).await;
-    }
-    assert_eq!(heard(&mut near, 4).await, 4);
-    assert_eq!(heard(&mut far, 0).await, 0, "a local service took them");
-    assert_eq!(dropped(&fabric, "service-local").await, 4);
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_service_request_runs_on_one_node_of_the_fabric() {
+        let fabric = Fabric::up(|options| {
+            options.regions = 2;
+            options.nodes = 0;
+            options.gateway_settings = toml::from_str("[hints]\npoll = '1s'").unwrap();
+        })
+        .await;
+        let mut far = Vec::new();
+        for _ in 0..3 {
+            let mut peer = Peer::connect(&fabric.lab, "us").await;
+            peer.join(SUBJECT, "discovery").await;
+            far.push(peer);
+        }
+        known(&fabric).await;
+        let mut client = Peer::connect(&fabric.lab, "eu").await;
+        let (_, request) = vector("v1-ping.json", 0);
+        for _ in 0..4 {
+            client.publish(SUBJECT, request.clone()).await;
+        }
+        assert_eq!(heard(&mut far, 4).await, 4, "each on one node");
 
-    // The service unsubscribes and disconnects, as Choria does, while both gateways get requests.
-    for _ in 0..100 {
+        let mut near = [Peer::connect(&fabric.lab, "eu").await];
+        near[0].join(SUBJECT, "discovery").await;
+        for _ in 0..4 {
+            client.publish(SUBJECT, request.clone()).await;
+        }
+        assert_eq!(heard(&mut near, 4).await, 4);
+        assert_eq!(heard(&mut far, 0).await, 0, "a local service took them");
+        assert_eq!(dropped(&fabric, "service-local").await, 4);
+
+        // The service unsubscribes and disconnects, as Choria does, while both gateways get requests.
+        for _ in 0..100 {
+            client.publish(SUBJECT, request.clone()).await;
+            assert!(near[0].message(Instant::now() + PATIENCE).await.is_some());
+            tokio::time::sleep(Duration::from_millis(15)).await;
+        }
         client.publish(SUBJECT, request.clone()).await;
         assert!(near[0].message(Instant::now() + PATIENCE).await.is_some());
-        tokio::time::sleep(Duration::from_millis(15)).await;
+        drop(near);
+        assert_eq!(heard(&mut far, 0).await, 0, "the local service took it before it stopped");
+        let moved = wait::until(PATIENCE, async || {
+            client.publish(SUBJECT, request.clone()).await;
+            (heard(&mut far, 0).await > 0).then_some(())
+        });
+        assert!(moved.await.is_some(), "later requests go to the other region");
     }
-    client.publish(SUBJECT, request.clone()).await;
-    assert!(near[0].message(Instant::now() + PATIENCE).await.is_some());
-    drop(near);
-    assert_eq!(heard(&mut far, 0).await, 0, "the local service took it before it stopped");
-    let moved = wait::until(PATIENCE, async || {
-        client.publish(SUBJECT, request.clone()).await;
-        (heard(&mut far, 0).await > 0).then_some(())
-    });
-    assert!(moved.await.is_some(), "later requests go to the other region");
 }
 
 #[tokio::test(flavor = "multi_thread")]

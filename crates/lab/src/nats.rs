@@ -150,4 +150,4 @@ impl Cluster {
 }
 
 #[cfg(test)]
-mod tests;
+mod slow;

@@ -42,11 +42,20 @@ fn findings(evidence: &Evidence) -> Vec<String> {
     findings.collect()
 }
 
-#[test]
-fn check_finds_nothing_between_spokes() {
-    for spokes in [2, 1000] {
-        let found = findings(&Star::new(spokes, 0).evidence());
-        assert!(found.is_empty(), "{} findings: {:?}", found.len(), &found[..found.len().min(9)]);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn check_finds_nothing_between_spokes() {
+        for spokes in [2, 1000] {
+            let found = findings(&Star::new(spokes, 0).evidence());
+            assert!(
+                found.is_empty(),
+                "{} findings: {:?}",
+                found.len(),
+                &found[..found.len().min(9)]
+            );
+        }
     }
 }
 

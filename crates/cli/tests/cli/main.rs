@@ -18,5 +18,5 @@ mod machine;
 mod manual;
 mod region;
 mod schemas;
-mod simulation;
+mod slow;
 mod top;

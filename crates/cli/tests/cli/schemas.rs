@@ -285,22 +285,26 @@ step = [{ at = "20s", partition = ["eu", "us"], for = "2s" }, { at = "29s", rese
 expect = [{ complete = ["15s", "30s"] }, { by = "29s", alarm = "natively-joined" }]
 "#;
 
-#[test]
-fn simulations_fit_their_published_schemas() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("a.toml");
-    fs::write(&file, SCENARIO).unwrap();
-    let file = file.to_str().unwrap();
-    let playbook =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/../playbook/tests/examples/update-package.yaml");
-    let fails = ["--nodes", "ap=100", "--fail", "50%"];
-    for (name, args) in [
-        ("simulation", &["run", file, "--what-if", "down:eu-1@25s"][..]),
-        ("playbook-simulation", &[&["playbook", playbook][..], &fails].concat()),
-        ("swarm", &["swarm", "--seeds", "1..2", "--gateways", "3"]),
-    ] {
-        let document = run(&[&["sim"], args, &["-o", "json"]].concat());
-        conform(&document, &schema(name), name);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn simulations_fit_their_published_schemas() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("a.toml");
+        fs::write(&file, SCENARIO).unwrap();
+        let file = file.to_str().unwrap();
+        let playbook =
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../playbook/tests/examples/update-package.yaml");
+        let fails = ["--nodes", "ap=100", "--fail", "50%"];
+        for (name, args) in [
+            ("simulation", &["run", file, "--what-if", "down:eu-1@25s"][..]),
+            ("playbook-simulation", &[&["playbook", playbook][..], &fails].concat()),
+            ("swarm", &["swarm", "--seeds", "1..2", "--gateways", "3"]),
+        ] {
+            let document = run(&[&["sim"], args, &["-o", "json"]].concat());
+            conform(&document, &schema(name), name);
+        }
     }
 }
 

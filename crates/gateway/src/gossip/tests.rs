@@ -245,43 +245,47 @@ async fn a_new_gateway_is_found_after_two_idle_hours() {
     assert!(net.has_no_trouble());
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_new_gateway_is_found_after_another_has_restarted_2000_times() {
-    let mut net = six_around_one_seed().await;
-    let notary = Arc::clone(&net.members["ap-2"].notary);
-    let (start, pause) = (Instant::now(), Duration::from_millis(10));
-    for restart in 0..2000 {
-        // All restarts but the first fall within the time for which a dead member is listed.
-        net.run(if restart == 0 { Duration::from_secs(590) } else { pause }).await;
-        net.stop("ap-2");
-        let incarnation = start.elapsed().as_micros().try_into().unwrap();
-        net.start_with("ap-2", incarnation, Arc::clone(&notary));
-        net.link("eu-1", "ap-2");
-    }
-    net.admit_newcomer().await;
-    assert!(net.members["sa-1"].known["ap-2"].incarnation >= Incarnation(micros(609)));
-    assert!(net.has_no_trouble());
-}
+mod slow {
+    use super::*;
 
-#[tokio::test(start_paused = true)]
-async fn an_idle_link_of_a_mesh_of_32_carries_5_mb_a_day_at_most() {
-    /// Ample room for the headers of TCP, TLS and HTTP/2, and for an acknowledgement.
-    const HEADER_BYTES: u64 = 250;
-    let mut net = Net::new();
-    let names: Vec<String> = (0..32).map(|number| format!("region{number}-1")).collect();
-    names.iter().for_each(|name| net.start(name, 1));
-    for (index, name) in names.iter().enumerate() {
-        let pairs = names[..index].iter().flat_map(|other| [(name, other), (other, name)]);
-        net.links.lock().unwrap().extend(pairs.map(|(from, to)| (from.clone(), to.clone())));
+    #[tokio::test(start_paused = true)]
+    async fn a_new_gateway_is_found_after_another_has_restarted_2000_times() {
+        let mut net = six_around_one_seed().await;
+        let notary = Arc::clone(&net.members["ap-2"].notary);
+        let (start, pause) = (Instant::now(), Duration::from_millis(10));
+        for restart in 0..2000 {
+            // All restarts but the first fall within the time for which a dead member is listed.
+            net.run(if restart == 0 { Duration::from_secs(590) } else { pause }).await;
+            net.stop("ap-2");
+            let incarnation = start.elapsed().as_micros().try_into().unwrap();
+            net.start_with("ap-2", incarnation, Arc::clone(&notary));
+            net.link("eu-1", "ap-2");
+        }
+        net.admit_newcomer().await;
+        assert!(net.members["sa-1"].known["ap-2"].incarnation >= Incarnation(micros(609)));
+        assert!(net.has_no_trouble());
     }
-    net.name_partners();
-    net.until("all find all", |net| names.iter().all(|name| net.knows(name).len() == 31)).await;
-    net.run(Duration::from_secs(100)).await;
-    net.sizes.lock().unwrap().clear();
-    net.run(Duration::from_secs(300)).await;
-    let bytes: u64 = net.sizes.lock().unwrap().iter().map(|size| size + HEADER_BYTES).sum();
-    let daily = bytes * (86_400 / 300) / (32 * 31 / 2);
-    assert!((1..5_000_000).contains(&daily), "{daily}");
+
+    #[tokio::test(start_paused = true)]
+    async fn an_idle_link_of_a_mesh_of_32_carries_5_mb_a_day_at_most() {
+        /// Ample room for the headers of TCP, TLS and HTTP/2, and for an acknowledgement.
+        const HEADER_BYTES: u64 = 250;
+        let mut net = Net::new();
+        let names: Vec<String> = (0..32).map(|number| format!("region{number}-1")).collect();
+        names.iter().for_each(|name| net.start(name, 1));
+        for (index, name) in names.iter().enumerate() {
+            let pairs = names[..index].iter().flat_map(|other| [(name, other), (other, name)]);
+            net.links.lock().unwrap().extend(pairs.map(|(from, to)| (from.clone(), to.clone())));
+        }
+        net.name_partners();
+        net.until("all find all", |net| names.iter().all(|name| net.knows(name).len() == 31)).await;
+        net.run(Duration::from_secs(100)).await;
+        net.sizes.lock().unwrap().clear();
+        net.run(Duration::from_secs(300)).await;
+        let bytes: u64 = net.sizes.lock().unwrap().iter().map(|size| size + HEADER_BYTES).sum();
+        let daily = bytes * (86_400 / 300) / (32 * 31 / 2);
+        assert!((1..5_000_000).contains(&daily), "{daily}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

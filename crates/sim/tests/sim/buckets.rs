@@ -349,10 +349,14 @@ fn planted_stall_breaks_the_invariant() {
     assert_eq!([finds(true), finds(false)], [true, false]);
 }
 
-#[test]
-fn copies_converge_after_faults_and_no_key_goes_back() {
-    converges(1, load(100, 20, 60));
-    converges(8, Load { is_careless: true, ..load(50, 10, 60) });
+mod long {
+    use super::*;
+
+    #[test]
+    fn copies_converge_after_faults_and_no_key_goes_back() {
+        converges(1, load(100, 20, 60));
+        converges(8, Load { is_careless: true, ..load(50, 10, 60) });
+    }
 }
 
 #[test]

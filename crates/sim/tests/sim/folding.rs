@@ -11,18 +11,22 @@ fn both_ways(plan: &Plan, seed: u64) -> [Outcome; 2] {
     })
 }
 
-#[test]
-fn folding_pings_does_not_change_the_result() {
-    for seed in 1..=8 {
-        let mut scenario = swarm::scenario(seed, &swarm::Shape::default());
-        // Pings are folded only on paths with constant latency.
-        for link in &mut scenario.links {
-            let latency = link.get_mut().latency.as_mut().unwrap();
-            latency.max = latency.min;
+mod long {
+    use super::*;
+
+    #[test]
+    fn folding_pings_does_not_change_the_result() {
+        for seed in 1..=8 {
+            let mut scenario = swarm::scenario(seed, &swarm::Shape::default());
+            // Pings are folded only on paths with constant latency.
+            for link in &mut scenario.links {
+                let latency = link.get_mut().latency.as_mut().unwrap();
+                latency.max = latency.min;
+            }
+            let plan = scenario.plan("drawn", "").unwrap();
+            let [events, folded] = both_ways(&plan, seed);
+            assert_eq!(events, folded, "seed {seed}");
         }
-        let plan = scenario.plan("drawn", "").unwrap();
-        let [events, folded] = both_ways(&plan, seed);
-        assert_eq!(events, folded, "seed {seed}");
     }
 }
 

@@ -22,31 +22,36 @@ fn failure(file: &str, outcome: &Outcome) -> String {
     format!("antiphon sim run {file} --seed {}\n  {}", outcome.seed, seen.join("\n  "))
 }
 
-#[test]
-fn every_scenario_holds_with_each_of_its_seeds() {
-    let only = std::env::var("SCENARIO").unwrap_or_default();
-    let mut failures = Vec::new();
-    for (file, text) in scenarios().into_iter().filter(|(file, _)| file.contains(&only)) {
-        let plan = Scenario::parse(&file, &text).and_then(|one| one.plan(&file, &text));
-        let plan = plan.unwrap_or_else(|error| panic!("{error}"));
-        assert!(!plan.seeds.is_empty(), "{file}: no seeds");
-        for seed in &plan.seeds {
-            let outcome = run(&plan, *seed, gateway);
-            if !outcome.is_good() {
-                failures.push(failure(&file, &outcome));
+mod long {
+    use super::*;
+
+    #[test]
+    fn every_scenario_holds_with_each_of_its_seeds() {
+        let only = std::env::var("SCENARIO").unwrap_or_default();
+        let mut failures = Vec::new();
+        for (file, text) in scenarios().into_iter().filter(|(file, _)| file.contains(&only)) {
+            let plan = Scenario::parse(&file, &text).and_then(|one| one.plan(&file, &text));
+            let plan = plan.unwrap_or_else(|error| panic!("{error}"));
+            assert!(!plan.seeds.is_empty(), "{file}: no seeds");
+            for seed in &plan.seeds {
+                let outcome = run(&plan, *seed, gateway);
+                if !outcome.is_good() {
+                    failures.push(failure(&file, &outcome));
+                }
             }
         }
+        assert!(failures.is_empty(), "{} failures\n{}", failures.len(), failures.join("\n"));
     }
-    assert!(failures.is_empty(), "{} failures\n{}", failures.len(), failures.join("\n"));
-}
 
-#[test]
-fn the_same_seed_leaves_the_same_trace() {
-    let (file, text) = scenarios().into_iter().find(|(file, _)| file.contains("flapping")).unwrap();
-    let plan = Scenario::parse(&file, &text).unwrap().plan(&file, &text).unwrap();
-    let (one, two) = (run(&plan, 7, gateway), run(&plan, 7, gateway));
-    assert_eq!(one, two);
-    assert_ne!(one.trace, run(&plan, 8, gateway).trace, "another seed, another trace");
+    #[test]
+    fn the_same_seed_leaves_the_same_trace() {
+        let (file, text) =
+            scenarios().into_iter().find(|(file, _)| file.contains("flapping")).unwrap();
+        let plan = Scenario::parse(&file, &text).unwrap().plan(&file, &text).unwrap();
+        let (one, two) = (run(&plan, 7, gateway), run(&plan, 7, gateway));
+        assert_eq!(one, two);
+        assert_ne!(one.trace, run(&plan, 8, gateway).trace, "another seed, another trace");
+    }
 }
 
 #[test]

@@ -38,14 +38,6 @@ const FOUND: [(u64, &str); 23] = [
     (3729, "a site that restarted could lift the halt of another region behind its hub"),
 ];
 
-#[test]
-fn seeds_that_once_failed_pass() {
-    for (seed, why) in FOUND {
-        let outcome = swarm::try_seed(seed, &swarm::Shape::default(), gateway);
-        assert!(outcome.is_good(), "seed {seed} ({why}): {}", outcome.violations.first().unwrap());
-    }
-}
-
 /// After the correction, the adverts of `r1-1` take a quicker way to `r2-1` than its earlier digest.
 #[test]
 fn digest_that_adverts_have_overtaken_loses_no_route() {
@@ -61,11 +53,27 @@ fn digest_that_adverts_have_overtaken_loses_no_route() {
     assert!(outcome.is_good(), "{}", outcome.violations.first().unwrap());
 }
 
-#[test]
-fn the_same_seed_gives_the_same_trace() {
-    let run = |seed| swarm::try_seed(seed, &swarm::Shape::default(), gateway).trace;
-    assert_eq!(run(3), run(3));
-    assert_ne!(run(3), run(4));
+mod long {
+    use super::*;
+
+    #[test]
+    fn seeds_that_once_failed_pass() {
+        for (seed, why) in FOUND {
+            let outcome = swarm::try_seed(seed, &swarm::Shape::default(), gateway);
+            assert!(
+                outcome.is_good(),
+                "seed {seed} ({why}): {}",
+                outcome.violations.first().unwrap()
+            );
+        }
+    }
+
+    #[test]
+    fn the_same_seed_gives_the_same_trace() {
+        let run = |seed| swarm::try_seed(seed, &swarm::Shape::default(), gateway).trace;
+        assert_eq!(run(3), run(3));
+        assert_ne!(run(3), run(4));
+    }
 }
 
 #[test]

@@ -40,16 +40,21 @@ fn drawn(seed: u64) -> String {
     format!("{text}{steps}[[expect]]\ncomplete = ['15s', '19s']\n")
 }
 
-#[test]
-fn nodes_run_only_requests_that_their_own_region_allows() {
-    let (mut refused, mut answers) = (0, 0);
-    for seed in 0..WORLDS {
-        let text = drawn(seed);
-        let plan = Scenario::parse("drawn", &text).and_then(|one| one.plan("drawn", &text));
-        let outcome = run(&plan.unwrap_or_else(|error| panic!("{error}\n{text}")), seed, gateway);
-        assert!(outcome.is_good(), "{:?}\n{text}", outcome.violations);
-        refused += outcome.drops.get("caller-unproved").copied().unwrap_or_default();
-        answers += outcome.answers;
+mod long {
+    use super::*;
+
+    #[test]
+    fn nodes_run_only_requests_that_their_own_region_allows() {
+        let (mut refused, mut answers) = (0, 0);
+        for seed in 0..WORLDS {
+            let text = drawn(seed);
+            let plan = Scenario::parse("drawn", &text).and_then(|one| one.plan("drawn", &text));
+            let outcome =
+                run(&plan.unwrap_or_else(|error| panic!("{error}\n{text}")), seed, gateway);
+            assert!(outcome.is_good(), "{:?}\n{text}", outcome.violations);
+            refused += outcome.drops.get("caller-unproved").copied().unwrap_or_default();
+            answers += outcome.answers;
+        }
+        assert!(refused > 1000 && answers > 1000, "{refused} refused, {answers} answers");
     }
-    assert!(refused > 1000 && answers > 1000, "{refused} refused, {answers} answers");
 }

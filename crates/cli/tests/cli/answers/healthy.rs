@@ -65,28 +65,32 @@ fn shown(world: &World, slot: antiphon_sim::Slot, seed: u64) -> Answer<RequestsV
     }
 }
 
-#[test]
-fn a_healthy_fabric_shows_no_problem_whatever_is_asked() {
-    let plan = Scenario::parse("healthy", FABRIC).and_then(|one| one.plan("healthy", FABRIC));
-    let plan = plan.expect("a valid scenario");
-    for seed in 1..=SEEDS {
-        let mut world = world_at(&plan, seed, gateway, BEGIN);
-        let regions = world.watch().regions().to_vec();
-        let mut chance = Chance::new(seed, Concern::Plan);
-        let mut at = BEGIN;
-        for _ in 0..REQUESTS {
-            let question = question(&mut chance, &regions);
-            world.ask(chance.pick(&regions).expect("there are regions"), &question);
-            at += chance.between(Duration::ZERO, Duration::from_secs(2));
-            world.run_until(at);
-        }
-        world.run_until(at + SETTLE);
-        let said: Vec<_> = world.slots().map(|slot| shown(&world, slot, seed)).collect();
-        let merged = requests::merge(&said, usize::MAX);
-        assert_eq!(merged.len(), REQUESTS, "seed {seed}: every request is listed once");
-        for one in &merged {
-            let problems = requests::Outcome::of(one).problems();
-            assert!(problems.is_empty(), "seed {seed}: {problems:?} of {one:?}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_healthy_fabric_shows_no_problem_whatever_is_asked() {
+        let plan = Scenario::parse("healthy", FABRIC).and_then(|one| one.plan("healthy", FABRIC));
+        let plan = plan.expect("a valid scenario");
+        for seed in 1..=SEEDS {
+            let mut world = world_at(&plan, seed, gateway, BEGIN);
+            let regions = world.watch().regions().to_vec();
+            let mut chance = Chance::new(seed, Concern::Plan);
+            let mut at = BEGIN;
+            for _ in 0..REQUESTS {
+                let question = question(&mut chance, &regions);
+                world.ask(chance.pick(&regions).expect("there are regions"), &question);
+                at += chance.between(Duration::ZERO, Duration::from_secs(2));
+                world.run_until(at);
+            }
+            world.run_until(at + SETTLE);
+            let said: Vec<_> = world.slots().map(|slot| shown(&world, slot, seed)).collect();
+            let merged = requests::merge(&said, usize::MAX);
+            assert_eq!(merged.len(), REQUESTS, "seed {seed}: every request is listed once");
+            for one in &merged {
+                let problems = requests::Outcome::of(one).problems();
+                assert!(problems.is_empty(), "seed {seed}: {problems:?} of {one:?}");
+            }
         }
     }
 }

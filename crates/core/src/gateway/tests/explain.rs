@@ -15,17 +15,21 @@ use crate::{
 mod asks;
 mod world;
 
-proptest! {
-    /// Holds for any links, adverts, hints, halts, links out of use, policies, drains and broker
-    /// states.
-    #[test]
-    fn explain_reports_what_handle_does(happens in happens()) {
-        let mut world = World::new();
-        for step in happens {
-            world.take(step)?;
-        }
-        for kind in 0..MESSAGES {
-            world.asks(kind)?;
+mod slow {
+    use super::*;
+
+    proptest! {
+        /// Holds for any links, adverts, hints, halts, links out of use, policies, drains and broker
+        /// states.
+        #[test]
+        fn explain_reports_what_handle_does(happens in happens()) {
+            let mut world = World::new();
+            for step in happens {
+                world.take(step)?;
+            }
+            for kind in 0..MESSAGES {
+                world.asks(kind)?;
+            }
         }
     }
 }

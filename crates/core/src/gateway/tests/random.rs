@@ -253,29 +253,33 @@ fn member() -> Member {
     crate::testing::member("ap", "ap-1")
 }
 
-proptest! {
-    #[test]
-    fn accounts_are_conserved_over_any_events(steps in steps()) {
-        let mut life = Life::new();
-        for step in steps {
-            life.step(step);
-            life.assert_conserved()?;
-            let deadline = life.bench.gateway.next_deadline();
-            prop_assert!(deadline.is_some(), "a gateway always has a next deadline");
-        }
-    }
+mod slow {
+    use super::*;
 
-    /// After a sign of life the gateway skips all steps if it is settled. Then there must be
-    /// nothing to do.
-    #[test]
-    fn after_settling_no_step_has_work(steps in steps()) {
-        let mut life = Life::new();
-        for step in steps {
-            life.step(step);
-            let now = at(life.bench.seconds);
-            if life.bench.gateway.is_settled(now.mono) {
-                let actions = life.bench.gateway.handle(Event::Tick, now);
-                prop_assert!(actions.is_empty(), "{:?}", actions);
+    proptest! {
+        #[test]
+        fn accounts_are_conserved_over_any_events(steps in steps()) {
+            let mut life = Life::new();
+            for step in steps {
+                life.step(step);
+                life.assert_conserved()?;
+                let deadline = life.bench.gateway.next_deadline();
+                prop_assert!(deadline.is_some(), "a gateway always has a next deadline");
+            }
+        }
+
+        /// After a sign of life the gateway skips all steps if it is settled. Then there must be
+        /// nothing to do.
+        #[test]
+        fn after_settling_no_step_has_work(steps in steps()) {
+            let mut life = Life::new();
+            for step in steps {
+                life.step(step);
+                let now = at(life.bench.seconds);
+                if life.bench.gateway.is_settled(now.mono) {
+                    let actions = life.bench.gateway.handle(Event::Tick, now);
+                    prop_assert!(actions.is_empty(), "{:?}", actions);
+                }
             }
         }
     }

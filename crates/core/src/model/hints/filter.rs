@@ -147,47 +147,51 @@ mod tests {
         wrong as f64 / strangers.len() as f64
     }
 
-    proptest! {
+    mod slow {
+        use super::*;
+
+        proptest! {
+            #[test]
+            fn a_filter_has_no_false_negatives_and_few_false_positives(
+                members in proptest::collection::btree_set("[a-z0-9.-]{1,40}", 0..300),
+            ) {
+                let hashes: BTreeSet<IdentityHash> =
+                    members.iter().map(|member| IdentityHash::of(member)).collect();
+                let filter = Filter::build(hashes.iter().copied(), hashes.len());
+                prop_assert!(hashes.iter().all(|hash| filter.may_hold(*hash)));
+                let back = Filter::build(hashes.iter().rev().copied(), hashes.len());
+                prop_assert_eq!(&filter, &back);
+                let strangers = nodes(20_000, "stranger");
+                prop_assert!(false_positives(&filter, &strangers) <= 0.01);
+            }
+        }
+
         #[test]
-        fn a_filter_has_no_false_negatives_and_few_false_positives(
-            members in proptest::collection::btree_set("[a-z0-9.-]{1,40}", 0..300),
-        ) {
-            let hashes: BTreeSet<IdentityHash> =
-                members.iter().map(|member| IdentityHash::of(member)).collect();
-            let filter = Filter::build(hashes.iter().copied(), hashes.len());
-            prop_assert!(hashes.iter().all(|hash| filter.may_hold(*hash)));
-            let back = Filter::build(hashes.iter().rev().copied(), hashes.len());
-            prop_assert_eq!(&filter, &back);
-            let strangers = nodes(20_000, "stranger");
-            prop_assert!(false_positives(&filter, &strangers) <= 0.01);
+        fn false_positives_are_below_one_percent() {
+            for count in [16, 1000, 1024, 8192, 12_000, 16_384, 100_000] {
+                let filter = Filter::build(nodes(count, "eu"), count);
+                let rate = false_positives(&filter, &nodes(200_000, "us"));
+                assert!(rate <= 0.01, "{count}: {rate}");
+                let bits = filter.bytes().len() as f64 * 8.0 / count as f64;
+                assert!((10.0..=13.5).contains(&bits), "{count}: {bits}");
+            }
         }
-    }
 
-    #[test]
-    fn false_positives_are_below_one_percent() {
-        for count in [16, 1000, 1024, 8192, 12_000, 16_384, 100_000] {
-            let filter = Filter::build(nodes(count, "eu"), count);
-            let rate = false_positives(&filter, &nodes(200_000, "us"));
-            assert!(rate <= 0.01, "{count}: {rate}");
-            let bits = filter.bytes().len() as f64 * 8.0 / count as f64;
-            assert!((10.0..=13.5).contains(&bits), "{count}: {bits}");
-        }
-    }
-
-    #[test]
-    fn a_shard_has_as_few_false_positives_as_a_separate_filter() {
-        let all = nodes(64_000, "eu");
-        for shard in 0..8 {
-            let members: Vec<_> =
-                all.iter().copied().filter(|identity| identity.shard(8) == shard).collect();
-            assert!((7000..9000).contains(&members.len()));
-            let filter = Filter::build(members.iter().copied(), members.len());
-            let strangers: Vec<_> = nodes(400_000, "us")
-                .into_iter()
-                .filter(|identity| identity.shard(8) == shard)
-                .collect();
-            let rate = false_positives(&filter, &strangers);
-            assert!(rate <= 0.01, "{shard}: {rate}");
+        #[test]
+        fn a_shard_has_as_few_false_positives_as_a_separate_filter() {
+            let all = nodes(64_000, "eu");
+            for shard in 0..8 {
+                let members: Vec<_> =
+                    all.iter().copied().filter(|identity| identity.shard(8) == shard).collect();
+                assert!((7000..9000).contains(&members.len()));
+                let filter = Filter::build(members.iter().copied(), members.len());
+                let strangers: Vec<_> = nodes(400_000, "us")
+                    .into_iter()
+                    .filter(|identity| identity.shard(8) == shard)
+                    .collect();
+                let rate = false_positives(&filter, &strangers);
+                assert!(rate <= 0.01, "{shard}: {rate}");
+            }
         }
     }
 

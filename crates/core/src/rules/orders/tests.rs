@@ -257,16 +257,20 @@ fn halt_that_has_expired_here_is_a_difference_and_holds_if_the_clock_is_correcte
     assert!(eu.is_halted());
 }
 
-#[test]
-fn many_halts_and_lifts_of_one_matter_stay_one_order() {
-    let mut eu = Site::new("eu");
-    let theirs = Site::new("us").halt();
-    eu.take([&theirs]);
-    for _ in 0..ORDERS_NAMED_MAX {
-        eu.halt();
-        eu.lift();
+mod slow {
+    use super::*;
+
+    #[test]
+    fn many_halts_and_lifts_of_one_matter_stay_one_order() {
+        let mut eu = Site::new("eu");
+        let theirs = Site::new("us").halt();
+        eu.take([&theirs]);
+        for _ in 0..ORDERS_NAMED_MAX {
+            eu.halt();
+            eu.lift();
+        }
+        assert_eq!((eu.is_halted(), eu.store.len()), (false, 2));
     }
-    assert_eq!((eu.is_halted(), eu.store.len()), (false, 2));
 }
 
 #[test]

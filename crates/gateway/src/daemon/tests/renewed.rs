@@ -39,45 +39,53 @@ impl Fabric {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_link_uses_the_renewed_certificate_early_and_loses_nothing() {
-    let mut fabric = Fabric::with_old_certificate().await;
-    let old = fabric.shown().await.unwrap();
-    let new = fabric.certify(LIFE);
-    let buses = [fabric.bus("eu"), fabric.bus("us")];
-    let request = recorded_ping().0.to_string();
-    let mut sent = 0;
-    while fabric.clock.now().unix + QUARTER < old + MINUTE / 6 {
-        buses.iter().for_each(|bus| publish(bus, PING, request.clone()));
-        sent += 1;
-        tokio::time::sleep(PAUSE).await;
-    }
-    assert_eq!(fabric.shown().await, Some(new), "with nearly twelve minutes left of the old one");
-    fabric
-        .until("has an account without open units, and handed its link over once", |report| {
-            let all_arrived = |tally: &antiphon_core::TallyView| {
-                tally.pending == 0 && tally.tally.delivered == sent && tally.tally.in_doubt == 0
-            };
-            report.core.tallies.iter().all(all_arrived) && report.daemon.handovers == 1
-        })
-        .await;
-    assert!(sent > 100, "{sent}");
-    for bus in buses {
-        let all = bus.published_on(PING).len() as u64;
-        assert_eq!(all, sent * 2, "its own client's, and the other's once each");
-    }
-}
+mod slow {
+    use super::*;
 
-/// The peer is asked when a quarter, a sixth, a ninth ... of the lifetime is left.
-#[tokio::test(start_paused = true)]
-async fn a_peer_that_still_presents_the_old_certificate_is_asked_again() {
-    let fabric = Fabric::with_old_certificate().await;
-    let old = fabric.shown().await.unwrap();
-    tokio::time::sleep(MINUTE * 6).await;
-    assert_eq!(fabric.shown().await, Some(old));
-    assert_eq!(fabric.report("us-1").await.daemon.handovers, 2);
-    let new = fabric.certify(LIFE);
-    tokio::time::sleep(MINUTE * 3).await;
-    assert_eq!(fabric.shown().await, Some(new));
-    assert_eq!(fabric.report("us-1").await.daemon.handovers, 3);
+    #[tokio::test(start_paused = true)]
+    async fn a_link_uses_the_renewed_certificate_early_and_loses_nothing() {
+        let mut fabric = Fabric::with_old_certificate().await;
+        let old = fabric.shown().await.unwrap();
+        let new = fabric.certify(LIFE);
+        let buses = [fabric.bus("eu"), fabric.bus("us")];
+        let request = recorded_ping().0.to_string();
+        let mut sent = 0;
+        while fabric.clock.now().unix + QUARTER < old + MINUTE / 6 {
+            buses.iter().for_each(|bus| publish(bus, PING, request.clone()));
+            sent += 1;
+            tokio::time::sleep(PAUSE).await;
+        }
+        assert_eq!(
+            fabric.shown().await,
+            Some(new),
+            "with nearly twelve minutes left of the old one"
+        );
+        fabric
+            .until("has an account without open units, and handed its link over once", |report| {
+                let all_arrived = |tally: &antiphon_core::TallyView| {
+                    tally.pending == 0 && tally.tally.delivered == sent && tally.tally.in_doubt == 0
+                };
+                report.core.tallies.iter().all(all_arrived) && report.daemon.handovers == 1
+            })
+            .await;
+        assert!(sent > 100, "{sent}");
+        for bus in buses {
+            let all = bus.published_on(PING).len() as u64;
+            assert_eq!(all, sent * 2, "its own client's, and the other's once each");
+        }
+    }
+
+    /// The peer is asked when a quarter, a sixth, a ninth ... of the lifetime is left.
+    #[tokio::test(start_paused = true)]
+    async fn a_peer_that_still_presents_the_old_certificate_is_asked_again() {
+        let fabric = Fabric::with_old_certificate().await;
+        let old = fabric.shown().await.unwrap();
+        tokio::time::sleep(MINUTE * 6).await;
+        assert_eq!(fabric.shown().await, Some(old));
+        assert_eq!(fabric.report("us-1").await.daemon.handovers, 2);
+        let new = fabric.certify(LIFE);
+        tokio::time::sleep(MINUTE * 3).await;
+        assert_eq!(fabric.shown().await, Some(new));
+        assert_eq!(fabric.report("us-1").await.daemon.handovers, 3);
+    }
 }

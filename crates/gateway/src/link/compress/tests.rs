@@ -188,12 +188,16 @@ fn compression_under_pressure_stays_effective() {
     }
 }
 
-proptest! {
-    #[test]
-    fn any_frames_survive(batches in vec(batch(), 1..12)) {
-        let mut direction = Direction::new();
-        for frames in batches {
-            direction.carry(frames);
+mod slow {
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn any_frames_survive(batches in vec(batch(), 1..12)) {
+            let mut direction = Direction::new();
+            for frames in batches {
+                direction.carry(frames);
+            }
         }
     }
 }

@@ -177,18 +177,22 @@ mod tests {
         assert!(ended.is_some());
     }
 
-    #[test]
-    fn another_region_cannot_fill_the_memory_with_large_lines() {
-        let (mut log, mut quota) = (log(), quota());
-        let large = |offset| {
-            let mut page = page(Some(offset));
-            page.lines.iter_mut().for_each(|line| line.timestamp = "x".repeat(8 << 20));
-            page
-        };
+    mod slow {
+        use super::*;
 
-        let reason = (0..20).find_map(|offset| log.add(large(offset), &mut quota).err());
+        #[test]
+        fn another_region_cannot_fill_the_memory_with_large_lines() {
+            let (mut log, mut quota) = (log(), quota());
+            let large = |offset| {
+                let mut page = page(Some(offset));
+                page.lines.iter_mut().for_each(|line| line.timestamp = "x".repeat(8 << 20));
+                page
+            };
 
-        assert!(reason.unwrap().contains("too much data"));
-        assert_eq!(log.lines.len(), 8, "64 MiB");
+            let reason = (0..20).find_map(|offset| log.add(large(offset), &mut quota).err());
+
+            assert!(reason.unwrap().contains("too much data"));
+            assert_eq!(log.lines.len(), 8, "64 MiB");
+        }
     }
 }

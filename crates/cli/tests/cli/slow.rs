@@ -1,0 +1,3 @@
+//! Tests that compute for seconds, which `make test-quick` leaves out.
+
+mod simulation;

@@ -1,0 +1,79 @@
+# Benchmarks. bench/README.md describes them.
+
+# More arguments for bench-fabric, for example --quick or --delay 40ms.
+FABRIC_FLAGS ?=
+# More arguments for bench-wan, for example --only outage burst.
+WAN_FLAGS ?=
+# More arguments for bench-sites, for example --only few many.
+SITES_FLAGS ?=
+# More arguments for bench-services, for example --nodes 3000.
+SERVICES_FLAGS ?=
+# More arguments for bench-state, for example --quick.
+GROWTH_FLAGS ?=
+# More arguments for the benchmark harness, for example --quick or a part of a name.
+BENCH_FLAGS ?=
+# Builds the command together with a benchmark (--bin NAME), so that both have the same features.
+PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,antiphon-bench/jemalloc --bin antiphon
+
+bench: ## measure: Measure single parts: messages, events, routes, filters, batches (BENCH_FLAGS=--quick)
+	$(CARGO) bench --locked -p antiphon-bench -- $(BENCH_FLAGS)
+
+bench-fabric: ## measure: Compare the fabric with a flat broker, NATS gateways and a leaf node (FABRIC_FLAGS=--quick)
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-fabric \
+	  && target/release/bench-fabric $(FABRIC_FLAGS)
+
+bench-wan: ## measure: Compare the fabric with NATS gateways and a leaf node on bad lines (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/wan.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(WAN_FLAGS)
+
+# One after the other, because both measure CPU time.
+bench-growth: bench-state ## measure: Measure how cost grows: bench-state, then bench-sites (root)
+	$(MAKE) bench-sites
+
+bench-sites: ## measure: Measure an idle hub with 10 and 100 sites, its restart, and a mesh of 32 (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/sites.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(SITES_FLAGS)
+
+bench-services: ## measure: Measure what service requests cost a broker with one node and with 15,000 (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/services.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(SERVICES_FLAGS)
+
+bench-state: ## measure: Measure one gateway as nodes, regions, collectives and identities grow
+	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)
+
+bench-nodes: ## measure: Measure 2,000 emulated nodes on one broker
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-nodes \
+	  && target/release/bench-nodes
+
+bench-commands: ## measure: Measure the operator's read-only commands on six gateways
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-commands \
+	  && target/release/bench-commands
+
+bench-audit: ## measure: Measure what the audit log costs a gateway
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-audit \
+	  && target/release/bench-audit
+
+bench-events: ## measure: Measure the registration data of 2,000 nodes in each of three regions
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-events \
+	  && target/release/bench-events
+
+bench-hostile: ## measure: Measure requests while one node sends 10 MB/s of the most expensive messages
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-hostile \
+	  && target/release/bench-hostile
+
+bench-targets: ## measure: Measure a request to 50,000 named nodes, in turn with PREVIOUS, the binary of 0.1.0
+	$(if $(PREVIOUS),,$(error set PREVIOUS to the antiphon binary of 0.1.0))
+	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-targets \
+	  && target/release/bench-targets "$(PREVIOUS)"
+
+outages: ## measure: Measure how long outages last on a real fabric of three regions
+	$(WITH_NATS) && $(CARGO) build $(COMMAND) --bin outages && target/debug/outages
+
+sim-spokes: ## measure: Simulate a hub with two gateways and SITES=1000 sites: their bytes, and three nights
+	SITES=$(or $(SITES),1000) $(CARGO) test --locked --release -p antiphon-sim --test sim spokes:: -- --ignored --nocapture
+
+sim-speed: ## measure: Measure simulated seconds per real second: 30 gateways, all linked
+	$(CARGO) bench --locked -p antiphon-bench --bench speed

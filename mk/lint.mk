@@ -1,0 +1,22 @@
+# Checks that read the source.
+
+# Scripts have no file extension. Their first line names the shell.
+SCRIPTS = $$(git grep --untracked -lE '^\#!.*\b(ba|da)?sh\b' -- ':!*.md' ':!*.rs' ':!*.py')
+
+check-scripts: ## test: Check shell scripts and Python
+	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
+	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
+	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py tests/network/lines tests/chaos \
+	    tests/release/check
+
+lint: check-scripts ## test: Check format, lints and documentation
+	$(CARGO) fmt --all --check
+	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
+	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"
+	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --locked
+
+check: lint ## start: Check format, lints, documentation and dependencies
+	$(TEST) --profile dev --test workspace -- architecture:: dependencies::
+
+check-advisories: ## test: Look for the dependencies in RustSec's advisories (ADVISORY_DB=FOLDER works offline)
+	.ci/advisories

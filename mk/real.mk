@@ -1,0 +1,69 @@
+# Tests with real servers that need other programs, root, or minutes.
+
+# Runs the ignored tests of the modules that follow.
+IGNORED = $(CARGO) test --locked --workspace --test workspace -- --ignored --nocapture
+# Builds Choria's own programs with Go, which first takes 2 minutes of processor time.
+WITH_CHORIA = CHORIA="$$(.ci/choria)" && export CHORIA
+
+test-choria: program ## test: Follow docs/choria.md, and test events and buckets, with Choria's own programs
+	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::
+
+test-choria-smoke: program ## test: Run one short test with Choria's own programs
+	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::smoke::
+
+# PREVIOUS is the program of the last release, and OUTDATED that of the one before, which must be
+# refused. Each is built from git unless it is given.
+test-upgrade: program ## test: Upgrade a fabric under load from the last release, and downgrade it
+	$(WITH_NATS) && PREVIOUS="$(or $(abspath $(PREVIOUS)),$$(.ci/earlier-release 1))" \
+	  && OUTDATED="$(or $(abspath $(OUTDATED)),$$(.ci/earlier-release 2))" \
+	  && export PREVIOUS OUTDATED && $(IGNORED) ::upgrade:: --test-threads 1
+
+soak-real: program ## test: Run real fabrics under load for minutes
+	$(WITH_NATS) && $(IGNORED) ::soak:: --test-threads 1
+
+# The profile of the tests under load. A given program needs no release build of the tests.
+TESTED = $(if $(ANTIPHON),test,$(PROFILE:dev=test))
+# At 100 requests a second. PROFILE=dev sends 20, because two processors carry only some 50 without
+# optimisation.
+test-regions: ## test: Follow docs/regions.md under load: change regions, gateways, CAs and keys
+	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && $(if $(filter dev,$(PROFILE)),RATE=20) \
+	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::regions:: --nocapture
+
+test-sites: ## test: Run a hub with SITES=50 real sites, of which twelve are off, with and without a list
+	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && SITES=$(or $(SITES),50) \
+	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::sites:: --nocapture --test-threads 1
+
+test-network: program ## test: Test links behind firewalls, through a proxy, without IPv4 and on bad lines, in network namespaces (root)
+	$(WITH_NATS) && tests/network/run \
+	  && python3 -B tests/network/bad_lines.py "$(PROGRAM)"
+
+# The second part runs the other tests of buckets with the nats-server of Debian.
+test-buckets: program ## test: Copy large key-value buckets through faults, simulated and real, and print the figures
+	$(WITH_NATS) && $(CARGO) test --locked --workspace --test sim --test workspace -- --ignored buckets:: --skip ::upgrade:: --nocapture --test-threads 1
+	NATS_SERVER="$$(.ci/nats-server --debian)" && export NATS_SERVER RUST_TEST_THREADS=$(TEST_THREADS) \
+	  && $(CARGO) test --locked --workspace --test workspace -- real::buckets::
+
+# The second part runs the tests of `antiphon check` and of buckets with the nats-server of Debian, which answers differently.
+test-causes: program ## test: Make faults in running fabrics: `antiphon check` must name the cause of each first
+	$(WITH_NATS) && $(IGNORED) causes::
+	NATS_SERVER="$$(.ci/nats-server --debian)" && export NATS_SERVER \
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test workspace -- real::doctor:: \
+	  && RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked --workspace --test jetstream
+
+# Builds with the features of the whole workspace, so that nothing is compiled twice.
+test-vault: program ## test: Test certificates from a real Vault (OPENBAO=PROGRAM selects another server)
+	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
+	  && $(TEST) --test vault $(TEST_FLAGS)
+
+# The two tests need a quarter of an hour in real time. They run in parallel.
+soak-vault: program ## test: Renew certificates from a real Vault for 15 minutes, 10 of them sealed
+	$(WITH_NATS) && VAULT="$$(.ci/vault)" && export VAULT \
+	  && $(CARGO) test --workspace --locked --test vault -- --ignored --nocapture lasting
+
+# It installs PuppetDB with 150 packages.
+test-puppetdb: program ## test: Test `antiphon find` with a real PuppetDB, which it installs from Debian (root)
+	.ci/puppetdb && tests/puppetdb/run "$(PROGRAM)"
+
+test-console: program ## test: Test the console in a headless Chromium, on a lab with failures
+	$(WITH_NATS) && CONSOLE_TOOLS="$$(.ci/console-tools)" && export CONSOLE_TOOLS \
+	  && $(CARGO) test --workspace --locked --test console $(TEST_FLAGS)
