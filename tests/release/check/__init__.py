@@ -1,0 +1,1 @@
+"""`make release-check`: runs every check on one commit."""

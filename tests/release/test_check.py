@@ -1,0 +1,99 @@
+"""Tests of release-check, in a repository whose targets only record that they ran."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+from check.steps import BUILD, PROGRAM, STEPS
+
+ROOT = Path(__file__).resolve().parents[2]
+NAMES = [step.name for step in STEPS]
+MAKEFILE = f"""{" ".join(NAMES)}:
+\t@echo $@ >>target/ran; if [ -e target/$@.sh ]; then sh target/$@.sh; fi
+"""
+
+
+class ReleaseCheck(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.folder / PROGRAM).parent.mkdir(parents=True)
+        (self.folder / ".ci").mkdir()
+        shutil.copy(ROOT / ".ci/step", self.folder / ".ci")
+        (self.folder / ".gitignore").write_text("target\n")
+        self.git("init")
+        self.commit("Makefile", MAKEFILE)
+        self.recipe(BUILD.name, f"echo shipped >{PROGRAM}")
+
+    def git(self, *arguments):
+        author = ["-c", "user.name=Test", "-c", "user.email=test@example.invalid", "-c", "commit.gpgsign=false"]
+        subprocess.run(["git", *author, *arguments], cwd=self.folder, check=True, capture_output=True)
+
+    def commit(self, name, text):
+        (self.folder / name).write_text(text)
+        self.git("add", ".")
+        self.git("commit", "-m", name)
+
+    def recipe(self, step, script):
+        (self.folder / f"target/{step}.sh").write_text(script)
+
+    def check(self, *arguments, **variables):
+        """Returns the exit code and the steps that ran."""
+        ran = self.folder / "target/ran"
+        ran.write_text("")
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release"), **variables}
+        command = [sys.executable, "-B", "-m", "check", *arguments]
+        done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True)
+        self.output = done.stdout + done.stderr
+        return done.returncode, ran.read_text().split()
+
+    def test_failed_step_fails_the_run_and_is_the_only_one_repeated(self):
+        self.recipe("test-real", "exit 1")
+        self.assertEqual(self.check("--excuse", "test-real"), (1, NAMES))
+        self.assertRegex(self.output, r"test-real +failed")
+        self.recipe("test-real", "true")
+        self.assertEqual(self.check(), (0, ["test-real"]))
+
+    def test_skipped_step_fails_the_run_unless_it_is_excused(self):
+        self.recipe("fuzz", "exit 77")
+        self.recipe("test-real", "echo 'skipped: needs sshd'")
+        self.assertEqual(self.check("--excuse", "fuzz"), (1, NAMES))
+        self.assertEqual(self.check("--excuse", "test-real"), (1, ["test-real", "fuzz"]))
+        self.assertEqual(self.check("--excuse", "test-real", "fuzz")[0], 0)
+        self.assertRegex(self.output, r"fuzz +skipped, excused")
+
+    def test_changed_document_repeats_its_readers_and_changed_code_repeats_all(self):
+        self.check()
+        self.commit("README.md", "text")
+        self.assertEqual(self.check(), (0, [step.name for step in STEPS if step.reads_documents]))
+        self.commit("main.rs", "code")
+        self.assertEqual(self.check(), (0, NAMES))
+
+    def test_single_step_gets_the_shipped_program_and_no_shortcut(self):
+        self.recipe("test-chaos", 'grep shipped "$ANTIPHON" && [ -z "$CHAOS_SEEDS" ]')
+        self.assertEqual(self.check("--steps", "test-chaos", CHAOS_SEEDS="1"), (0, [BUILD.name, "test-chaos"]))
+        self.assertIn("is not ready", self.output)
+
+    def test_failed_build_leaves_no_step_to_an_older_program(self):
+        self.check("--steps", "test")
+        self.commit("main.rs", "code")
+        self.recipe(BUILD.name, "exit 1")
+        self.assertEqual(self.check("--steps", "test"), (1, [BUILD.name]))
+
+    def test_unknown_step_and_uncommitted_file_are_refused(self):
+        self.assertEqual(self.check("--excuse", "fuz"), (2, []))
+        (self.folder / "main.rs").touch()
+        self.assertEqual(self.check(), (1, []))
+        self.assertIn("main.rs", self.output)
+
+    def test_every_target_that_checks_is_a_step(self):
+        text = "".join(file.read_text() for file in [ROOT / "Makefile", *ROOT.glob("mk/*.mk")])
+        targets = set(re.findall(r"^([a-z0-9-]+):", text, re.MULTILINE))
+        checks = {target for target in targets if target.startswith(("test", "check", "soak"))}
+        parts_of_steps = {"test-all", "test-quick", "test-choria-smoke", "check-scripts"}
+        self.assertEqual(checks - set(NAMES), parts_of_steps)
+        self.assertLessEqual(set(NAMES), targets)
