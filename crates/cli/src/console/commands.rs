@@ -10,6 +10,20 @@ use crate::{
     source::admin::{AdminArgs, absolute_path},
 };
 
+/// The commands that show the view of one gateway, unless they get `--all-gateways`.
+const VIEWS_OF_ONE: &[&str] = &[
+    "antiphon collectives",
+    "antiphon drops",
+    "antiphon gateways",
+    "antiphon halt list",
+    "antiphon links",
+    "antiphon policy show",
+    "antiphon regions",
+    "antiphon routes",
+    "antiphon status",
+    "antiphon topology",
+];
+
 /// The way in which commands reach the gateways or the file that the console reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Commands {
@@ -57,6 +71,19 @@ impl Commands {
         match &self.reach {
             Reach::Lab(Some(gateway)) => self.asking_of(line, gateway),
             Reach::Lab(None) | Reach::Gateway(_) | Reach::File => self.with_source(line),
+        }
+    }
+
+    /// Returns a command that examines a finding. It asks all gateways, as the checks do, because
+    /// the connected one does not show the faults of another.
+    pub(super) fn examining(&self, line: CommandLine) -> CommandLine {
+        let has_option = |option| line.as_str().split(' ').any(|word| word == option);
+        if ["-A", "--all-gateways", "--gateway"].into_iter().any(has_option) {
+            self.with_source(line)
+        } else if VIEWS_OF_ONE.iter().any(|view| line.as_str().starts_with(view)) {
+            self.with_source(line.words("--all-gateways"))
+        } else {
+            self.asking(line)
         }
     }
 
@@ -108,6 +135,15 @@ mod tests {
 
     fn of(reach: Reach, name: &'static str, value: &str) -> Commands {
         Commands { reach, source: vec![(name, value.to_owned())] }
+    }
+
+    #[test]
+    fn a_command_for_a_finding_asks_all_gateways() {
+        let lab = of(Reach::Lab("eu-1".parse().ok()), "--lab", "lab");
+        let examining = |line| lab.examining(CommandLine::new(line)).to_string();
+        assert_eq!(examining("antiphon links"), "antiphon links --all-gateways --lab lab");
+        assert_eq!(examining("antiphon drops -A"), "antiphon drops -A --lab lab");
+        assert_eq!(examining("antiphon trace us"), "antiphon trace us --gateway eu-1 --lab lab");
     }
 
     #[test]

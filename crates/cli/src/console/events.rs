@@ -23,6 +23,25 @@ pub(super) struct Event {
     pub(super) text: String,
 }
 
+/// Returns the faults in the first state that the console sees. They began at an unknown time.
+pub(super) fn at_start(fabric: &Fabric) -> Vec<Event> {
+    // A region that has been lost for some time has no gateways left that could show it.
+    let regions = fabric.regions.iter().filter(|region| region.gateways.is_empty());
+    let regions = regions.map(|region| (region.mark, format!("{}: no gateway", region.name)));
+    let gateways = fabric
+        .gateways()
+        .map(|(_, gateway)| (gateway.mark, format!("{}: {}", gateway.name, gateway.state)));
+    let alarms = fabric.alarms.iter().map(|(text, mark)| (*mark, text.clone()));
+    let faults = regions.chain(gateways).chain(alarms).filter(|(mark, _)| *mark != Mark::Good);
+    faults
+        .map(|(mark, text)| Event {
+            at: fabric.at,
+            mark,
+            text: format!("{text} (before the console started)"),
+        })
+        .collect()
+}
+
 /// Returns the changes from `before` to `now`.
 pub(super) fn between(before: &Fabric, now: &Fabric) -> Vec<Event> {
     let mut texts = gateways(before, now);

@@ -48,9 +48,10 @@ impl History {
     /// Adds the current state, and an event for each change.
     pub(super) fn take(&mut self, fabric: &Fabric) {
         let changed = self.last.as_ref().is_none_or(|last| last.differs(fabric));
-        if let Some(last) = &self.last {
-            self.events.extend(events::between(last, fabric));
-        }
+        self.events.extend(match &self.last {
+            Some(last) => events::between(last, fabric),
+            None => events::at_start(fabric),
+        });
         if changed || fabric.at >= self.kept.saturating_add(QUIET) {
             self.keep(fabric);
         }
@@ -167,6 +168,19 @@ mod tests {
             history.take(&Fabric { at, ..Fabric::default() });
         }
         assert_eq!(history.span().map(|(_, last)| last), Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn a_region_that_was_lost_before_the_start_is_one_event() {
+        let lost =
+            json!([{ "name": "us", "mark": Mark::Problem, "collectives": [], "gateways": [] }]);
+        let fabric = Fabric { regions: serde_json::from_value(lost).unwrap(), ..Fabric::default() };
+        let mut history = History::default();
+        history.take(&fabric);
+        history.take(&fabric);
+        let events = history.newest(40, Duration::MAX);
+        let texts: Vec<&str> = events.iter().map(|event| &*event.text).collect();
+        assert_eq!(texts, ["us: no gateway (before the console started)"]);
     }
 
     #[test]

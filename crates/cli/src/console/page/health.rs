@@ -116,7 +116,7 @@ fn finding(commands: &Commands, answer: &Answer, detail: Detail) -> Markup {
 /// Returns advice. A command in it can be copied.
 fn advice(commands: &Commands, next: &Advice) -> Markup {
     html! {
-        @if let Some(line) = &next.command { (command(&commands.asking(line.clone()))) }
+        @if let Some(line) = &next.command { (command(&commands.examining(line.clone()))) }
         @if !next.hint.is_empty() { p class="next" { (next.hint) } }
     }
 }

@@ -71,6 +71,12 @@ fn list(all: &[Merged], fabric: &Fabric, commands: &Commands) -> Markup {
             } }
             tbody { @for request in all { (row(request, fabric)) } }
         } }
+        (counted_answers())
+    }
+}
+
+fn counted_answers() -> Markup {
+    html! {
         p class="hint" { "Answers: those that crossed regions. Gateways do not see answers inside the client's own region." }
     }
 }
@@ -123,7 +129,11 @@ async fn one_request(poller: &Arc<Poller>, now: &Now, id: &str) -> Page {
         Some(Ok(answers)) => match merge(answers, 1).as_slice() {
             [request] => {
                 let outcome = Outcome::of(request);
-                html! { (picture::picture(request, &outcome, Detail::of(outcome.regions.len()))) (table(&requests::properties(request, &outcome, now.fabric.at))) }
+                html! {
+                    (picture::picture(request, &outcome, Detail::of(outcome.regions.len())))
+                    (table(&requests::properties(request, &outcome, now.fabric.at)))
+                    (counted_answers())
+                }
             }
             _ => {
                 html! { p class="none" { "No gateway that answered has a record of this request. Gateways keep their records for up to 15 minutes." } }

@@ -45,7 +45,7 @@ pub(super) fn timeline(history: &History, url: &PageUrl) -> Markup {
                 div class="ends" { span { (human::span(span)) " ago" } span { "now" } }
             }
             @if events.is_empty() {
-                p class="none" { "No events." }
+                p class="none" { "No events since the console started." }
             } @else {
                 ol class="events" {
                     @for event in &events {
