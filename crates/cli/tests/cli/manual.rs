@@ -31,8 +31,9 @@ fn root() -> PathBuf {
 
 /// Returns all pages of the manual, below a folder with the layout of the source tree.
 fn pages(root: &Path) -> Vec<Page> {
-    let mut paths =
-        vec![root.join("README.md"), root.join("ARCHITECTURE.md"), root.join("CHANGELOG.md")];
+    let mut paths = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md"]
+        .map(|page| root.join(page))
+        .to_vec();
     for folder in ["docs", "bench", "deploy", "simulations"] {
         find(&root.join(folder), &mut paths);
     }
