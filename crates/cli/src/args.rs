@@ -33,7 +33,8 @@ use crate::{
 #[command(
     after_help = "Exit codes: 0 success, 1 warning (with --strict), 2 problem, undeliverable \
     message or failed nodes, 3 no answer, 64 invalid usage or file.\n\
-    antiphon COMMAND --help shows the options of a command, with examples."
+    antiphon COMMAND --help shows the options of a command, with examples.\n\
+    The manual begins at docs/README.md, in /usr/share/doc/antiphon or in the source tree."
 )]
 #[command(subcommand_required = true, arg_required_else_help = true)]
 #[command(mut_subcommands = missing::add)]
@@ -149,7 +150,7 @@ pub enum Command {
     /// Take the links to another region out of use, or use them again
     #[command(subcommand)]
     Link(link::Command),
-    /// Show what observing gateways would forward, or turn it on
+    /// Show what observing gateways would forward, or start and end observing
     Observe(observe::Args),
     /// Show, check or change the policy of the gateway
     #[command(subcommand)]

@@ -55,8 +55,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "VERS-006",
         title: "Messages that a third region carries are signed",
-        meaning: "Messages of a region arrive through other regions without a signature, because \
-                  its gateways are too old to sign them.",
+        meaning: "A gateway of 0.2.0 or earlier receives unsigned messages of 0.1.0 through other \
+                  regions. Later releases refuse such a region, and do not report this.",
         next: Advice::hint("upgrade the gateways of that region"),
         test: Test::Running(|evidence| {
             let unsigned =
