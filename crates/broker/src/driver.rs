@@ -14,6 +14,7 @@ use crate::{
     limits::Limits,
     port::BrokerEvent,
     port_end::{PortEnd, Stop},
+    srv::SrvFollower,
     state::LeftServer,
 };
 
@@ -24,12 +25,13 @@ pub(crate) struct Driver {
     port: PortEnd,
     budget: MemoryBudget,
     backoff: Backoff,
+    records: SrvFollower,
 }
 
 impl Driver {
     pub(crate) fn new(config: BrokerConfig, port: PortEnd, budget: MemoryBudget) -> Self {
         let backoff = Backoff::new(config.reconnect_min, config.reconnect_max);
-        Self { config, port, budget, backoff }
+        Self { config, port, budget, backoff, records: SrvFollower::default() }
     }
 
     /// Runs until the adapter is closed or cancelled, or until the caller drops the event channel.
@@ -85,7 +87,7 @@ impl Driver {
     /// servers stay.
     async fn look_up(&mut self) -> Result<(), Stop> {
         let Some(srv) = &self.config.srv else { return Ok(()) };
-        let reason = match self.port.offline_until(srv.look_up()).await? {
+        let reason = match self.port.offline_until(self.records.look_up(srv)).await? {
             Ok(servers) if !servers.is_empty() => {
                 self.port.state.servers.configure(servers);
                 return Ok(());

@@ -5,6 +5,7 @@
 //! TLS and DNSSEC, so that it adds no cryptography. The cost is dozens of crates, half of them for
 //! international domain names, which our brokers do not have.
 
+mod follower;
 mod order;
 
 use std::{fmt, net::SocketAddr, time::Duration};
@@ -18,6 +19,7 @@ use hickory_resolver::{
 };
 use tokio::time::timeout;
 
+pub(crate) use self::follower::SrvFollower;
 use crate::servers::ServerUrl;
 
 /// The records for nodes and clients. The first name that has records is used.
@@ -34,10 +36,14 @@ const PUPPET_SERVERS: &[&str] = &["_x-puppet._tcp"];
 const PUPPET_DATABASES: &[&str] = &["_x-puppet-db._tcp"];
 
 /// The time limit for all queries of one look-up.
-const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(5);
+const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The time limit for one answer of a name server. The query is then repeated.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time limit for one answer of a name server. The resolver repeats the query meanwhile. A
+/// name server whose first forwarder is off answers after 5 s.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(7);
+
+/// The number of name servers that are asked at once: all that `resolv.conf` may have.
+const NAME_SERVERS_MAX: usize = 3;
 
 /// The most servers that are used. Further ones are ignored.
 const SERVERS_MAX: usize = 64;
@@ -75,7 +81,7 @@ pub enum SrvError {
         source: NetError,
     },
     /// The name servers did not answer in time.
-    #[error("no answer within {LOOK_UP_TIMEOUT:?}")]
+    #[error("DNS: no answer in time")]
     Timeout,
 }
 
@@ -115,7 +121,7 @@ impl Srv {
 
     /// Looks up the servers of the first name that has any. Returns at most 64, by priority, and
     /// randomly by weight among equal priorities (RFC 2782). The list is empty if there are no
-    /// records. Takes at most 5 s.
+    /// records. Takes at most 15 s.
     pub async fn look_up(&self) -> Result<Vec<ServerUrl>, SrvError> {
         timeout(LOOK_UP_TIMEOUT, self.ask()).await.map_err(|_| SrvError::Timeout)?
     }
@@ -124,6 +130,7 @@ impl Srv {
         let (config, mut options) = self.resolver_config()?;
         let names = self.names(&config)?;
         options.timeout = ANSWER_TIMEOUT;
+        options.num_concurrent_reqs = NAME_SERVERS_MAX;
         let builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
         let resolver = builder.with_options(options).build().map_err(SrvError::System)?;
         for name in names {

@@ -49,9 +49,14 @@ impl Client {
         Self { proxies: Some(Arc::new(proxies)), ..self }
     }
 
-    /// Opens a connection to the server of a URL, within `limit`.
+    /// Opens a connection to the server of a URL, within `limit`. The look-up of the server's name
+    /// does not count.
     pub async fn connect(&self, url: &Uri, limit: Duration) -> Result<Connection, Error> {
-        self.open(url, Deadline::after(limit)).await
+        if self.proxies.as_ref().is_some_and(|proxies| proxies.for_url(url).is_some()) {
+            return self.open(url, Deadline::after(limit)).await;
+        }
+        let server = Server::of(url, self.tls.as_ref())?;
+        Connection::over(server.connect_after_look_up(limit).await?).await
     }
 
     /// Sends a request over a new connection. Its URL must be absolute. Returns the answer whatever

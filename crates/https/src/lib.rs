@@ -12,6 +12,7 @@
 mod body;
 mod client;
 mod connection;
+pub mod dns;
 mod error;
 mod proxy;
 mod redirect;

@@ -13,6 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use crate::dns::LOOK_UP_TIMEOUT;
 use crate::error::{Error, plain};
 use crate::tcp;
 use crate::time::Deadline;
@@ -76,6 +77,12 @@ impl Server {
         let place = (self.host.as_str(), self.port);
         let addresses = tcp::resolve(place, 0, deadline.left()).await?;
         self.connect_any(addresses, deadline).await
+    }
+
+    /// Looks up the name, and then connects within `limit`.
+    pub(crate) async fn connect_after_look_up(&self, limit: Duration) -> Result<Stream, Error> {
+        let addresses = tcp::resolve((self.host.as_str(), self.port), 0, LOOK_UP_TIMEOUT).await?;
+        self.connect_any(addresses, Deadline::after(limit)).await
     }
 
     /// Connects to the first of these addresses that answers.

@@ -5,18 +5,16 @@ use std::io::{Error, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::dns::{self, LOOK_UP_TIMEOUT, Pool};
 use crate::error::plain;
 
 /// The time that an address is tried alone before the next one is tried in parallel (RFC 8305,
 /// section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
-
-/// The most addresses of one name that are tried.
-const ADDRESSES_MAX: usize = 64;
 
 /// Returns the address of this machine for itself: 127.0.0.1, or ::1 without IPv4.
 pub fn loopback() -> IpAddr {
@@ -27,19 +25,22 @@ pub fn loopback() -> IpAddr {
 /// Resolves a name, and returns at least one address, in the order in which to try them. IPv4 and
 /// IPv6 addresses alternate, and the family that the system prefers comes first (RFC 8305, section
 /// 4). In each family, the address with the index `first` comes first. The index wraps around.
+///
+/// A look-up that exceeds `limit` goes on, and a later call returns its result.
 pub async fn resolve(
-    (host, port): (&str, u16),
+    place: (&str, u16),
     first: usize,
     limit: Duration,
 ) -> Result<VecDeque<SocketAddr>, Error> {
-    let addresses = timeout(limit, lookup_host((host, port))).await;
-    let late = || Error::new(ErrorKind::TimedOut, "the name was not resolved in time");
-    let addresses = addresses.map_err(|_| late())??;
-    let addresses = in_turn(addresses.take(ADDRESSES_MAX).collect(), first);
-    match addresses.is_empty() {
-        true => Err(Error::new(ErrorKind::NotFound, "the name has no address")),
-        false => Ok(addresses),
-    }
+    Ok(in_turn(dns::addresses(place, Pool::Servers, limit).await?, first))
+}
+
+/// Resolves the name of another gateway as [`resolve`] does, without delaying any other look-up.
+pub async fn resolve_peer(
+    place: (&str, u16),
+    limit: Duration,
+) -> Result<VecDeque<SocketAddr>, Error> {
+    Ok(in_turn(dns::addresses(place, Pool::Peers, limit).await?, 0))
 }
 
 fn in_turn(addresses: Vec<SocketAddr>, first: usize) -> VecDeque<SocketAddr> {
@@ -61,7 +62,7 @@ fn in_turn(addresses: Vec<SocketAddr>, first: usize) -> VecDeque<SocketAddr> {
     }
 }
 
-/// Opens a TCP connection to a name. The look-up and each address have the time `limit`.
+/// Opens a TCP connection to a name. Each address has the time `limit`, after the look-up.
 ///
 /// Returns an error if the name has no address or none answered. It names each address with its
 /// error, unless there is only one.
@@ -80,7 +81,7 @@ pub async fn open_with<T, F>(
 where
     F: Future<Output = T>,
 {
-    open_any(resolve(place, 0, limit).await?, limit, |_| Ok(()), handshake).await
+    open_any(resolve(place, 0, LOOK_UP_TIMEOUT).await?, limit, |_| Ok(()), handshake).await
 }
 
 /// Connects as [`open_with`] does, to addresses that are already known. `prepare` sets the options

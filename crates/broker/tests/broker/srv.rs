@@ -105,3 +105,14 @@ async fn records_that_appear_later_are_found_without_a_restart() {
     dns.set(FIRST, &[(0, 0, server.port(), "localhost.")]);
     client.connected().await;
 }
+
+mod slow {
+    use super::*;
+
+    #[tokio::test]
+    async fn answer_that_takes_five_seconds_is_used() {
+        let dns = NameServer::silent_for(std::time::Duration::from_secs(5)).await;
+        dns.set(FIRST, &[(0, 0, 4222, "broker.example.net.")]);
+        assert_eq!(urls(brokers(&dns)).await, ["nats://broker.example.net:4222"]);
+    }
+}

@@ -161,7 +161,7 @@ impl Dialer {
             return self.authenticate(endpoint, stream, wire).await;
         }
         let timeout = self.connect_timeout;
-        let addresses = tcp::resolve((endpoint.host(), endpoint.port()), 0, timeout).await;
+        let addresses = tcp::resolve_peer((endpoint.host(), endpoint.port()), timeout).await;
         let mut addresses = addresses.map_err(|error| failed(error.to_string()))?;
         addresses.retain(|address| unlisted.is_none_or(|limit| limit.allows_address(*address)));
         if addresses.is_empty() {

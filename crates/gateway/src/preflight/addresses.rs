@@ -4,7 +4,7 @@ use std::{collections::VecDeque, net::SocketAddr, time::Duration};
 
 use antiphon_core::Endpoint;
 use antiphon_errors::with_sources;
-use antiphon_https::{Duplex, tcp};
+use antiphon_https::{Duplex, dns::LOOK_UP_TIMEOUT, tcp};
 use antiphon_identity::tls::link_client_config;
 use futures_util::future::join_all;
 use rustls::pki_types::ServerName;
@@ -18,6 +18,8 @@ use crate::{
 
 /// Time limit for each look-up of a name, and for each of its addresses to answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for a proxy, as in a running gateway. It includes the look-ups of both names.
+const PROXY_TIMEOUT: Duration = antiphon_core::CONNECT_TIMEOUT.saturating_mul(2);
 /// Time limit for the handshake. Longer than [`TIMEOUT`], after which the next address is tried.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(6);
 
@@ -96,7 +98,7 @@ async fn test_seed(config: &Config, seed: Endpoint) -> SeedResult {
     let proxy = config.link.proxy.as_ref().filter(|proxy| proxy.serves(&seed));
     let greeted = match proxy {
         // The proxy resolves the name.
-        Some(proxy) => match proxy.connect(&seed, TIMEOUT).await {
+        Some(proxy) => match proxy.connect(&seed, PROXY_TIMEOUT).await {
             Ok(stream) => greet(config, &seed, stream).await,
             Err(why) => {
                 result.proxy_failed = true;
@@ -197,6 +199,6 @@ pub(super) async fn advertise(config: &Config) -> AdvertiseResult {
 
 /// Returns the addresses of an endpoint, at least one.
 async fn resolve(endpoint: &Endpoint) -> Result<VecDeque<SocketAddr>, String> {
-    let addresses = tcp::resolve((endpoint.host(), endpoint.port()), 0, TIMEOUT).await;
+    let addresses = tcp::resolve((endpoint.host(), endpoint.port()), 0, LOOK_UP_TIMEOUT).await;
     addresses.map_err(|error| error.to_string())
 }

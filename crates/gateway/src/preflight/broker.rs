@@ -8,7 +8,7 @@ use antiphon_broker::{
 };
 use antiphon_core::{Beacon, GatewayState, MARK};
 use antiphon_errors::with_sources;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use super::subjects::{self, SubscriptionTest};
 use crate::{
@@ -139,8 +139,8 @@ impl<'a> Probe<'a> {
                 }
             }
         };
-        let connected = timeout(LOGIN_TIMEOUT, connecting).await;
-        connected.ok().flatten().ok_or(last)
+        let connected = antiphon_https::dns::timeout(LOGIN_TIMEOUT, connecting).await;
+        connected.flatten().ok_or(last)
     }
 
     /// Runs the tests, and collects beacons until `end`.
