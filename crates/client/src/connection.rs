@@ -1,11 +1,14 @@
 //! A broker connection for a client, which subscribes, publishes and receives.
 
+mod arrivals;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use antiphon_broker::{
     BarrierId, BrokerCommand, BrokerEvent, Operation, Publication, RefusedPublish, SubscriptionId,
 };
+use antiphon_https::dns;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -20,7 +23,7 @@ const AWAY_MAX: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Connection {
     commands: mpsc::Sender<BrokerCommand>,
-    events: mpsc::Receiver<BrokerEvent>,
+    events: mpsc::Receiver<(Instant, BrokerEvent)>,
     /// The events that arrived while the client waited for something else, with their times. The
     /// memory budget of the broker adapter limits their size.
     backlog: VecDeque<(Instant, BrokerEvent)>,
@@ -95,7 +98,7 @@ impl Connection {
         within: Duration,
     ) -> Result<Self, ConnectionError> {
         let mut reason = String::new();
-        let connected = timeout(within, async {
+        let connected = dns::timeout(within, async {
             loop {
                 match events.recv().await {
                     Some(BrokerEvent::Connected(server)) => break Ok(server),
@@ -108,14 +111,14 @@ impl Connection {
             }
         });
         let server = match connected.await {
-            Ok(connected) => connected?,
-            Err(_) => {
+            Some(connected) => connected?,
+            None => {
                 let servers = servers.join(", ");
                 return Err(ConnectionError::Unreachable { servers, timeout: within, reason });
             }
         };
         let (broker, backlog) = (server.url, VecDeque::new());
-        Ok(Self { commands, events, backlog, broker, next_id: 0 })
+        Ok(Self { commands, events: arrivals::timed(events), backlog, broker, next_id: 0 })
     }
 
     /// Returns the URL of the connected broker.
@@ -176,7 +179,7 @@ impl Connection {
         let id = BarrierId(self.fresh_id());
         self.send(BrokerCommand::Barrier { id }).await?;
         loop {
-            let event = self.events.recv().await.ok_or(ConnectionError::Ended)?;
+            let (at, event) = self.events.recv().await.ok_or(ConnectionError::Ended)?;
             match event {
                 BrokerEvent::BarrierPassed { id: passed } if passed == id => return Ok(()),
                 // The barrier was lost with the old connection. The adapter restores the
@@ -194,7 +197,7 @@ impl Connection {
                 | BrokerEvent::Disconnected { .. }
                 | BrokerEvent::Lagged { .. }
                 | BrokerEvent::PublishRefused { .. } => {
-                    self.backlog.push_back((Instant::now(), event));
+                    self.backlog.push_back((at, event));
                 }
                 BrokerEvent::ConnectFailed { .. }
                 | BrokerEvent::Unsubscribed { .. }
@@ -213,10 +216,7 @@ impl Connection {
         loop {
             let (at, event) = match self.backlog.pop_front() {
                 Some(early) => early,
-                None => {
-                    let event = self.events.recv().await.ok_or(ConnectionError::Ended)?;
-                    (Instant::now(), event)
-                }
+                None => self.events.recv().await.ok_or(ConnectionError::Ended)?,
             };
             if let Some(heard) = self.heard(at, event)? {
                 return Ok(heard);
@@ -227,7 +227,7 @@ impl Connection {
     /// Flushes and closes the connection.
     pub async fn close(mut self) {
         if self.send(BrokerCommand::Close).await.is_ok() {
-            while let Some(event) = self.events.recv().await {
+            while let Some((_, event)) = self.events.recv().await {
                 if matches!(event, BrokerEvent::Closed) {
                     break;
                 }
@@ -282,7 +282,7 @@ impl Connection {
                 }
                 event = self.events.recv() => {
                     let event = event.ok_or(ConnectionError::Ended)?;
-                    self.backlog.push_back((Instant::now(), event));
+                    self.backlog.push_back(event);
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! Shows the progress of a run: regions with bars on a terminal, one line for each event elsewhere.
 
-use std::io::{IsTerminal as _, stdin};
+use std::io::{IsTerminal as _, Write as _, stdin};
 use std::time::Duration;
 
 use crate::playbook::since;
@@ -67,7 +67,8 @@ impl Screen {
         let text = clean(text);
         match &self.picture {
             Some(picture) => picture.println(text),
-            None => eprintln!("{text}"),
+            // A closed pipe or a full disk must not end the run.
+            None => drop(writeln!(std::io::stderr(), "{text}")),
         }
     }
 
