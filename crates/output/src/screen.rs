@@ -1,8 +1,14 @@
 //! Standard output and standard error: their width, colours, and how to write to them.
 
-use std::io::{self, IsTerminal, Write};
+use std::{
+    io::{self, IsTerminal, Write},
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use crate::{render, table::Table, text::clean};
+
+/// True once a write has found that standard output has no reader.
+static CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// The capabilities of standard output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,14 +65,22 @@ pub fn clear() -> io::Result<()> {
 pub fn print(text: &str) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
     match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+            CLOSED.store(true, Ordering::Relaxed);
+            Ok(())
+        }
         result => result,
     }
 }
 
+/// Returns true if [`print()`] has found that the reader of standard output has ended.
+pub fn is_closed() -> bool {
+    CLOSED.load(Ordering::Relaxed)
+}
+
 /// Prints a message to standard error. Control characters are replaced, because some texts come
 /// from other hosts and could control the terminal.
-#[allow(clippy::print_stderr, reason = "messages of a command belong there")]
 pub fn message(text: impl std::fmt::Display) {
-    eprintln!("{}", clean(&text.to_string()));
+    // A closed pipe or a full disk must not end the command, and cannot be reported anywhere.
+    writeln!(io::stderr(), "{}", clean(&text.to_string())).ok();
 }

@@ -5,6 +5,7 @@ pub mod audit;
 pub mod check;
 pub mod events;
 pub mod explain;
+mod interrupt;
 pub mod nodes;
 pub mod requests;
 pub mod top;

@@ -70,7 +70,7 @@ impl Args {
             }
             tokio::select! {
                 () = sleep(POLL) => {}
-                stop = tokio::signal::ctrl_c() => return stop.map(|()| Exit::Good).map_err(Into::into),
+                stop = super::interrupt::interrupted() => return stop.map(|()| Exit::Good),
             }
         }
     }

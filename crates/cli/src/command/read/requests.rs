@@ -87,7 +87,7 @@ impl Args {
             after = answer.content.version;
             tokio::select! {
                 () = sleep(POLL) => {}
-                stop = tokio::signal::ctrl_c() => return stop.map(|()| Exit::Good).map_err(Into::into),
+                stop = super::interrupt::interrupted() => return stop.map(|()| Exit::Good),
             }
         }
     }

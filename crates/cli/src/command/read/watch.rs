@@ -2,9 +2,9 @@
 
 use std::{io::IsTerminal, time::Duration};
 
-use tokio::{signal, time};
+use tokio::time;
 
-use super::ReportFormat;
+use super::{ReportFormat, interrupt::interrupted};
 use crate::{Exit, Failure, output::screen};
 
 /// The default interval.
@@ -44,7 +44,7 @@ pub(super) async fn forever<F: Future<Output = Result<Exit, Failure>>>(
     loop {
         tokio::select! {
             _ = ticks.tick() => {}
-            interrupted = signal::ctrl_c() => return interrupted.map(|()| last).map_err(Into::into),
+            stop = interrupted() => return stop.map(|()| last),
         }
         begin(output, first)?;
         first = false;
