@@ -17,6 +17,7 @@ mod regions;
 mod reloadable;
 mod resolve;
 mod selectors;
+mod spoke_case;
 mod vault;
 mod vouch;
 

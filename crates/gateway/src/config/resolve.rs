@@ -107,6 +107,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
         warnings: Vec::new(),
     };
     warn_of_certificates(&config, &root);
+    super::spoke_case::warn(&config.core, &root);
     is_named.then_some(config)
 }
 

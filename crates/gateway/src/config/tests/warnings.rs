@@ -40,6 +40,13 @@ fn a_gateway_that_can_neither_dial_nor_be_dialled_is_reported() {
 }
 
 #[test]
+fn spoke_pattern_in_the_wrong_case_is_reported() {
+    let found = warnings("[spokes]\nregions = [\"Shop-*\"]\n", &[]);
+    let expected = "spokes.regions: \"Shop-*\" matches no region";
+    assert!(found.len() == 1 && found[0].contains(expected), "{found:?}");
+}
+
+#[test]
 fn remote_services_without_monitors_are_reported() {
     let found = warnings("[services]\nremote = [\"aaa_signer\"]\n", &[]);
     assert!(found.len() == 1 && found[0].contains("services.remote: has no effect"), "{found:?}");
