@@ -1,4 +1,4 @@
-//! The topics on which gateways answer. Only `Forget` and `Reload` change anything.
+//! The topics on which gateways answer. Only `Forget`, `ForgetGateway` and `Reload` change anything.
 //!
 //! A topic has one entry in the table below, and one arm in the gateway's `shell/answers.rs`. Names
 //! and the JSON of queries and replies travel between releases, so new fields need defaults.
@@ -8,8 +8,8 @@ mod table;
 use std::time::Duration;
 
 use antiphon_core::{
-    ExplainQuery, Explanation, NodeChangesQuery, NodeChangesView, RegionId, RequestsQuery,
-    RequestsView, Stamp, Trace,
+    ExplainQuery, Explanation, GatewayId, NodeChangesQuery, NodeChangesView, RegionId,
+    RequestsQuery, RequestsView, Stamp, Trace,
 };
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +64,10 @@ table::topics! {
     }
     /// The end of the wait for a region that is away or lost.
     Forget(ForgetQuery) -> () { name: "forget", right: Change, audience: Siblings, paged: false }
+    /// The end of the wait for a lost gateway. Another region may request it for its own gateways.
+    ForgetGateway(ForgetGatewayQuery) -> () {
+        name: "forget-gateway", right: Change, audience: Fabric, paged: false
+    }
     /// A reload of the gateway's own files.
     Reload(ReloadQuery) -> ReloadOutcome {
         name: "reload", right: Change, audience: Siblings, paged: false
@@ -111,6 +115,17 @@ pub struct TraceQuery {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetQuery {
     /// The region.
+    pub region: RegionId,
+    /// The operator, for the audit log.
+    pub by: String,
+}
+
+/// A request to stop expecting a gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ForgetGatewayQuery {
+    /// The gateway that is gone.
+    pub gateway: GatewayId,
+    /// The region to which it belongs.
     pub region: RegionId,
     /// The operator, for the audit log.
     pub by: String,

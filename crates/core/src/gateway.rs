@@ -194,6 +194,7 @@ impl Gateway {
             Event::RegionsRestored { regions } => self.on_regions_restored(regions),
             Event::RegionRefused { region } => self.on_region_refused(&region),
             Event::Forget { region } => self.on_forget(region),
+            Event::ForgetGateway { gateway, region } => self.on_forget_gateway(&gateway, &region),
             Event::PolicyApplied { policy } => self.on_policy(*policy),
             Event::Reconfigured { config } => self.on_reconfigured(*config),
             Event::Distrusted { gateways } => self.on_distrusted(&gateways),

@@ -85,6 +85,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::RegionsRestored { regions } => (151, regions.len() as u64),
         Event::RegionRefused { region } => (152, text(region.as_str())),
         Event::Forget { region } => (153, text(region.as_str())),
+        Event::ForgetGateway { gateway, .. } => (158, text(gateway.as_str())),
         Event::Reconfigured { .. } => (71, 0),
         Event::Distrusted { gateways } => (72, gateways.len() as u64),
         Event::CredentialsChanged { is_renewed } => (85, u64::from(*is_renewed)),

@@ -138,6 +138,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon gateway reload", "after a change of its file"),
     ("antiphon gateway reload --whole-region", "all gateways of the region"),
     ("antiphon gateway reload --dry-run", "what would change"),
+    ("antiphon gateway forget us-2", "its machine was destroyed"),
     ("antiphon node run --config /etc/choria/server.conf", "a Choria server"),
     ("antiphon node run --config node.toml --emulate 100", "a hundred test nodes"),
     ("antiphon node check /etc/choria/server.conf", "errors in its files"),

@@ -61,7 +61,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every known gateway can be reached",
         meaning: "A gateway's advert is still valid, but there is no route to the gateway, while \
                   its region can be reached. The gateway is not running, hangs, is refused, or has \
-                  lost all its links. It stays listed for three days.",
+                  lost all its links. It stays listed for three days, or until antiphon gateway \
+                  forget removes it.",
         next: Advice::hint("start the gateway, or read its log"),
         test: Test::Running(out_of_reach),
     },
@@ -211,6 +212,11 @@ fn advice_for_lost(evidence: &Evidence, gateway: &GatewayId) -> Advice {
     of_dial.or_else(of_link).unwrap_or_else(|| {
         if evidence.report_of(gateway).is_some() || failed.is_some_and(|(_, dial)| dial.refused) {
             Advice::hint("run antiphon links on ").value(gateway).words(", which is running")
+        } else if evidence.reports().all(|report| report.daemon.regions.is_none()) {
+            Advice::hint("start ")
+                .value(gateway)
+                .words(", or look at its log; if it is gone for good, run antiphon gateway forget ")
+                .value(gateway)
         } else {
             Advice::hint("start ").value(gateway).words(", or look at its log")
         }

@@ -3,6 +3,7 @@
 mod confirmations;
 pub mod drain;
 mod effect;
+pub mod forget;
 pub mod halt;
 pub mod link;
 pub mod log_level;

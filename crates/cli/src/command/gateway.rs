@@ -4,7 +4,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 use antiphon_gateway::RunPurpose;
 
-use super::change::reload;
+use super::change::{forget, reload};
 use crate::{Failure, command::block_on};
 
 /// The subcommands of `antiphon gateway`.
@@ -21,6 +21,8 @@ pub enum Command {
     },
     /// Apply a changed configuration and policy without a restart, and show what changed
     Reload(Box<reload::Args>),
+    /// Stop expecting a gateway that is gone for good, and is in no list
+    Forget(Box<forget::Args>),
 }
 
 /// Runs the subcommand. A running gateway logs its own errors.
@@ -31,5 +33,6 @@ pub fn run(command: Command) -> Result<ExitCode, Failure> {
             Ok(antiphon_gateway::run(&config, purpose))
         }
         Command::Reload(args) => block_on(reload::run(&args)),
+        Command::Forget(args) => block_on(forget::run(&args)),
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod advertising;
 pub(crate) mod adverts;
 pub(crate) mod comparisons;
+mod destroyed;
 pub(crate) mod drain;
 pub(crate) mod duplicates;
 

@@ -167,6 +167,13 @@ pub enum Event {
         /// The region.
         region: RegionId,
     },
+    /// An operator no longer expects a gateway; see [`crate::Gateway::may_forget_gateway`].
+    ForgetGateway {
+        /// The gateway that is gone.
+        gateway: GatewayId,
+        /// The region to which it must belong.
+        region: RegionId,
+    },
     /// A new policy is in force from now on.
     PolicyApplied {
         /// The policy.

@@ -295,6 +295,13 @@ impl Admin for Service {
         } else if topic == Some(Topic::Forget) {
             let antiphon_admin::ForgetQuery { region, by } = read(&body)?;
             self.audit.note(&operator.claiming(&by), "forget", &format!("{region} at {gateway}"));
+        } else if topic == Some(Topic::ForgetGateway) {
+            let antiphon_admin::ForgetGatewayQuery { gateway: gone, by, .. } = read(&body)?;
+            self.audit.note(
+                &operator.claiming(&by),
+                "forget",
+                &format!("gateway {gone} at {gateway}"),
+            );
         }
         let to = gateway.parse().map_err(|error| Status::invalid_argument(format!("{error}")))?;
         let timeout = Duration::from_millis(timeout_ms);

@@ -12,8 +12,8 @@ use std::{
 };
 
 use antiphon_admin::{
-    Answer, AnyQuestion, EXPLANATION_SCHEMA, NODE_CHANGES_SCHEMA, NODES_SCHEMA, RECORDS_SCHEMA,
-    ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC,
+    Answer, AnyQuestion, EXPLANATION_SCHEMA, ForgetGatewayQuery, NODE_CHANGES_SCHEMA, NODES_SCHEMA,
+    RECORDS_SCHEMA, ReloadQuery, Report, Topic, TraceQuery, UNKNOWN_TOPIC,
     audit::AuditQuery,
     earlier::Earlier,
     nodes::NodesQuery,
@@ -223,11 +223,31 @@ impl Shell {
                 self.expected.due = Duration::ZERO;
                 ready(&query, ())
             }
+            AnyQuestion::ForgetGateway(query) => {
+                event = Some(self.forget_gateway(&asker, &query)?);
+                ready(&query, ())
+            }
             AnyQuestion::Reload(query) => self.reload_for(&asked.from, &asker, query)?,
         };
         let work = if let Some(earlier) = earlier { for_earlier(earlier, work) } else { work };
         self.answers.pack(Unpacked { asked: asked.clone(), asker, work, slot })?;
         Ok(event)
+    }
+
+    /// Returns the event that forgets a gateway, if the asker may request that.
+    fn forget_gateway(
+        &self,
+        asker: &Asker,
+        query: &ForgetGatewayQuery,
+    ) -> Result<Event, &'static str> {
+        let ForgetGatewayQuery { gateway, region, .. } = query.clone();
+        // A region can remove its own gateways anyway, with a drain.
+        if *asker != Asker::OwnRegion && *asker != Asker::Other(Some(region.clone())) {
+            return Err("another region may request this only for its own gateways");
+        }
+        self.core.may_forget_gateway(&gateway, &region)?;
+        tracing::info!(%gateway, %region, "gateway forgotten");
+        Ok(Event::ForgetGateway { gateway, region })
     }
 
     /// Returns the work for the facts about our broker's servers.

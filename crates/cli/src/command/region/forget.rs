@@ -37,6 +37,11 @@ pub(super) fn run(Args { region, admin }: &Args) -> Result<Exit, Failure> {
         let core = &report.core;
         let known = core.regions.iter().map(|view| &view.region).chain(&core.never_joined);
         if !known.clone().any(|known| known == region) {
+            if core.gateways.iter().any(|member| member.gateway.as_str() == region.as_str()) {
+                return Err(Failure::usage(anyhow!(
+                    "{region} is a gateway: use antiphon gateway forget {region}"
+                )));
+            }
             let hint = did_you_mean(region.as_str(), known.map(RegionId::as_str));
             return Err(Failure::usage(anyhow!(
                 "{} expects no region {region}{hint}",

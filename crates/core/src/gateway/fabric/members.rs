@@ -2,14 +2,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Range,
     time::Duration,
 };
 
 use crate::{
-    Action, Config, Endpoint, Gateway, GatewayId, GatewayState, Incarnation, Member, Reach,
-    RegionId,
+    Action, AdvertDraft, Config, Endpoint, Gateway, GatewayId, GatewayState, Incarnation, Member,
+    Reach, RegionId,
     fabric::{dialer::Dialer, roster::LOST_FOR},
     gateway::{fabric::names::NameUse, task::Task},
+    model::expiring_map::ExpiringMap,
     regions::RegionList,
 };
 
@@ -22,6 +24,9 @@ pub(crate) struct Members {
     known: BTreeMap<GatewayId, Known>,
     /// When the first lost member is given up.
     due: Option<Duration>,
+    /// The gateways that an operator has just forgotten, with the date of their last advert. Only
+    /// gateways with adverts are entered, which limits their number.
+    forgotten: ExpiringMap<GatewayId, Option<Duration>>,
     pub(crate) dialer: Dialer,
     /// The task that dials. Depends on members, links and dial attempts.
     pub(crate) dialing: Task,
@@ -42,7 +47,13 @@ pub(crate) struct Known {
 impl Members {
     pub(crate) fn new(config: &Config) -> Self {
         let (known, dialer) = (BTreeMap::new(), Dialer::new(config));
-        Self { known, due: None, dialer, dialing: Task::default() }
+        Self {
+            known,
+            due: None,
+            forgotten: ExpiringMap::default(),
+            dialer,
+            dialing: Task::default(),
+        }
     }
 
     pub(crate) fn get(&self, gateway: &GatewayId) -> Option<&Known> {
@@ -83,6 +94,23 @@ impl Members {
         if self.get(gateway).is_some_and(|known| known.member.region == *region) {
             self.forget(gateway);
         }
+    }
+
+    /// Ignores the adverts of a forgotten gateway up to the date `newest` for some time, because
+    /// peers may still pass them on.
+    pub(crate) fn ignore_adverts(
+        &mut self,
+        gateway: GatewayId,
+        newest: Option<Duration>,
+        time: Range<Duration>,
+    ) {
+        self.forgotten.expire(time.start);
+        self.forgotten.insert(gateway, newest, time.end);
+    }
+
+    /// Returns true if an advert is left over from a gateway that was forgotten.
+    pub(crate) fn has_forgotten(&self, draft: &AdvertDraft, now: Duration) -> bool {
+        self.forgotten.get(&draft.gateway, now).is_some_and(|newest| draft.made <= *newest)
     }
 
     /// Removes a lost member to make room for one that discovery reports.

@@ -118,12 +118,14 @@ impl Gateway {
         !self.fabric.role.seeds.is_empty() || self.has_heard_all_seeds()
     }
 
-    /// Returns true if an advert is not for a spoke, or is left over from a forgotten region.
+    /// Returns true if an advert is not for a spoke, or is left over from a forgotten region or
+    /// gateway.
     pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
+        let is_forgotten = self.adverts.roster().has_forgotten(draft, self.now.mono)
+            || self.members.has_forgotten(draft, self.now.mono);
         (self.adverts.sharing().is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
             || self.is_apart(&draft.region)
-            || (self.adverts.roster().has_forgotten(draft, self.now.mono)
-                && !self.peers.contains(&draft.gateway))
+            || (is_forgotten && !self.peers.contains(&draft.gateway))
     }
 
     /// Sends a notice over a link if one end is a spoke, or was until now. Returns true if it did.
