@@ -40,8 +40,9 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "The monitoring port of a broker's server, named in [broker] monitors, does not \
                   answer this command. Checks that need it stay unknown for that server.",
         next: Advice::hint(
-            "set http: \"0.0.0.0:8222\" in nats-server's configuration, correct [broker] monitors, \
-             or run this command on the gateway's host",
+            "open the port with plugin.choria.stats_port and stats_address in Choria's broker, or \
+             with http in nats-server; correct [broker] monitors; or run this command on the \
+             gateway's host",
         ),
         test: Test::Running(answers),
     },

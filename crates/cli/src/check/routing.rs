@@ -66,7 +66,8 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Two gateways of one region have no link. If one of them loses its links to other \
                   regions, it cannot send through the other.",
         next: Advice::hint(
-            "run antiphon links on both; siblings always dial each other at [link] advertise",
+            "run antiphon links on both. If they cannot reach each other at [link] advertise, as \
+             behind a NAT without hairpin, put their internal addresses in [link] dial",
         ),
         test: Test::Running(siblings),
     },

@@ -89,8 +89,8 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "An address in [broker] monitors does not answer, or a server has none. Without \
                   them, gateways do not know which nodes a region has.",
         next: Advice::hint(
-            "set http: \"0.0.0.0:8222\" in nats-server's configuration, and name that port in \
-             [broker] monitors",
+            "open the port with plugin.choria.stats_port and stats_address in Choria's broker, or \
+             with http in nats-server; name that port in [broker] monitors",
         ),
         test: Test::Preflight(monitors),
     },
