@@ -28,10 +28,11 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("sim", &["core", "wire"]),
     ("proto", &["core", "wire"]),
     ("https", &[]),
+    ("host", &[]),
     ("errors", &[]),
     ("output", &[]),
     ("broker", &["errors", "https", "text"]),
-    ("identity", &["errors", "https", "text", "wire"]),
+    ("identity", &["errors", "host", "https", "text", "wire"]),
     ("admin", &["buckets", "core", "https", "identity", "proto"]),
     ("config", &["broker", "text"]),
     ("ddl", &[]),
@@ -44,6 +45,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "config",
             "core",
             "errors",
+            "host",
             "https",
             "identity",
             "jetstream",
@@ -57,8 +59,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "node",
         &[
-            "broker", "config", "ddl", "errors", "filter", "identity", "puppet", "settings",
-            "text", "wire",
+            "broker", "config", "ddl", "errors", "filter", "host", "identity", "puppet",
+            "settings", "text", "wire",
         ],
     ),
     (
@@ -72,8 +74,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "admin", "broker", "client", "core", "errors", "gateway", "https", "identity", "lab",
-            "node", "output", "playbook", "proto", "puppet", "settings", "sim", "text", "wire",
+            "admin", "broker", "client", "core", "errors", "gateway", "host", "https", "identity",
+            "lab", "node", "output", "playbook", "proto", "puppet", "settings", "sim", "text",
+            "wire",
         ],
     ),
     ("fuzz", &["admin", "broker", "buckets", "core", "gateway", "playbook", "proto", "wire"]),

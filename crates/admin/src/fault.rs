@@ -15,7 +15,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::{find::usable_gateways, line::LineFault};
-use crate::{BucketStatus, CaInUse, ListFault, UnappliedConfig, Use};
+use crate::{BucketStatus, CaInUse, ListFault, SlowLookUp, StalledFile, UnappliedConfig, Use};
 
 /// The advice that follows the name of a gateway that is refused for its release.
 pub const OUTDATED: &str = "runs 0.1.0: upgrade it to 0.2.0 first";
@@ -69,6 +69,12 @@ pub enum Fault<'a> {
     List(ListFault<'a>),
     /// The audit log cannot be written. Its lines wait in memory for a while.
     NotAudited { lasted: Duration, reason: &'a str },
+    /// The name servers are slow, or do not answer.
+    DnsSlow(&'a SlowLookUp),
+    /// The log cannot be written. `lost` counts the lines that were lost since the start.
+    LogNotWritten { reason: &'a str, lost: u64 },
+    /// The disk of this file does not respond.
+    DiskStalled(&'a StalledFile),
     /// This number of names is used by several nodes of the gateway's region.
     DuplicateNodes(u64),
     /// The audit log is full, so lines of this age were deleted before their time.
@@ -117,6 +123,9 @@ impl Fault<'_> {
         "certificate-not-renewed",
         "audit-log-not-written",
         "audit-log-full",
+        "dns-slow",
+        "log-not-written",
+        "disk-stalled",
         "region-list",
         "monitor-slow",
         "disagreement",
@@ -130,6 +139,9 @@ impl Fault<'_> {
             Self::NotRenewed { .. } => Some("certificate-not-renewed"),
             Self::NotAudited { .. } => Some("audit-log-not-written"),
             Self::AuditDisplaced(_) => Some("audit-log-full"),
+            Self::DnsSlow(_) => Some("dns-slow"),
+            Self::LogNotWritten { .. } => Some("log-not-written"),
+            Self::DiskStalled(_) => Some("disk-stalled"),
             Self::List(_) => Some("region-list"),
             Self::MonitorSlow(_) => Some("monitor-slow"),
             Self::Disagreement(_) | Self::OutdatedHalt(_) => Some("disagreement"),
@@ -167,6 +179,7 @@ impl Fault<'_> {
         match self {
             Self::CertificateExpires { stage, .. } => (*stage).into(),
             Self::CaExpires { used, stage, .. } if used.needed => (*stage).into(),
+            Self::DnsSlow(look_up) if !look_up.has_addresses => Severity::Problem,
             // A failing renewal becomes a problem when half of the time that was left has passed.
             Self::NotRenewed { lasted, left, .. } if lasted >= left => Severity::Problem,
             Self::Disagreement(it) if it.is_foreign_list => Severity::Warning,
@@ -211,6 +224,9 @@ impl Fault<'_> {
             | Self::NotAudited { .. }
             | Self::DuplicateNodes(_)
             | Self::AuditDisplaced(_)
+            | Self::DnsSlow(_)
+            | Self::LogNotWritten { .. }
+            | Self::DiskStalled(_)
             | Self::BucketDiffers(..)
             | Self::BucketWrittenLocally(..)
             | Self::NoOtherRegion

@@ -5,6 +5,7 @@
 mod authorities;
 mod certificates;
 mod files;
+mod host;
 mod links;
 mod policy;
 mod regions;
@@ -19,8 +20,8 @@ use antiphon_core::{Alarm, RegionId, RegionPaths, Snapshot};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    authorities::*, certificates::*, files::*, links::*, policy::*, regions::*, services::*,
-    settings::*, troubles::*, trust::*,
+    authorities::*, certificates::*, files::*, host::*, links::*, policy::*, regions::*,
+    services::*, settings::*, troubles::*, trust::*,
 };
 use crate::nodes::NodeCounts;
 
@@ -99,6 +100,9 @@ pub struct Daemon {
     /// The resources of the process, and their limits.
     #[serde(default)]
     pub process: ProcessFacts,
+    /// The name servers, the log and the disks, if they are slow or fail. Since 0.4.0.
+    #[serde(default, skip_serializing_if = "HostFacts::is_empty")]
+    pub host: HostFacts,
     /// Recent problems.
     #[serde(default)]
     pub troubles: TroubleFacts,

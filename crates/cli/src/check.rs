@@ -21,6 +21,7 @@ mod events;
 pub mod evidence;
 pub mod facts;
 mod files;
+mod host;
 mod identity;
 mod joined;
 pub mod junit;
@@ -135,7 +136,10 @@ pub const CATEGORIES: &[Category] = &[
         ],
     },
     Category { name: "streams", checks: &[streams::CHECKS] },
-    Category { name: "runtime", checks: &[runtime::CHECKS, files::CHECKS, accepted::CHECKS] },
+    Category {
+        name: "runtime",
+        checks: &[runtime::CHECKS, files::CHECKS, accepted::CHECKS, host::CHECKS],
+    },
     Category { name: "versions", checks: &[versions::CHECKS] },
     Category { name: "end to end", checks: &[end_to_end::CHECKS] },
     Category { name: "before the first start", checks: preflight::CHECKS },

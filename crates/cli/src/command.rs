@@ -21,6 +21,7 @@ pub mod version;
 
 use std::{io, process::ExitCode};
 
+use antiphon_host::log::{self, FlushOnDrop};
 use tokio::runtime::{Builder, Runtime};
 use tracing_subscriber::EnvFilter;
 
@@ -42,12 +43,13 @@ pub(crate) fn block_on(
 
 /// Sends the logs of a long-running command to standard error. The filter comes from
 /// `ANTIPHON_LOG`; the default is INFO and above.
-fn log_to_stderr() {
+fn log_to_stderr() -> FlushOnDrop {
     let filter = EnvFilter::try_from_env(LOG_FILTER_VARIABLE)
         .unwrap_or_else(|_| EnvFilter::new(antiphon_gateway::config::LOG_FILTER_DEFAULT));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(io::stderr)
+        .with_writer(log::writer)
         .with_ansi(false)
         .init();
+    FlushOnDrop
 }

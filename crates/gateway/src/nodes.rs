@@ -22,7 +22,11 @@ use std::{
 use antiphon_admin::nodes::{NodeCounts, NodesQuery, NodesView};
 use antiphon_core::RegionId;
 use antiphon_errors::with_sources;
-use tokio::{sync::watch, time::Instant};
+use antiphon_host::disk;
+use tokio::{
+    sync::{Notify, watch},
+    time::Instant,
+};
 
 use self::list::NodeList;
 use crate::clock::Clock;
@@ -41,6 +45,8 @@ pub(crate) struct Nodes {
     file: Option<NodesFile>,
     /// When a node last announced its start or its stop.
     announced: watch::Sender<Option<Instant>>,
+    /// Wakes the task that writes the file.
+    save_wanted: Notify,
 }
 
 /// The file that keeps the list.
@@ -82,7 +88,13 @@ impl Nodes {
                 "cannot read the saved list of nodes: nodes that have left may be missing from it"
             );
         }
-        Self { clock, list: Mutex::new(list), file, announced: watch::Sender::new(None) }
+        Self {
+            clock,
+            list: Mutex::new(list),
+            file,
+            announced: watch::Sender::new(None),
+            save_wanted: Notify::new(),
+        }
     }
 
     /// Notes the startup event of a node.
@@ -151,12 +163,25 @@ impl Nodes {
         self.list().counts()
     }
 
+    /// Has the file brought up to date, without waiting for the disk.
+    pub(crate) fn request_save(&self) {
+        self.save_wanted.notify_one();
+    }
+
+    /// Writes the file on request, one version at a time. Never returns.
+    pub(crate) async fn keep_saved(self: Arc<Self>) {
+        loop {
+            self.save_wanted.notified().await;
+            self.save().await;
+        }
+    }
+
     /// Writes the file if the list has changed or if the file is old.
-    pub(crate) async fn save(self: &Arc<Self>) {
+    async fn save(self: &Arc<Self>) {
         let nodes = Arc::clone(self);
         let saved = tokio::task::spawn_blocking(move || {
             if let Some(file) = &nodes.file {
-                nodes.write(file);
+                disk::access(&file.path, || nodes.write(file));
             }
         });
         if let Err(error) = saved.await {

@@ -2,11 +2,18 @@
 
 mod supervisor;
 
-use std::{io, path::Path, pin::pin, process::ExitCode, time::Duration};
+use std::{
+    io::{self, Write as _},
+    path::Path,
+    pin::pin,
+    process::ExitCode,
+    time::Duration,
+};
 
 use antiphon_admin::ReloadQuery;
 use antiphon_core::policy::Policy;
 use antiphon_errors::Exit;
+use antiphon_host::{disk, log::FlushOnDrop};
 use anyhow::Context;
 use futures_util::stream::{Stream, StreamExt as _, poll_fn, select};
 use sd_notify::NotifyState;
@@ -27,7 +34,9 @@ use crate::{
 /// Time after which the supervisor is notified that the gateway is ready, although it still waits
 /// for its first certificate.
 const READY_AFTER: Duration = Duration::from_secs(20);
-/// Limit for threads that do blocking work, such as resolving names and verifying signatures.
+/// Time for which a start may go on after a signal to stop.
+const HUNG_START: Duration = Duration::from_secs(10);
+/// Limit for threads that do blocking work, such as writing files and verifying signatures.
 /// Further work waits. Each thread keeps memory of its own.
 const BLOCKING_THREADS_MAX: usize = 64;
 /// Time after which an idle blocking thread ends.
@@ -52,7 +61,7 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
     let mut config = match config::check(path) {
         Ok(config) => config,
         Err(problems) => {
-            eprintln!("{problems}");
+            writeln!(io::stderr(), "{problems}").ok();
             // The supervisor has to try again, because the clock may still be set.
             let may_pass = problems.list().iter().all(|problem| problem.is_temporary);
             return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
@@ -62,6 +71,7 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
         config.observe_always();
     }
     log::start(&config.log);
+    let _last_lines = FlushOnDrop;
     for warning in &config.warnings {
         tracing::warn!("{warning}");
     }
@@ -78,7 +88,15 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
         .thread_keep_alive(BLOCKING_THREAD_KEPT)
         .build();
     let ended = match runtime {
-        Ok(runtime) => runtime.block_on(drive(config)),
+        Ok(runtime) => {
+            let ended = runtime.block_on(drive(config));
+            // Dropping the runtime would wait for a hung disk without a limit.
+            runtime.shutdown_timeout(disk::EXIT_TIMEOUT);
+            for (file, _) in disk::stalled() {
+                tracing::warn!(file = %file.display(), "exiting although the disk does not respond");
+            }
+            ended
+        }
         Err(error) => Err(error.into()),
     };
     match ended {
@@ -96,6 +114,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     let mut signals = stop_signals().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     let (gateway, region) = (config.gateway.clone(), config.region.clone());
+    let starting = tokio::spawn(end_hung_start(stop_signals()?));
     let watchdog = Watchdog::start();
     let mut notified = false;
     let environment = {
@@ -113,6 +132,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
         }
     };
     let daemon = Daemon::start(config, environment).await?;
+    starting.abort();
     tracing::info!(%gateway, %region, "started");
     // A gateway is ready once it listens, even without its broker and links.
     if !notified {
@@ -141,6 +161,16 @@ async fn drive(config: Config) -> anyhow::Result<()> {
         ended = drained => ended,
         _ = signals.next() => anyhow::bail!("second signal received, exiting without draining"),
     }
+}
+
+/// Ends the process some time after a signal. The start reads files, and handles no signal while it
+/// waits for their disk.
+async fn end_hung_start(mut signals: impl Stream<Item = ()> + Unpin) {
+    signals.next().await;
+    sleep(HUNG_START).await;
+    tracing::error!("stopped during a start that hangs: check the disks");
+    antiphon_host::log::flush();
+    std::process::exit(Exit::Problem.code().into());
 }
 
 /// Returns the signals that ask the process to stop.

@@ -46,7 +46,7 @@ use tokio::{
 use self::{
     beacons::BeaconShare,
     expiry::Expiry,
-    facts::Troubles,
+    facts::{Troubles, TrustReader},
     inputs::Input,
     interest::WantedSubscriptions,
     lifecycle::Lifecycle,
@@ -153,6 +153,7 @@ pub(crate) struct State {
     troubles: Troubles,
     one_way: OneWayPeers,
     trust: TrustFacts,
+    trust_reader: TrustReader,
     /// The value of [`OwnCertificates::loads`] when `trust` was collected.
     trust_loads: u64,
     /// The incarnation of our adverts. After a wrong clock, it is not that of the process.

@@ -84,6 +84,7 @@ async fn serve(configs: Vec<NodeConfig>, options: &Options) -> Result<(), RunErr
                 _ = interrupt.recv() => stop.cancel(),
             }
         }
+        antiphon_host::log::flush();
         std::process::exit(Exit::Problem.code().into());
     });
     let stopped = server.join().await;

@@ -18,6 +18,7 @@ use std::time::SystemTime;
 
 use antiphon_filter::Rest;
 pub use antiphon_filter::UnknownValues;
+use antiphon_host::LastRead;
 use antiphon_text::Text;
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -79,6 +80,7 @@ pub struct InventoryFiles {
     facts: Vec<PathBuf>,
     classes: Option<PathBuf>,
     known: Mutex<Option<(Vec<Stamp>, Inventory)>>,
+    last: LastRead<Inventory>,
 }
 
 /// The time and size of a file, which show if it has changed. `None` if the file cannot be read.
@@ -87,7 +89,7 @@ pub(crate) type Stamp = Option<(SystemTime, u64)>;
 impl InventoryFiles {
     /// Creates an inventory of these files. They are not read yet.
     pub fn new(facts: Vec<PathBuf>, classes: Option<PathBuf>) -> Self {
-        Self { facts, classes, known: Mutex::new(None) }
+        Self { facts, classes, known: Mutex::new(None), last: LastRead::new(None) }
     }
 
     /// Returns the content of the files. Reads them again if their time or size has changed, which
@@ -108,6 +110,13 @@ impl InventoryFiles {
         }
         *known = Some((stamps, inventory.clone()));
         inventory
+    }
+
+    /// Does the same as [`Self::load`], but returns the last content while the disk does not respond.
+    pub(crate) fn latest(self: &Arc<Self>) -> Inventory {
+        let Some(first) = self.facts.first().or(self.classes.as_ref()) else { return self.load() };
+        let files = Arc::clone(self);
+        self.last.refresh(first, move || files.load())
     }
 
     /// Reads the files even if they have not changed. Logs nothing.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use antiphon_broker::Publication;
 use antiphon_wire::Collective;
 use bytes::Bytes;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
@@ -30,6 +30,10 @@ use crate::stats::Stats;
 /// The limit in bytes for a reply: the default of a broker (NATS' `max_payload`), minus room for
 /// what gateways add.
 const MESSAGE_BYTES_MAX: usize = (1 << 20) - (4 << 10);
+
+/// The threads of the process that may wait for policies and audit logs. Further calls wait without
+/// a thread, so that a hung disk leaves threads for discovery.
+static FILE_THREADS: Semaphore = Semaphore::const_new(64);
 
 /// The URL of the broker that the node is connected to, or `None` without a connection.
 pub(crate) type Connected = watch::Receiver<Option<Arc<str>>>;
@@ -125,7 +129,7 @@ impl Node {
     /// checks the signature or reads changed files.
     pub(crate) fn check(&self, payload: Bytes) -> Option<Box<Accepted>> {
         let now = self.clock.now();
-        match self.rules.check(payload, &self.files.load(), now) {
+        match self.rules.check(payload, &self.files.latest(), now) {
             Verdict::Run(accepted) => {
                 self.stats.accepted();
                 Some(accepted)
@@ -278,7 +282,12 @@ impl Node {
         check: fn(&Self, &Call) -> Result<(), String>,
     ) -> Result<(), String> {
         let (node, call) = (self.clone(), call.clone());
-        let checked = tokio::task::spawn_blocking(move || check(&node, &call)).await;
+        let permit = FILE_THREADS.acquire().await.expect("the semaphore is never closed");
+        let checked = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            check(&node, &call)
+        })
+        .await;
         checked.unwrap_or_else(|error| Err(format!("the check failed: {error}")))
     }
 
@@ -318,7 +327,11 @@ impl Node {
 
     /// Checks a call against the policy. Blocks.
     fn authorize(&self, call: &Call) -> Result<(), String> {
-        let inventory = self.files.load();
+        let inventory = match self.config.authorization {
+            // A policy must not allow an action because of facts that may be out of date.
+            Authorization::ActionPolicy { .. } => self.files.load(),
+            Authorization::Off | Authorization::Token => self.files.latest(),
+        };
         let profile = Profile {
             identity: self.identity(),
             agents: self.agent_names(),
@@ -343,14 +356,14 @@ impl Node {
     /// Returns facts and classes, whose files are read again if they changed.
     pub(crate) async fn inventory(&self) -> Inventory {
         let files = self.files.clone();
-        tokio::task::spawn_blocking(move || files.load())
+        tokio::task::spawn_blocking(move || files.latest())
             .await
             .expect("reading facts does not panic, and is not cancelled while the node runs")
     }
 
     /// Does the same as [`Self::inventory`], but blocks.
     pub(crate) fn inventory_now(&self) -> Inventory {
-        self.files.load()
+        self.files.latest()
     }
 
     pub(crate) fn agent_names(&self) -> &[String] {

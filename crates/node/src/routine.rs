@@ -6,16 +6,19 @@ use std::time::Duration;
 use antiphon_broker::{BrokerCommand, Publication};
 use antiphon_errors::with_sources;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 use uuid::Uuid;
 
 use crate::connection::Exit;
 use crate::lifecycle::{self, ALIVE_INTERVAL, Event};
-use crate::node::{Node, Outgoing};
+use crate::node::{Connected, Node, Outgoing};
 use crate::registration;
 use crate::status::Status;
+
+/// Time for which a node that stops waits for its status file.
+const LAST_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Does the periodic work until `stop`. Messages are published through `commands`.
 pub(crate) async fn run(
@@ -30,24 +33,52 @@ pub(crate) async fn run(
         () = stop.cancelled() => return Exit::Requested,
         Ok(_) = connection.wait_for(Option::is_some) => {}
     }
-    let mut status = every(node.config.status_interval, Duration::ZERO);
-    let mut alive = every(ALIVE_INTERVAL, splay(ALIVE_INTERVAL));
-    let mut register = node.config.registration.as_ref().map(|settings| settings.interval);
-    let mut registration = every(
-        register.unwrap_or(ALIVE_INTERVAL),
-        register.as_mut().map_or(ALIVE_INTERVAL, |interval| splay(*interval)),
-    );
+    let working = async {
+        // Each part has its own loop, so that a hung disk delays only the part that uses it.
+        tokio::join!(
+            keep_status(&node, connection, &stop),
+            stop.run_until_cancelled(keep_alive(&node, &commands)),
+            stop.run_until_cancelled(keep_registered(&node, &commands)),
+        )
+    };
+    let overdue = async {
+        stop.cancelled().await;
+        sleep(LAST_STATUS_TIMEOUT).await;
+    };
+    tokio::select! {
+        _ = working => {}
+        () = overdue => warn!("cannot write the status file: the disk does not respond"),
+    }
+    Exit::Requested
+}
+
+/// Writes the status file regularly, when the connection changes, and once more after `stop`.
+async fn keep_status(node: &Arc<Node>, mut connection: Connected, stop: &CancellationToken) {
+    let mut ticks = every(node.config.status_interval, Duration::ZERO);
     loop {
         tokio::select! {
-            () = stop.cancelled() => break,
-            _ = status.tick() => write_status(&node).await,
-            Ok(()) = connection.changed() => write_status(&node).await,
-            _ = alive.tick() => publish(&node, &commands, lifecycle::event(&node, Event::Alive)).await,
-            _ = registration.tick(), if register.is_some() => send_registration(&node, &commands).await,
+            () = stop.cancelled() => return write_status(node).await,
+            _ = ticks.tick() => write_status(node).await,
+            Ok(()) = connection.changed() => write_status(node).await,
         }
     }
-    write_status(&node).await;
-    Exit::Requested
+}
+
+async fn keep_alive(node: &Node, commands: &mpsc::Sender<BrokerCommand>) {
+    let mut ticks = every(ALIVE_INTERVAL, splay(ALIVE_INTERVAL));
+    loop {
+        ticks.tick().await;
+        publish(node, commands, lifecycle::event(node, Event::Alive)).await;
+    }
+}
+
+async fn keep_registered(node: &Arc<Node>, commands: &mpsc::Sender<BrokerCommand>) {
+    let Some(settings) = &node.config.registration else { return };
+    let mut ticks = every(settings.interval, splay(settings.interval));
+    loop {
+        ticks.tick().await;
+        send_registration(node, commands).await;
+    }
 }
 
 fn every(period: Duration, first: Duration) -> Interval {

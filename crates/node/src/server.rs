@@ -260,7 +260,7 @@ impl Starter {
         // Reads the files now, so that problems are logged at the start and not at the first
         // request.
         let first = shared.clone();
-        drop(tokio::task::spawn_blocking(move || drop(first.load())));
+        drop(tokio::task::spawn_blocking(move || drop(first.latest())));
         shared
     }
 

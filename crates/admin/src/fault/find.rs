@@ -16,6 +16,7 @@ impl Report {
         let Self { core, daemon, at, .. } = self;
         // An expired CA explains most other faults.
         let mut faults: Vec<_> = self.ca_faults().collect();
+        faults.extend(self.host_faults());
         faults.extend(daemon.regions.iter().flat_map(RegionsFacts::faults).map(Fault::List));
         faults.extend((!core.broker.up).then_some(Fault::BrokerDown {
             lasted: core.broker.since,
@@ -105,6 +106,17 @@ impl Report {
         let policy = is_unread.then_some(Fault::PolicyNotApplied(&policy.file));
         let orders = files.orders_problem.as_deref().map(Fault::OrdersNotStored);
         [config, policy, orders].into_iter().flatten()
+    }
+
+    fn host_faults(&self) -> impl Iterator<Item = Fault<'_>> {
+        let host = &self.daemon.host;
+        let dns = host.dns.as_ref().map(Fault::DnsSlow);
+        let disk = host.disk.as_ref().map(Fault::DiskStalled);
+        let log = host
+            .log_problem
+            .as_deref()
+            .map(|reason| Fault::LogNotWritten { reason, lost: host.log_lines_lost });
+        [dns, disk, log].into_iter().flatten()
     }
 
     fn ca_faults(&self) -> impl Iterator<Item = Fault<'_>> {

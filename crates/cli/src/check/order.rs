@@ -12,6 +12,10 @@ const CAUSES_FIRST: &[&str] = &[
     "BROK-024",
     "BROK-009",
     "IDENT-008",
+    // Name servers explain failed connections, and a disk explains files and logs that are not written.
+    "RUNT-050",
+    "RUNT-052",
+    "RUNT-051",
     // An expired CA, or one address for several gateways, breaks many links at once.
     "IDENT-005",
     "LINK-015",

@@ -36,9 +36,13 @@ pub enum Command {
 pub fn run(command: Command) -> Result<ExitCode, Failure> {
     match command {
         Command::Run { config, emulate, connections } => {
-            log_to_stderr();
+            let _last_lines = log_to_stderr();
             let options = Options { emulate, connections };
-            Ok(runtime()?.block_on(Box::pin(run_nodes(config, options))))
+            let runtime = runtime()?;
+            let exit = runtime.block_on(Box::pin(run_nodes(config, options)));
+            // Dropping the runtime would wait for a hung disk without a limit.
+            runtime.shutdown_timeout(antiphon_host::disk::EXIT_TIMEOUT);
+            Ok(exit)
         }
         Command::Check { files } => check(&files).map(Into::into),
     }

@@ -2,6 +2,7 @@
 
 mod advice;
 mod brief;
+mod host;
 
 use antiphon_admin::{
     Fault, LineFault, ListFault, OUTDATED, Report, Severity, UnappliedConfig, Use,
@@ -184,6 +185,9 @@ fn describe(fault: &Fault<'_>) -> String {
             "a client wrote {key} in the copy of bucket {name}: such writes are undone, so write \
              in the home region"
         ),
+        Fault::DnsSlow(look_up) => host::slow_look_up(look_up),
+        Fault::LogNotWritten { reason, lost } => host::unwritten_log(reason, *lost),
+        Fault::DiskStalled(stalled) => host::stalled_disk(stalled),
         Fault::MonitorSlow(port) => {
             format!(
                 "the monitoring port {port} does not answer in time: requests to services are late, or lost if they would leave the region"

@@ -177,6 +177,7 @@ impl Builder {
             let (interest, reader, events) = interest(monitors, Arc::clone(&nodes));
             self.spawn_for_shell("interest", reader.run());
             self.spawn_for_shell("nodes", copy_nodes(handle.clone(), Arc::clone(&nodes)));
+            self.spawn_for_shell("nodes file", Arc::clone(&nodes).keep_saved());
             (interest, events)
         });
         let (interest, interest_events) = interest.unzip();

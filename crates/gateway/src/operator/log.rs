@@ -1,6 +1,6 @@
 //! The log of the process. Its filter can be changed while the process runs.
 
-use std::{io, sync::OnceLock};
+use std::sync::OnceLock;
 
 use tracing_subscriber::{
     EnvFilter, Registry, filter::ParseError, layer::SubscriberExt, reload, util::SubscriberInitExt,
@@ -30,7 +30,7 @@ pub(crate) fn start(log: &Log) {
     let outranking = std::env::var(FILTER_VARIABLE).unwrap_or_default();
     let (filter, wrong) = first_filter(&outranking, &log.filter);
     let (filter, handle) = reload::Layer::new(filter);
-    let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
+    let lines = tracing_subscriber::fmt::layer().with_writer(antiphon_host::log::writer);
     let registry = tracing_subscriber::registry().with(filter);
     let started = if log.json {
         registry.with(lines.json()).try_init()

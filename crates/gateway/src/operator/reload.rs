@@ -47,7 +47,10 @@ impl Reloader {
                 order = orders.recv() => {
                     let Some((query, sender)) = order else { return };
                     let outcome = self.reload(&query).await;
-                    watcher = self.watcher();
+                    // A new watcher would wait for the disk that has just failed the reload.
+                    if !antiphon_host::disk::is_stalled(&self.config.file) {
+                        watcher = self.watcher();
+                    }
                     // If the operator has left, the log has the result.
                     outcome.map(|outcome| drop(sender.send(outcome)))
                 }

@@ -47,7 +47,7 @@ pub(crate) async fn copy_nodes(shell: ShellHandle, nodes: Arc<Nodes>) {
             match copy(&shell, &nodes, &gateway, changed_after).await {
                 Ok(version) => {
                     source = Some(Source { gateway, version });
-                    nodes.save().await;
+                    nodes.request_save();
                     break;
                 }
                 Err(reason) => {

@@ -1,8 +1,10 @@
 //! Facts for `antiphon check`: the settings, the trusted CAs, the resources of the process, and
 //! recent problems.
 
+mod host;
 mod process;
 mod troubles;
+mod trust_reader;
 
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -23,8 +25,10 @@ use crate::{
     },
 };
 
+pub(crate) use host::host;
 pub(crate) use process::process;
 pub(super) use troubles::{News, Troubles};
+pub(super) use trust_reader::TrustReader;
 
 /// Returns the settings for a report. Those of the state machine are listed beside [`Settings`].
 pub(crate) fn settings(config: &Config) -> Settings {

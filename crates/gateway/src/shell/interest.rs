@@ -159,7 +159,7 @@ impl Reader {
                 if nodes.has_unexplained() {
                     explain_missing(&monitors, &nodes, &wanted).await;
                 }
-                nodes.save().await;
+                nodes.request_save();
                 confirmations.on_read(begun);
                 is_for_core = tokio::select! {
                     biased;

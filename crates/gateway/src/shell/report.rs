@@ -150,6 +150,7 @@ impl Shell {
             },
             trust: self.state.trust.clone(),
             process: facts::process(),
+            host: facts::host(),
             troubles: self.trouble_facts(),
             enrolment: self.enrolment_facts(),
             audit: self.audit.facts(),

@@ -2,6 +2,8 @@
 //! millisecond even with RSA, and there are only a few of these statements per second. So they need
 //! no thread pool, and stay in order.
 
+use std::sync::Arc;
+
 use antiphon_core::{AdvertContent, AdvertDraft, Beacon, Event, Member};
 use antiphon_identity::{Credentials, ExpiryStage, UnixTime};
 
@@ -73,7 +75,12 @@ impl Shell {
     /// Collects the trusted CAs again if another task has taken new files into use, such as those
     /// of the broker or of `[vouch]`.
     pub(super) fn refresh_trust(&mut self) {
-        if self.state.trust_loads != self.certificates.loads() {
+        if let Some(facts) = self.state.trust_reader.take_late() {
+            self.state.trust = facts;
+        }
+        if self.state.trust_reader.is_outdated()
+            || self.state.trust_loads != self.certificates.loads()
+        {
             self.update_trust(&self.notary.credentials());
         }
     }
@@ -84,7 +91,13 @@ impl Shell {
         let callers = self.verifiers.callers();
         let now = UnixTime::since_unix_epoch(self.clock.now().unix);
         let vouching = self.verifiers.vouching();
-        self.state.trust =
-            facts::trust(&self.config, credentials, callers.as_deref(), vouching.as_deref(), now);
+        let config = Arc::clone(&self.config);
+        let credentials = credentials.clone();
+        let collect = move || {
+            facts::trust(&config, &credentials, callers.as_deref(), vouching.as_deref(), now)
+        };
+        if let Some(facts) = self.state.trust_reader.read(collect) {
+            self.state.trust = facts;
+        }
     }
 }

@@ -5,6 +5,7 @@ mod file;
 
 use std::{sync::Arc, time::Duration};
 
+use antiphon_host::disk;
 use serde::Serialize;
 use tokio::{sync::watch, task::spawn_blocking, time::timeout};
 
@@ -104,7 +105,8 @@ async fn write_all<T: Clone + Serialize + Send + Sync + 'static>(
         let mut problem = None;
         if number != stored {
             let file = file.clone();
-            let mut writing = spawn_blocking(move || file.write(&*content));
+            let mut writing =
+                spawn_blocking(move || disk::access(&file.path, || file.write(&*content)));
             let written = match timeout(SLOW, &mut writing).await {
                 Ok(written) => written,
                 Err(_) => {

@@ -60,11 +60,13 @@ impl Enroller {
         let made = tokio::task::spawn_blocking(move || Request::make(&subject, kind)).await;
         let made = made.map_err(|error| VaultError::Key { detail: error.to_string() })??;
         let issued = self.sign(made).await?;
-        let staged = Staged::write(files, &issued)?;
-        let credentials = staged.load()?;
-        check(&credentials)?;
-        staged.commit()?;
-        Ok(credentials)
+        antiphon_host::disk::access(&files.certificate, || {
+            let staged = Staged::write(files, &issued)?;
+            let credentials = staged.load()?;
+            check(&credentials)?;
+            staged.commit()?;
+            Ok(credentials)
+        })
     }
 
     /// Tests the configuration without changing any file. Generates a key, has a certificate signed

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use antiphon_errors::with_sources;
+use antiphon_host::LastRead;
 use antiphon_identity::v1::{CallerLists, Verifier};
 use antiphon_identity::{OtherCas, TrustBundle, TrustError};
 use tracing::{info, warn};
@@ -14,6 +15,13 @@ use crate::inventory::{Stamp, stamp};
 /// The verifier for callers in protocol v1.
 #[derive(Debug)]
 pub struct Callers {
+    file: Arc<CaFile>,
+    last: LastRead<Arc<Verifier>>,
+}
+
+/// The file with the CAs, and the verifier that was last built from it.
+#[derive(Debug)]
+struct CaFile {
     ca: PathBuf,
     other_cas: OtherCas,
     lists: CallerLists,
@@ -25,12 +33,22 @@ impl Callers {
     pub fn load(ca: &Path, other_cas: OtherCas, lists: CallerLists) -> Result<Self, TrustError> {
         let seen = stamp(ca);
         let verifier = verifier(ca, other_cas, &lists)?;
-        Ok(Self { ca: ca.to_owned(), other_cas, lists, current: Mutex::new((seen, verifier)) })
+        let last = LastRead::new(Some(Arc::clone(&verifier)));
+        let current = Mutex::new((seen, verifier));
+        Ok(Self { file: Arc::new(CaFile { ca: ca.to_owned(), other_cas, lists, current }), last })
     }
 
+    /// Returns the current verifier, or the last one while the disk does not respond.
+    pub(super) fn verifier(&self) -> Arc<Verifier> {
+        let file = Arc::clone(&self.file);
+        self.last.refresh(&self.file.ca, move || file.read())
+    }
+}
+
+impl CaFile {
     /// Returns the current verifier. Reads the file again if it changed, which may block. A file
     /// that cannot be used is logged, and the previous certificates stay in use.
-    pub(super) fn verifier(&self) -> Arc<Verifier> {
+    fn read(&self) -> Arc<Verifier> {
         let now = stamp(&self.ca);
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let (seen, known) = &mut *current;

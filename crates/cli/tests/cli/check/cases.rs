@@ -826,6 +826,20 @@ fn runtime() -> Vec<(&'static str, Break)> {
                 is_foreign_list: false,
             });
         }),
+        ("RUNT-050", |evidence| {
+            let name = "broker.eu.example.net".to_owned();
+            first(evidence).daemon.host.dns =
+                Some(antiphon_admin::SlowLookUp { name, others: 2, ..Default::default() });
+        }),
+        ("RUNT-051", |evidence| {
+            first(evidence).daemon.host.log_problem =
+                Some("standard error is not being read".to_owned());
+        }),
+        ("RUNT-052", |evidence| {
+            let file = "/var/lib/antiphon/eu-1.nodes".to_owned();
+            first(evidence).daemon.host.disk =
+                Some(antiphon_admin::StalledFile { file, lasted: Duration::from_secs(40) });
+        }),
         ("RUNT-021", |evidence| {
             first(evidence).daemon.files.orders_problem = Some("disk full".to_owned());
         }),

@@ -8,6 +8,7 @@ use std::{
 };
 
 use antiphon_errors::with_sources;
+use antiphon_host::LastRead;
 use antiphon_identity::{
     TrustBundle, TrustError,
     v1::{CallerLists, Verifier},
@@ -17,6 +18,13 @@ use antiphon_identity::{
 /// change, because CAs publish new ones every day or hour.
 #[derive(Debug)]
 pub(crate) struct X509Callers {
+    files: Arc<RevocationFiles>,
+    last: LastRead<Arc<Verifier>>,
+}
+
+/// The revocation lists, and the verifier that was last built from them.
+#[derive(Debug)]
+struct RevocationFiles {
     authorities: Arc<TrustBundle>,
     lists: CallerLists,
     crl: Vec<PathBuf>,
@@ -46,17 +54,28 @@ impl X509Callers {
         // Taken before the files are read. A change in between is then noticed at the next check.
         let seen = stamps(crl);
         let verifier = verifier(&authorities, crl, &lists)?;
+        let last = LastRead::new(Some(Arc::clone(&verifier)));
         let current = Mutex::new(Current { seen, verifier });
-        Ok(Self { authorities, lists, crl: crl.to_vec(), current })
+        let files = Arc::new(RevocationFiles { authorities, lists, crl: crl.to_vec(), current });
+        Ok(Self { files, last })
     }
 
     pub(crate) fn authorities(&self) -> &TrustBundle {
-        &self.authorities
+        &self.files.authorities
     }
 
+    /// Returns the current verifier, or the last one while the disk does not respond.
+    pub(crate) fn verifier(&self) -> Arc<Verifier> {
+        let Some(first) = self.files.crl.first() else { return self.files.read() };
+        let files = Arc::clone(&self.files);
+        self.last.refresh(first, move || files.read())
+    }
+}
+
+impl RevocationFiles {
     /// Returns the verifier with the current revocation lists. Checks the times of their files,
     /// which may block. If new lists cannot be used, logs an error and keeps the previous ones.
-    pub(crate) fn verifier(&self) -> Arc<Verifier> {
+    fn read(&self) -> Arc<Verifier> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let seen = stamps(&self.crl);
         if current.seen != seen {

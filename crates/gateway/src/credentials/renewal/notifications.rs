@@ -22,6 +22,7 @@ pub(super) struct Notifications {
 mod linux {
     use std::{collections::BTreeSet, io};
 
+    use antiphon_host::disk;
     use futures_util::{FutureExt, StreamExt};
     use inotify::{EventStream, Inotify, WatchMask};
 
@@ -66,9 +67,9 @@ mod linux {
                 | WatchMask::DELETE
                 | WatchMask::ONLYDIR;
             let folders: BTreeSet<PathBuf> =
-                self.paths.iter().flat_map(|path| folders(path)).collect();
+                self.paths.iter().flat_map(|path| disk::access(path, || folders(path))).collect();
             for folder in folders {
-                if let Err(error) = events.watches().add(&folder, mask) {
+                if let Err(error) = disk::access(&folder, || events.watches().add(&folder, mask)) {
                     tracing::debug!(%error, folder = %folder.display(), "cannot watch the folder");
                 }
             }

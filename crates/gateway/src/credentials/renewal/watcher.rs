@@ -5,7 +5,11 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
+use antiphon_host::disk;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, Interval, MissedTickBehavior, interval, sleep},
+};
 
 use super::notifications::Notifications;
 
@@ -36,13 +40,15 @@ pub(crate) struct FileWatcher {
     /// The reported reason why the current content is not used; `None` if it is used.
     refused: Option<String>,
     round: Interval,
+    /// The read in progress. It outlasts a cancelled call, so that a hung disk takes one thread.
+    reading: JoinSet<FileDigests>,
 }
 
 impl FileDigests {
-    /// Reads the files. This blocks, but the files are small and are read only every few seconds.
+    /// Reads the files. Blocks.
     pub(crate) fn of<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Self {
-        let digest = |path| {
-            let bytes = std::fs::read(path).ok()?;
+        let digest = |path: &Path| {
+            let bytes = disk::access(path, || std::fs::read(path)).ok()?;
             let digest = ring::digest::digest(&ring::digest::SHA256, &bytes);
             digest.as_ref().try_into().ok()
         };
@@ -57,7 +63,15 @@ impl FileWatcher {
         let mut round = interval(PERIOD);
         round.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let notifications = Notifications::new(paths.clone());
-        Self { paths, notifications, used, unusable: None, refused: None, round }
+        Self {
+            paths,
+            notifications,
+            used,
+            unusable: None,
+            refused: None,
+            round,
+            reading: JoinSet::new(),
+        }
     }
 
     /// Waits until the files have new content that `read` accepts. If it stays invalid for a while,
@@ -69,13 +83,13 @@ impl FileWatcher {
         report: impl Fn(Result<(), &str>),
     ) -> T {
         loop {
-            self.next_check().await;
-            let digests = FileDigests::of(self.paths.iter().map(PathBuf::as_path));
+            let Some(digests) = self.next_digests().await else { continue };
             if digests == self.used {
                 self.accept(&report);
                 continue;
             }
-            match read() {
+            let file = self.paths.first().cloned().unwrap_or_default();
+            match disk::access(&file, &read) {
                 Ok(renewed) => {
                     self.used = digests;
                     self.accept(&report);
@@ -84,6 +98,17 @@ impl FileWatcher {
                 Err(reason) => self.refuse(reason, &report),
             }
         }
+    }
+
+    /// Waits for the next check, and reads the files on another thread. Cancel safe.
+    async fn next_digests(&mut self) -> Option<FileDigests> {
+        if self.reading.is_empty() {
+            self.next_check().await;
+            let paths = self.paths.clone();
+            self.reading
+                .spawn_blocking(move || FileDigests::of(paths.iter().map(PathBuf::as_path)));
+        }
+        self.reading.join_next().await?.ok()
     }
 
     async fn next_check(&mut self) {

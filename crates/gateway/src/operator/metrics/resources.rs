@@ -23,6 +23,8 @@ pub(super) fn show(page: &mut Page, report: &Report) {
         let help = "Memory limit of the control group, else the memory of the machine";
         page.single("memory_limit_bytes", help, process.memory_bytes_max as f64);
     }
+    let help = "Log lines that standard error did not accept";
+    page.total("log_lines_lost", help, report.daemon.host.log_lines_lost);
     let help = "Limit for the bytes that wait for one region";
     page.single("queue_limit_bytes", help, settings.queue_bytes_max as f64);
 }

@@ -6,6 +6,7 @@ use antiphon_admin::{KeyChange, Purpose, ReloadOutcome};
 use antiphon_config::read_text;
 use antiphon_core::policy::Policy;
 use antiphon_errors::with_sources;
+use antiphon_host::disk;
 use tokio::{task::spawn_blocking, time::timeout};
 
 use crate::{
@@ -15,6 +16,7 @@ use crate::{
 
 /// Time limit for reading all files. Answers to other questions wait behind a reload.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
+const STALLED: &str = "the disk does not respond";
 
 /// The content of the configuration file.
 pub(super) struct Candidate {
@@ -28,14 +30,23 @@ pub(super) struct Candidate {
 impl Candidate {
     /// Reads the file of the configuration `current`, and all files that it names, on another thread.
     pub(super) async fn read(current: &Arc<Config>, policy: Policy, by: &str) -> Self {
+        if disk::is_stalled(&current.file) {
+            return Self::unreadable(current, STALLED);
+        }
+        let config = Arc::clone(current);
+        let by = by.to_owned();
+        let reading = spawn_blocking(move || {
+            disk::access(&config.file, || Self::read_now(&config, &policy, by))
+        });
+        match timeout(READ_TIMEOUT, reading).await {
+            Ok(Ok(candidate)) => candidate,
+            Ok(Err(panic)) => Self::unreadable(current, &panic.to_string()),
+            Err(_) => Self::unreadable(current, STALLED),
+        }
+    }
+
+    fn unreadable(current: &Config, reason: &str) -> Self {
         let file = current.file.display().to_string();
-        let (config, by) = (Arc::clone(current), by.to_owned());
-        let reading = spawn_blocking(move || Self::read_now(&config, &policy, by));
-        let reason = match timeout(READ_TIMEOUT, reading).await {
-            Ok(Ok(candidate)) => return candidate,
-            Ok(Err(panic)) => panic.to_string(),
-            Err(_) => "the disk does not respond".to_owned(),
-        };
         let problems = vec![format!("{file}: cannot be read: {reason}")];
         let outcome = ReloadOutcome { file, problems, ..ReloadOutcome::default() };
         Self { outcome, text: None, new: None }
