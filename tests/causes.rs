@@ -8,6 +8,7 @@
 mod bench;
 mod brokers;
 mod certificates;
+mod hosts;
 mod processes;
 mod rules;
 
@@ -49,6 +50,18 @@ async fn the_cause_comes_first_if_each_region_has_its_own_ca() {
     .await;
     certificates::callers_without_an_entry(&mut bench).await;
     processes::all_seeds_down(&mut bench).await;
+    bench.end();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes a minute: make test-causes"]
+async fn name_servers_logs_and_disks_come_first() {
+    let mut bench = Bench::up(|_| {}).await;
+    let host = antiphon_tests::SickHost::new(bench.fabric.folder());
+    hosts::slow_name_server(&mut bench, &host).await;
+    hosts::silent_name_servers(&mut bench, &host).await;
+    hosts::stalled_log(&mut bench, &host).await;
+    hosts::hung_disk(&mut bench, &host).await;
     bench.end();
 }
 

@@ -37,6 +37,7 @@ mod renewal;
 mod rolling;
 mod services;
 mod shown;
+mod sick_hosts;
 mod sites;
 mod ssh;
 mod strangers;

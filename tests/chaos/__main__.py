@@ -57,6 +57,8 @@ async def run(site: Site, dice: random.Random, arguments: argparse.Namespace) ->
     for step in filter(None, map(str.strip, (arguments.script or opening).split(";"))):
         await steps.take(step)
     planner = Planner(dice, site.layout, arguments.seconds, arguments.pause, set(arguments.without))
+    if not arguments.script:
+        await steps.sickness.demand_answers(asyncio.gather(*map(steps.follow, planner.plan_sickness())))
     for _ in range(0 if arguments.script else arguments.rounds):
         await asyncio.gather(*map(steps.follow, planner.plan()))
         await steps.take("heal")

@@ -2,6 +2,7 @@
 
 import json
 import random
+import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -25,8 +26,13 @@ def region_of(gateway: str) -> str:
     return gateway[:2]
 
 
+def named(ip: str) -> str:
+    """Returns a name that gateways pass to the system's resolver, which needs no name server for it."""
+    return f"0x{socket.inet_aton(ip).hex()}"
+
+
 def quoted(address: Address) -> str:
-    return f'"{address[0]}:{address[1]}"'
+    return f'"{named(address[0])}:{address[1]}"'
 
 
 def random_network() -> str:
@@ -93,8 +99,8 @@ jetstream {{ store_dir: "{region}.store" }}
 region = "{region}"
 gateway = "{gateway}"
 [broker]
-servers = ["nats://{self.ip(region)}:{DOUBLING_PORT if self.doubles else BROKER_PORT}"]
-monitors = ["http://{self.ip(region)}:{MONITOR_PORT}"]
+servers = ["nats://{named(self.ip(region))}:{DOUBLING_PORT if self.doubles else BROKER_PORT}"]
+monitors = ["http://{named(self.ip(region))}:{MONITOR_PORT}"]
 [link]
 listen = "{self.ip(gateway)}:{LINK_PORT}"
 advertise = "{self.ip(gateway)}:{LINK_PORT}"

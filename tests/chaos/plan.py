@@ -7,12 +7,17 @@ from dataclasses import dataclass
 from .layout import ALL, GATEWAYS, SERVICE_REGIONS, Layout
 from .relays import MODES
 
+# The faults of a gateway's host, which must lose no request.
+SICKNESSES = ["slow-dns", "silent-dns", "stalled-log", "hung-disk", "hung-files", "bad-renewal"]
+RENEWAL_FLAWS = ["servers-only", "unlisted-ca", "other-key", "truncated"]
 WEIGHTS = {
+    **dict.fromkeys(SICKNESSES, 1),
     **{"term": 3, "kill": 3, "stop": 2, "long": 1, "wipe": 1, "restore": 1, "broker": 2, "clock": 2},
     **{"line": 4, "island": 2, "set": 3, "halt": 3, "region": 2, "service": 1, "move": 1},
 }
 # In seconds. Long faults outlast links (60 s) or adverts (100 s).
 SHORT, LONG = [0.2, 2, 5, 12, 25], [65, 75, 110]
+SICK_SECONDS = 25
 NEAR_CLOCKS, FAR_CLOCKS = [-1800, -300, -30, 30, 300, 1800, 7200], [-172_800, 172_800]
 
 
@@ -60,6 +65,8 @@ class Planner:
         match kind:
             case "term" | "kill" | "wipe":
                 return gateway, [f"{kind} {gateway}", pause, f"start {gateway}"]
+            case _ if kind in SICKNESSES:
+                return self.draw_sickness(gateway, kind, pause)
             case "restore":
                 return gateway, [f"backup {gateway}", pause, f"restore {gateway}", f"start {gateway}"]
             case "stop" | "long":
@@ -90,6 +97,21 @@ class Planner:
                 return service, [f"{service} {end}", pause, f"{service} {start}"]
             case _:
                 return "mover", [f"move {region} {dice.choice(['loud', 'silent'])}"]
+
+    def plan_sickness(self) -> list[Fault]:
+        """Returns each fault of a host once, and an order that all gateways have to log and to store meanwhile."""
+        faults = [Fault(SICK_SECONDS / 3, "order", ["ask eu-1 halt --collective unused --for 5s --wait 0s"])]
+        for kind in SICKNESSES:
+            if kind not in self.without:
+                _, steps = self.draw_sickness(self.dice.choice(ALL), kind, f"sleep {SICK_SECONDS}")
+                faults.append(Fault(self.dice.uniform(0, SICK_SECONDS / 3), kind, steps))
+        return faults
+
+    def draw_sickness(self, gateway: str, kind: str, pause: str) -> tuple[str, list[str]]:
+        flaw = f" {self.dice.choice(RENEWAL_FLAWS)}" if kind == "bad-renewal" else ""
+        # A gateway cannot start without its files, so these faults do not overlap with its restarts.
+        target = gateway if kind in ("bad-renewal", "hung-files") else f"{gateway} {kind}"
+        return target, [f"sick {gateway} {kind}{flaw}", pause, f"cure {gateway} {kind}"]
 
     def draw_setting(self, region: str, pause: str) -> tuple[str, list[str]]:
         keys = ["extra", "events", "bucket", "transit", "costs", "inputs", "remote", "poll"]

@@ -80,8 +80,9 @@ class Site:
 
     def prepare(self) -> None:
         """Writes the certificates, a list of all regions except sa, and the configurations."""
-        source = str(Path(__file__).with_name("clock.c").resolve())
-        self.call(["cc", "-shared", "-fPIC", "-o", "clock.so", source], self.environment)
+        for library in ("clock", "sickness"):
+            source = str(Path(__file__).with_name(f"{library}.c").resolve())
+            self.call(["cc", "-shared", "-fPIC", "-o", f"{library}.so", source, "-ldl"], self.environment)
         self.write("openssl.offset", str(-BACKDATED))
         self.antiphon("region key operator.key")
         self.signer = re.findall(r"\b\w{64}\b", self.antiphon("region key operator.key --show"))[0]
@@ -149,6 +150,8 @@ class Site:
             self.state(name).mkdir(exist_ok=True)
             command = [str(self.programs.antiphon), "gateway", "run", "--config", f"{self.folder}/{name}.toml"]
             environment = self.with_clock(name) | {"STATE_DIRECTORY": str(self.state(name))}
+            environment["LD_PRELOAD"] += f":{self.folder}/sickness.so"
+            environment["SICKNESS"] = str(self.folder / name)
         with (self.folder / f"{name}.log").open("a") as log:
             self.processes[name] = subprocess.Popen(
                 command,

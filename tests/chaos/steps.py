@@ -10,16 +10,18 @@ from .halts import Halts
 from .layout import ALL, GATEWAYS
 from .plan import Fault
 from .report import now, say
+from .sickness import Sickness
 from .site import Site
 from .verify import Verifier
 
-NO_FAULTS = ("start", "cont", "sleep", "backup", "verify", "ask", "probe", "heal")
+NO_FAULTS = ("start", "cont", "cure", "sleep", "backup", "verify", "ask", "probe", "heal")
 
 
 class Steps:
     def __init__(self, site: Site, fleet: Fleet, halts: Halts, verifier: Verifier) -> None:
         self.site, self.fleet, self.halts, self.verifier = site, fleet, halts, verifier
         self.report = site.report
+        self.sickness = Sickness(site, verifier)
         # The gateways that have not loaded their changed files.
         self.unapplied: set[str] = set()
         self.turns: dict[str, asyncio.Lock] = collections.defaultdict(asyncio.Lock)
@@ -86,6 +88,13 @@ class Steps:
     async def do_clock(self, gateway: str, seconds: str) -> None:
         self.site.set_clock(gateway, int(seconds))
 
+    async def do_sick(self, gateway: str, fault: str, flaw: str = "servers-only") -> None:
+        """Begins one of the SICKNESSES. `flaw` is that of a bad renewal."""
+        self.sickness.begin(gateway, fault, flaw)
+
+    async def do_cure(self, gateway: str, fault: str) -> None:
+        self.sickness.end(gateway, fault)
+
     async def do_line(self, one: str, other: str, mode: str) -> None:
         """Each end is a gateway or a region. The second may be `all`."""
         near = {gateway for gateway in ALL if gateway.startswith(one)}
@@ -151,6 +160,7 @@ class Steps:
         await self.verifier.verify()
 
     async def do_heal(self) -> None:
+        self.sickness.end_all()
         for line in self.site.lines.values():
             line.set("up")
         for name in [*GATEWAYS, *ALL]:

@@ -14,6 +14,7 @@ mod hostile;
 mod load;
 mod message;
 mod peer;
+mod sick_host;
 mod stream;
 
 pub use cargo::{libraries, metadata, normal_tree, workspace_root};
@@ -23,4 +24,5 @@ pub use hostile::{Hostile, Said};
 pub use load::{Answered, Load};
 pub use message::{Caller, echo, noise, pong, registration};
 pub use peer::{Peer, Received};
+pub use sick_host::SickHost;
 pub use stream::{Outage, Seen, Stream};
