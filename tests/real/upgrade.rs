@@ -12,7 +12,7 @@ use crate::real::{
 
 /// The environment variable with the path of the previous release's `antiphon` binary.
 const PREVIOUS: &str = "PREVIOUS";
-/// The same for a binary of 0.1.0.
+/// The same for a binary of 0.2.0.
 const OUTDATED: &str = "OUTDATED";
 const PATIENCE: Duration = Duration::from_secs(30);
 const GATEWAYS: [&str; 4] = ["eu-1", "eu-2", "us-1", "us-2"];
@@ -62,7 +62,7 @@ async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two earlier releases: make test-upgrade PREVIOUS=FILE OUTDATED=FILE"]
 async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
-    const ADVICE: &str = "runs 0.1.0: upgrade it to 0.2.0 first";
+    const ADVICE: &str = "runs 0.2.0 or earlier: upgrade it to 0.3.0 first";
     let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (3, 1)).await;
     fabric.restart_as("us-1", &program_in(PREVIOUS)).await;
     fabric.whole().await;

@@ -18,8 +18,8 @@ mod small_filters;
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{
-    Action, Config, Connection, Control, Event, Gateway, LinkFact, LinkId, LinkOrder, Now,
-    RegionId, Sequenced, Snapshot,
+    Action, Config, Connection, Event, Gateway, LinkFact, LinkId, LinkOrder, Now, RegionId,
+    Sequenced, Snapshot,
 };
 
 use crate::{
@@ -413,8 +413,6 @@ impl World {
             Action::Link(LinkOrder::Pong { link, connection, nonce }) => {
                 self.put(slot, link, connection, LinkMessage::Pong(connection, nonce));
             }
-            Action::Link(LinkOrder::Control { link, message: Control::Orders(_) })
-                if self.has_end_of_0_2(link) => {}
             Action::Link(LinkOrder::Control { link, message }) => {
                 let event = Box::new(Event::Link(LinkFact::FromPeer { link, message }));
                 self.put(slot, link, Connection::Control, LinkMessage::Event(event));

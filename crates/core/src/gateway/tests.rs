@@ -372,3 +372,15 @@ fn broadcast() -> Target {
 fn alarmed(actions: &[Action]) -> bool {
     actions.iter().any(|action| matches!(action, Action::Alarm { raised: true, .. }))
 }
+
+/// Returns the event by which the peer on [`LINK`] supplies an order that a region has signed.
+fn signed_order(region: &str, order: crate::Order) -> Event {
+    signed_order_on(LINK, region, order)
+}
+
+fn signed_order_on(link: LinkId, region: &str, order: crate::Order) -> Event {
+    let mut entry = crate::OrderEntry::unsigned(region.parse().unwrap(), order);
+    entry.signer = Some(format!("{region}-1").parse().unwrap());
+    let message = crate::OrdersMessage::Entries { key: entry.key(), entries: vec![entry] };
+    Event::Link(LinkFact::FromPeer { link, message: Control::Orders(message) })
+}

@@ -159,7 +159,7 @@ impl Topology {
     /// Returns the release of the gateway.
     #[must_use]
     pub fn release(&self) -> Release {
-        self.presence.as_ref().map_or(Release::V0_2, |it| Release::of(&it.contact.version))
+        self.presence.as_ref().map_or(Release::V0_3, |it| Release::of(&it.contact.version))
     }
 
     /// Returns true if the gateway takes part in gossip.
@@ -246,11 +246,15 @@ pub struct AdvertKey {
 }
 
 impl AdvertDraft {
-    /// Returns true if the advert shows that its gateway runs 0.1.0, which is refused.
+    /// Returns true if the advert shows that its gateway runs 0.2.0 or earlier.
     #[must_use]
-    pub fn is_of_release_0_1(&self) -> bool {
+    pub fn is_of_refused_release(&self) -> bool {
+        let is_refused = |topology: &Topology| {
+            let presence = topology.presence.as_ref();
+            presence.is_none_or(|presence| Release::is_refused(&presence.contact.version))
+        };
         self.made.is_none()
-            || matches!(&self.content, AdvertContent::Topology(it) if it.presence.is_none())
+            || matches!(&self.content, AdvertContent::Topology(topology) if is_refused(topology))
     }
 
     /// Returns the key of the advert that this is a version of.

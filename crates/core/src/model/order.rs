@@ -203,8 +203,7 @@ mod as_base64 {
     }
 }
 
-/// The orders of a region in an advert: those about forwarding, and the others while a gateway of
-/// release 0.2.0 is known.
+/// The orders of a region about forwarding, as its adverts carry them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Orders {
     /// The orders, each about a different matter; at most [`ORDERS_MAX`].

@@ -1,6 +1,6 @@
 //! Checks a peer's hello against its certificate and our own greeting.
 
-use antiphon_core::DialTarget;
+use antiphon_core::{DialTarget, Release};
 use antiphon_identity::PeerIdentity;
 use antiphon_proto::{ADVERT_CHAINS, Greeting, v1};
 
@@ -29,7 +29,7 @@ pub(crate) fn accept_hello(
         );
         return Err(SetupError::refused("version", detail));
     }
-    if !peer.features.contains(ADVERT_CHAINS) {
+    if !peer.features.contains(ADVERT_CHAINS) || Release::is_refused(&peer.hello.version) {
         return Err(SetupError::Outdated { gateway: peer.hello.gateway });
     }
     other_than_us(own, &peer)?;

@@ -107,7 +107,7 @@ pub enum LinkEvent {
         /// The region that a peer which dialled claims to be in. It is not proved.
         region: Option<antiphon_core::RegionId>,
     },
-    /// This gateway rejected an authenticated peer, because it runs 0.1.0.
+    /// This gateway rejected an authenticated peer, because it runs 0.2.0 or earlier.
     Outdated {
         /// The peer.
         gateway: GatewayId,

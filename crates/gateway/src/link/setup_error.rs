@@ -39,7 +39,7 @@ pub(crate) enum SetupError {
         /// Details, for people.
         detail: String,
     },
-    /// This gateway rejected the peer, because it runs 0.1.0.
+    /// This gateway rejected the peer, because it runs 0.2.0 or earlier.
     #[error("{VERSION}: {gateway} {OUTDATED}")]
     Outdated {
         /// The peer.

@@ -84,9 +84,9 @@ impl Shell {
         }
     }
 
-    /// Returns false for an advert of 0.1.0, which a gateway of 0.2.0 may relay.
+    /// Returns false for an advert of 0.2.0, which a gateway of 0.3.0 may relay.
     fn accepts_release_of(&mut self, Advert { draft, .. }: &Advert) -> bool {
-        let is_outdated = draft.is_of_release_0_1();
+        let is_outdated = draft.is_of_refused_release();
         if is_outdated {
             self.refuse_outdated("advert", &draft.gateway);
         } else if draft.content.kind() == AdvertKind::Topology {
@@ -95,7 +95,7 @@ impl Shell {
         !is_outdated
     }
 
-    /// Reports that a link or an advert of a gateway of 0.1.0 is refused.
+    /// Reports that a link or an advert of an outdated gateway is refused.
     fn refuse_outdated(&mut self, place: &'static str, gateway: &GatewayId) {
         self.state.counters.count_refusal(place, "version");
         if self.state.troubles.outdated(gateway, self.clock.now().mono) == News::New {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{
-    Action, Gateway, Order, OrderEffect, OrderEntry, OrderGiven, OrderView, Release, Snapshot, Stop,
+    Action, Gateway, Order, OrderEffect, OrderEntry, OrderGiven, OrderView, Snapshot, Stop,
 };
 use antiphon_wire::Subject;
 
@@ -41,19 +41,14 @@ impl Halts {
 
     /// Returns true if no operator has given an order that could end the one at this position.
     fn is_unchallenged(&self, position: usize, halt: &OrderEntry) -> bool {
-        let mut others = self.given.iter().enumerate().filter(|(other, _)| *other != position);
-        // An order of 0.2.0 decides by its date, so one that was given earlier can end the halt too.
-        !others.any(|(other, entry)| {
-            entry.order.stop == halt.order.stop
-                && (other > position || entry.order.made > halt.order.made)
-        })
+        self.given.iter().skip(position + 1).all(|later| later.order.stop != halt.order.stop)
     }
 }
 
 impl World {
     /// Notes a halt that a gateway is about to accept.
     pub(crate) fn expect_halt(&mut self, slot: Slot, given: &OrderGiven) {
-        let accepts = self.current_gateway(slot).is_some_and(|it| it.may_order(given).is_ok());
+        let accepts = self.honest_gateway(slot).is_some_and(|it| it.may_order(given).is_ok());
         if accepts && given.is_stop && given.stop.is_halt() {
             self.watch_mut().halts.unsigned.insert(slot, given.stop.clone());
         }
@@ -103,7 +98,7 @@ impl World {
             return;
         }
         // A gateway that has just started carries no requests, and does not know the sites yet.
-        let has_compared = self.current_gateway(slot).is_some_and(Gateway::has_compared_list);
+        let has_compared = self.honest_gateway(slot).is_some_and(Gateway::has_compared_list);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.given.iter().any(|it| {
             !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
@@ -126,7 +121,7 @@ impl World {
 
     /// Checks that linked gateways halt the same, and report no disagreement.
     pub(super) fn inspect_agreement_on_halts(&mut self) {
-        let current = self.slots().filter(|slot| self.current_gateway(*slot).is_some());
+        let current = self.slots().filter(|slot| self.honest_gateway(*slot).is_some());
         let views: Vec<_> = current.filter_map(|slot| Some((slot, self.snapshot(slot)?))).collect();
         let spokes = self.watch().spokes.clone();
         for (slot, ours) in &views {
@@ -162,17 +157,16 @@ impl World {
         }
     }
 
-    /// Returns the gateway of a host, if it is honest and does not imitate an earlier release.
-    fn current_gateway(&self, slot: Slot) -> Option<&Gateway> {
+    /// Returns the gateway of a host, if it is honest.
+    fn honest_gateway(&self, slot: Slot) -> Option<&Gateway> {
         let config = self.config(slot);
-        let counts =
-            config.release() == Release::Current && !self.watch().is_malicious(&config.region);
+        let counts = !self.watch().is_malicious(&config.region);
         self.gateway(slot).filter(|_| counts).map(|(gateway, _)| gateway)
     }
 
     fn effect(&self, slot: Slot, entry: &OrderEntry) -> Option<OrderEffect> {
         let is_counted = entry.order.stop.is_halt();
-        let gateway = self.current_gateway(slot).filter(|_| is_counted)?;
+        let gateway = self.honest_gateway(slot).filter(|_| is_counted)?;
         Some(gateway.order_effect(&entry.order.stop, &entry.id()))
     }
 

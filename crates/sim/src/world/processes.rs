@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Advert, AdvertContent, AdvertDraft, Event, Gateway, Incarnation, LinkId, OrderEntry,
-    OrderGiven, RegionId, Release, Spokes, TicketId,
+    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderEntry, OrderGiven, RegionId, Spokes,
+    TicketId,
     policy::{CallerProof, Policy},
 };
 use bytes::Bytes;
@@ -281,13 +281,6 @@ impl World {
         self.schedule(slot, VERIFYING, Event::Verified { ticket, proof, signed });
     }
 
-    /// Returns true if a gateway at one end of a link imitates release 0.2.0, which exchanges orders
-    /// only in adverts.
-    pub(super) fn has_end_of_0_2(&mut self, link: LinkId) -> bool {
-        let ends = self.links.get(link).map(|link| [link.end(0).slot, link.end(1).slot]);
-        ends.into_iter().flatten().any(|slot| self.config(slot).release() == Release::V0_2)
-    }
-
     pub(super) fn sign_order(&mut self, slot: Slot, mut entry: Box<OrderEntry>) {
         entry.signer = Some(self.config(slot).gateway.clone());
         self.schedule(slot, SIGNING, Event::OrderSigned { entry });
@@ -296,11 +289,6 @@ impl World {
     pub(super) fn sign(&mut self, slot: Slot, mut draft: AdvertDraft) {
         if self.has_small_filters {
             small_filters::shrink(&mut draft.content);
-        }
-        if let AdvertContent::Orders(all) = &mut draft.content
-            && self.config(slot).release() == Release::V0_2
-        {
-            all.orders.iter_mut().for_each(|order| order.ends = None);
         }
         let advert = Advert { draft, sealed: Bytes::new() };
         self.schedule(slot, SIGNING, Event::Originated { advert });

@@ -44,7 +44,7 @@ fn digest_that_adverts_have_overtaken_loses_no_route() {
     let text = "about = ''\nseeds = [230]\nrun_for = '160s'\nsettle = '30s'\ntraffic = []\n\
         regions.r1 = { nodes = 1, gateways = 2, services = ['registry'] }\n\
         regions.r2 = { nodes = 3, gateways = 2 }\n\
-        regions.r3 = { nodes = 4, gateways = 2, monitored = false, release = '0.2.0' }\n\
+        regions.r3 = { nodes = 4, gateways = 2, monitored = false, release = '0.3.0' }\n\
         links = [{ between = ['r1', 'r2'], latency = '145406us..188491us', loss = 0.01, duplicate = 0.05 }]\n\
         gateway = { poll = '20232776us', queue_bytes = 80000, window_bytes = 8000, frame_bytes = 4000, lifetime = '10s' }\n\
         step = [{ at = '25625261us', for = '7099140us', skew = { of = ['r1'], by = '-2days', restart = true } }]";

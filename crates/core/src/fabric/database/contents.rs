@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Database, Entry};
 use crate::{
     Advert, AdvertContent, AdvertKind, EndToEnd, GatewayId, GatewayState, Offer, OriginKey,
-    RegionId, Release, Topology,
+    RegionId, Topology,
 };
 
 impl Database {
@@ -92,10 +92,5 @@ impl Database {
                 || (region == other && topology.native.contains(first))
         };
         self.topologies().any(hears)
-    }
-
-    /// Returns true if the topology of a gateway of 0.2.0 is known. It visits all gateways.
-    pub(crate) fn knows_release_0_2(&self) -> bool {
-        self.topologies().any(|(.., it)| it.release() == Release::V0_2)
     }
 }

@@ -22,7 +22,7 @@ use self::{
 };
 use crate::{
     Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Config, Control, GatewayId,
-    GatewayState, Now, RegionId, Route, SUSPECT_COST, Spokes, Stop,
+    GatewayState, Now, RegionId, Route, SUSPECT_COST, Spokes,
     fabric::{
         database::{Database, Taken},
         hints::{GatewayHints, HintStore},
@@ -364,5 +364,5 @@ pub(crate) fn is_outdated(draft: &AdvertDraft, now: Now) -> bool {
 /// Returns true for an advert with orders that outlast a restart. An order to forward does not.
 fn has_lasting_orders(content: &AdvertContent) -> bool {
     let AdvertContent::Orders(all) = content else { return false };
-    all.orders.iter().any(|order| order.is_stop || !matches!(order.stop, Stop::Forwarding { .. }))
+    all.orders.iter().any(|order| order.is_stop)
 }

@@ -40,7 +40,7 @@ impl Comparisons {
 impl Replica for Membership {
     type Key = RegionId;
     type Entry = Arc<SignedEntry>;
-    /// Release 0.2.0 refuses longer requests.
+    /// The entries of one region can be large, so few regions are requested at a time.
     const WINDOW: usize = 16;
 
     fn is_whole(&self) -> bool {
@@ -220,7 +220,7 @@ impl Gateway {
     /// Returns true if this gateway has all orders and entries that a linked peer had for it.
     pub(crate) fn has_compared(&self, peer: &Peer) -> bool {
         let state = peer.link().and_then(|link| self.fabric.comparisons.links.get(&link.id));
-        // The peer's summaries precede its answer to our digest, which has the orders of 0.2.0.
+        // The peer's summaries precede its answer to our digest.
         peer.is_synchronised()
             && state.is_some_and(|it| {
                 it.orders.is_done() && (self.config.regions.is_none() || it.list.is_done())

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
     Action, AddressSource, AdvertKind, Gateway, GatewayId, GatewayState, LinkId, Member, RegionId,
-    Release, Topology,
+    Topology,
     fabric::discovery::{Advertised, Discovery, GOSSIP_WAIT, MemberKey, Path, key_of},
     gateway::{
         fabric::{adverts::Adverts, peer::Peer},
@@ -104,12 +104,9 @@ impl Gateway {
     pub(crate) fn review_addresses(&mut self) {
         self.review_partners();
         let (database, gossip) = (self.adverts.database(), &self.gossip);
-        let discards_gossip = database.topologies().any(|(_, region, topology)| {
-            topology.release() == Release::V0_2 && !self.is_known_spoke(region)
-        });
         let by_gossip = self.adverts.search(
             &self.peers,
-            |peer| !discards_gossip && gossip.partners.contains_key(peer),
+            |peer| gossip.partners.contains_key(peer),
             |gateway| database.topology(gateway).is_some_and(|(_, it)| it.gossips()),
         );
         let advertised = self.adverts.members(self.now.mono).into_iter().map(|member| {
@@ -169,7 +166,6 @@ impl Gateway {
         let is_waiting = self.now.mono < self.gossip.seeds_until && !self.has_heard_a_seed();
         self.gossip.task.due = is_waiting.then_some(self.gossip.seeds_until);
         let is_on = self.config.peers.is_none()
-            && self.config.release() != Release::V0_2
             && !is_waiting
             && !self.fabric.role.is_named_as_spoke(&self.peers, self.region());
         self.fabric.stale.ours |= std::mem::replace(&mut self.gossip.is_on, is_on) != is_on;

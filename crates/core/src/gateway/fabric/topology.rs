@@ -73,10 +73,6 @@ impl Gateway {
             if self.peers.contains(&draft.gateway) {
                 self.gossip.on_peer_changed(&draft.gateway, topology);
             }
-            if topology.release() == crate::Release::V0_2 {
-                // That release learns orders only from adverts.
-                self.adverts.wake();
-            }
             // A hub reports that on the link itself, if its topology leaves the link out.
             if !topology.hub || topology.adjacencies.contains_key(&self.me.gateway) {
                 let unheard = topology.silent.contains(&self.me.gateway);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
-    Action, AdvertContent, AdvertDraft, AdvertKind, Gateway, ORDER_TEXT_MAX, ORDERS_MAX,
+    Action, AdvertContent, AdvertDraft, AdvertKind, Gateway, ORDER_TEXT_MAX, ORDERS_MAX, Order,
     OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId, OrderView, Orders, RegionId, Stop,
     gateway::rules::Rules,
     model::{
@@ -250,11 +250,13 @@ impl Gateway {
         taken
     }
 
-    /// Takes the orders from an advert: those of other regions, those of our siblings, and those
-    /// that this gateway advertised before a restart and other gateways have kept.
+    /// Takes the orders about forwarding from an advert of a sibling, or from one that this gateway
+    /// made before a restart.
     pub(crate) fn learn_orders(&mut self, draft: &AdvertDraft) {
         let AdvertContent::Orders(orders) = &draft.content else { return };
-        for order in orders.orders.iter().take(ORDERS_MAX) {
+        // A gateway of 0.3.0 also advertises its halts while it knows one of 0.2.0.
+        let is_forwarding = |order: &&Order| matches!(order.stop, Stop::Forwarding { .. });
+        for order in orders.orders.iter().filter(is_forwarding).take(ORDERS_MAX) {
             let entry = OrderEntry::unsigned(draft.region.clone(), order.clone());
             // An advert is repeated, so a refused order gets another chance.
             self.take_order(entry, &draft.region).unwrap_or_default();
@@ -316,14 +318,10 @@ impl Gateway {
         self.review_avoided_links();
     }
 
-    /// Returns the advert with the orders of our region, or `None` if there have never been any.
+    /// Returns the advert with our orders about forwarding, or `None` if there have never been any.
     pub(crate) fn orders_to_advertise(&self) -> Option<AdvertContent> {
         let store = &self.rules.orders.store;
-        let mut orders: Vec<_> = store.forwarding().cloned().collect();
-        if self.adverts.database().knows_release_0_2() {
-            orders.extend(store.newest_of_ours());
-            orders.truncate(ORDERS_MAX);
-        }
+        let orders: Vec<_> = store.forwarding().cloned().collect();
         let advertised = self.adverts.has_advertised(AdvertKind::Orders);
         (advertised || !orders.is_empty()).then_some(AdvertContent::Orders(Orders { orders }))
     }

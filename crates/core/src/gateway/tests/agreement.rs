@@ -327,10 +327,10 @@ fn halts_cost_an_idle_fabric_nothing() {
 }
 
 #[test]
-fn halts_and_lifts_cross_a_gateway_of_0_2() {
+fn halts_and_lifts_cross_a_gateway_of_the_previous_release() {
     let mut net = Net::row(&["eu"]);
     net.handle("eu", halt("before"));
-    net.start("us", |config| config.imitate(Release::V0_2));
+    net.start("us", |config| config.imitate(Release::V0_3));
     net.start("ap", |_| {});
     net.link("eu", "us");
     net.link("us", "ap");

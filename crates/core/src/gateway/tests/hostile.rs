@@ -108,10 +108,10 @@ fn an_expired_advert_is_accepted_again_but_not_an_older_one() {
     assert!(known(&bench), "its gateway may return from a partition");
 }
 
-/// Returns an advert of a gateway with a halt that was given when the advert was made.
-fn halting(gateway: &str, region: &str, made: Duration) -> Advert {
+/// Returns an advert of a gateway with an order to observe that was given when the advert was made.
+fn observing(gateway: &str, region: &str, made: Duration) -> Advert {
     let order = crate::Order {
-        stop: crate::Stop::Collective { collective: "mcollective".parse().unwrap() },
+        stop: crate::Stop::Forwarding { collective: "mcollective".parse().unwrap() },
         is_stop: true,
         by: String::new(),
         reason: String::new(),
@@ -127,45 +127,47 @@ fn halting(gateway: &str, region: &str, made: Duration) -> Advert {
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// A region could otherwise repeat another region's halt long after it was lifted.
+/// Returns true if the gateway keeps an advert that `us-1` sends.
+fn accepts(advert: Advert) -> bool {
+    let mut bench = Bench::new();
+    let key = advert.draft.key();
+    let message = Control::Adverts { adverts: vec![advert], answered: false };
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
+    bench.gateway.adverts.get(&key).is_some()
+}
+
+/// A region could otherwise repeat another region's advert long after it was replaced.
 #[test]
 fn an_old_advert_is_accepted_only_from_its_creator() {
-    for (gateway, region, age, halted) in [
-        ("ap-1", "ap", Duration::ZERO, true),
-        ("ap-1", "ap", HOUR, false),
-        ("us-1", "us", HOUR, true),
-    ] {
-        let mut bench = Bench::new();
-        let adverts = vec![halting(gateway, region, at(0).unix - age)];
-        let message = Control::Adverts { adverts, answered: false };
-        bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-        let (subject, payload) = golden("v1-ping.json", 0);
-        let drops = dropped(&bench.publish(&subject, payload));
-        assert_eq!(drops.contains(&DropReason::Halted), halted, "{gateway}, {age:?} old");
-    }
+    assert!(accepts(observing("ap-1", "ap", at(0).unix)));
+    assert!(!accepts(observing("ap-1", "ap", at(0).unix - HOUR)));
+    assert!(accepts(observing("us-1", "us", at(0).unix - HOUR)));
 }
 
 /// An undated advert may be a replay of any age.
 #[test]
-fn a_relayed_halt_is_accepted_only_with_a_date() {
-    for (dated, halted) in [(false, false), (true, true)] {
-        let mut bench = Bench::new();
-        let mut halt = halting("ap-1", "ap", at(0).unix);
-        halt.draft.made = halt.draft.made.filter(|_| dated);
-        let adverts = vec![topology_of("ap-1", "ap", "us-1"), halt];
-        let message = Control::Adverts { adverts, answered: false };
-        bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
-        let (subject, payload) = golden("v1-ping.json", 0);
-        let drops = dropped(&bench.publish(&subject, payload));
-        assert_eq!(drops.contains(&DropReason::Halted), halted, "dated: {dated}");
-    }
+fn a_relayed_advert_is_accepted_only_with_a_date() {
+    let mut undated = observing("ap-1", "ap", at(0).unix);
+    undated.draft.made = None;
+    assert!(!accepts(undated));
+}
+
+#[test]
+fn a_halt_in_an_advert_is_ignored() {
+    let mut bench = Bench::new();
+    let mut advert = observing("us-1", "us", at(0).unix);
+    let AdvertContent::Orders(all) = &mut advert.draft.content else { panic!() };
+    all.orders[0].stop = crate::Stop::Collective { collective: "mcollective".parse().unwrap() };
+    let message = Control::Adverts { adverts: vec![advert], answered: false };
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
+    assert_eq!(bench.gateway.orders(), []);
 }
 
 /// Such an advert is from before a restart, when the clock of the gateway was an hour behind.
 #[test]
-fn a_gateway_replaces_its_own_old_adverts_and_ignores_the_halts_in_them() {
+fn a_gateway_replaces_its_own_old_adverts_and_ignores_the_orders_in_them() {
     let mut bench = Bench::new();
-    let mut old = halting("eu-1", "eu", at(0).unix - HOUR);
+    let mut old = observing("eu-1", "eu", at(0).unix - HOUR);
     old.draft.stamp.incarnation = Incarnation(1000);
     let stamp = old.draft.stamp;
     let message = Control::Adverts { adverts: vec![old], answered: false };
@@ -176,8 +178,7 @@ fn a_gateway_replaces_its_own_old_adverts_and_ignores_the_halts_in_them() {
         .database()
         .stamp(&"eu-1".parse().unwrap(), crate::AdvertKind::Topology);
     assert!(ours > Some(stamp), "{ours:?}");
-    let (subject, payload) = golden("v1-ping.json", 0);
-    assert!(!dropped(&bench.publish(&subject, payload)).contains(&DropReason::Halted));
+    assert_eq!(bench.gateway.orders(), []);
 }
 
 #[test]

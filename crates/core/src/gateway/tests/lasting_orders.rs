@@ -1,7 +1,7 @@
 //! Orders that are stored for the next start, and orders without an end.
 
-use super::{hinted::hear, *};
-use crate::{FOREVER, ORDERS_MAX, Order, OrderEntry, OrderGiven, Orders, Stop};
+use super::*;
+use crate::{FOREVER, Order, OrderEntry, OrderGiven, Stop};
 
 const DAY: u64 = 86_400;
 
@@ -27,22 +27,6 @@ fn restarted(orders: Vec<OrderEntry>, seconds: u64) -> Bench {
     bench.handle(Event::BrokerUp(broker()));
     bench.link("us-1", "us");
     bench
-}
-
-fn hear_sibling(bench: &mut Bench, order: Order, version: u64) {
-    let mut advert = advert("eu-2", "eu", AdvertContent::Orders(Orders { orders: vec![order] }));
-    (advert.draft.stamp.version, advert.draft.made) = (version, Some(at(bench.seconds).unix));
-    hear(bench, vec![advert]);
-}
-
-fn advertised(actions: &[Action]) -> Vec<Order> {
-    let orders = actions.iter().rev().find_map(|action| match action {
-        Action::Originate { draft: AdvertDraft { content: AdvertContent::Orders(all), .. } } => {
-            Some(all.orders.clone())
-        }
-        _ => None,
-    });
-    orders.unwrap_or_default()
 }
 
 #[test]
@@ -102,8 +86,8 @@ fn a_gateway_that_was_off_for_a_year_does_not_revive_a_lifted_halt() {
     let mut was_off = restarted(before_the_lift, 365 * DAY);
     let only = |bench: &Bench| bench.gateway.stored_orders().remove(0).order;
     let (lift, renewed_halt) = (only(&stayed), only(&was_off));
-    hear_sibling(&mut stayed, renewed_halt, 1);
-    hear_sibling(&mut was_off, lift, 1);
+    stayed.handle(signed_order("eu", renewed_halt));
+    was_off.handle(signed_order("eu", lift));
     assert_eq!((holds(&stayed.gateway), holds(&was_off.gateway)), (0, 0));
 }
 
@@ -115,27 +99,10 @@ fn the_shortened_copy_of_an_older_sibling_does_not_end_a_halt() {
     let short = Order { until: at(30 * DAY).unix, ..halt.clone() };
     for copies in [[short.clone(), halt.clone()], [halt, short]] {
         let mut bench = Bench::new();
-        (1..).zip(copies).for_each(|(version, copy)| hear_sibling(&mut bench, copy, version));
+        for copy in copies {
+            bench.handle(signed_order("eu", copy));
+        }
         bench.wait(40 * DAY);
         assert_eq!(holds(&bench.gateway), 1);
     }
-}
-
-#[test]
-fn advert_for_0_2_has_the_halts_before_the_lifts() {
-    let mut bench = Bench::new();
-    let caller = |number| Stop::Caller { caller: format!("choria=c{number:03}").parse().unwrap() };
-    for number in 0..ORDERS_MAX + 9 {
-        give(&mut bench, caller(number), true, None);
-        if number >= 3 {
-            give(&mut bench, caller(number), false, None);
-        }
-    }
-    assert_eq!(advertised(&bench.wait(1)), [], "no gateway needs the advert");
-    let mut earlier = topology_of("ap-1", "ap", "us-1");
-    place_of(&mut earlier).presence.as_mut().unwrap().contact.version = "0.2.0".to_owned();
-    let message = Control::Adverts { adverts: vec![earlier], answered: false };
-    let orders = advertised(&bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message })));
-    assert_eq!(orders.len(), ORDERS_MAX);
-    assert!(orders[..3].iter().all(|order| order.is_stop));
 }

@@ -4,7 +4,7 @@ mod disputes;
 
 use super::*;
 use crate::{
-    Order, Orders, Stop,
+    Order, Stop,
     model::regions::tests::{ALICE, STRANGER, apply, described, draft, empty, region, signers},
     regions::{
         Change, Description, Exclusion, ListMessage, ListSettings, ListedGateway, RegionList,
@@ -82,14 +82,15 @@ fn link_up(bench: &mut Bench, region: &str, gateway: &str) -> Vec<Action> {
     bench.handle(Event::LinkUp { link: LinkId(9), peer: hello(region, gateway, 6), dialed: None })
 }
 
-fn adverts_of_ap() -> Control {
+/// Lets `us-1` pass on the adverts and a halt of `ap`.
+fn hear_of_ap(bench: &mut Bench) {
     let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
     let (by, reason) = (String::new(), String::new());
     let order =
         Order { stop, is_stop: true, by, reason, made: at(0).unix, until: at(99).unix, ends: None };
-    let orders = advert("ap-1", "ap", AdvertContent::Orders(Orders { orders: vec![order] }));
-    let adverts = vec![topology_of("ap-1", "ap", "us-1"), offer_of("ap-1", "ap"), orders];
-    Control::Adverts { adverts, answered: false }
+    let adverts = vec![topology_of("ap-1", "ap", "us-1"), offer_of("ap-1", "ap")];
+    control(bench, Control::Adverts { adverts, answered: false });
+    bench.handle(signed_order("ap", order));
 }
 
 #[test]
@@ -156,10 +157,10 @@ fn removed_region_learns_of_its_removal_and_then_has_no_link() {
 #[test]
 fn removed_region_reaches_nothing_through_a_third_region() {
     let mut bench = listed();
-    control(&mut bench, adverts_of_ap());
+    hear_of_ap(&mut bench);
     assert_eq!(bench.gateway.orders().len(), 1);
     submit(&mut bench, "ap", Change::Remove);
-    control(&mut bench, adverts_of_ap());
+    hear_of_ap(&mut bench);
     assert_eq!(bench.gateway.orders(), []);
     assert!(!bench.gateway.adverts.database().knows(&region("ap")));
     let mut frame = request_frame(1, broadcast(), None);

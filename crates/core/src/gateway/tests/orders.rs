@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::{
-    Assumption, ExplainQuery, ORDERS_MAX, Order, OrderError, OrderGiven, Orders, Stop,
+    Assumption, ExplainQuery, ORDERS_MAX, Order, OrderError, OrderGiven, Stop,
     model::policy::{Follow, Policy},
 };
 
@@ -46,7 +46,7 @@ fn signed(actions: &[Action]) -> &Order {
     orders.next().unwrap()
 }
 
-fn advert_of(gateway: &str, region: &str, stop: Stop) -> Event {
+fn order_of(region: &str, stop: Stop) -> Event {
     let order = Order {
         stop,
         is_stop: true,
@@ -56,12 +56,7 @@ fn advert_of(gateway: &str, region: &str, stop: Stop) -> Event {
         until: at(100).unix,
         ends: None,
     };
-    let content = AdvertContent::Orders(Orders { orders: vec![order] });
-    let adverts = vec![advert(gateway, region, content)];
-    Event::Link(LinkFact::FromPeer {
-        link: LINK,
-        message: Control::Adverts { adverts, answered: false },
-    })
+    signed_order(region, order)
 }
 
 #[test]
@@ -87,7 +82,7 @@ fn a_halt_stops_requests_both_ways_at_once_and_is_lifted() {
 fn orders_of_other_regions_are_in_the_audit_log_once() {
     let audit = Some(crate::AuditSettings::default());
     let mut bench = Bench::with(Config { audit, ..config("eu", "eu-1") });
-    let mut actions = bench.handle(advert_of("us-1", "us", collective()));
+    let mut actions = bench.handle(order_of("us", collective()));
     actions.extend(bench.handle(order(pair(), true)));
     let logged = actions.iter().filter_map(|action| match action {
         Action::AuditOrder(view) => Some((view.region.as_str(), view.order.stop.clone())),
@@ -117,7 +112,7 @@ fn an_order_that_would_remove_a_halt_is_refused() {
     for number in 0..ORDERS_MAX {
         bench.handle(order(caller(number), true));
     }
-    bench.handle(advert_of("us-1", "us", collective()));
+    bench.handle(order_of("us", collective()));
     let forwarding = Stop::Forwarding { collective: "mcollective".parse().unwrap() };
     for (stop, is_stop) in [(pair(), true), (forwarding.clone(), true), (forwarding, false)] {
         let refused = bench.gateway.may_order(&given(stop.clone(), is_stop));
@@ -148,7 +143,7 @@ fn replies_pass_a_halt() {
 #[test]
 fn a_halt_of_another_region_is_followed_as_the_policy_says() {
     let mut bench = Bench::new();
-    bench.handle(advert_of("us-1", "us", collective()));
+    bench.handle(order_of("us", collective()));
     assert_eq!(ping(&mut bench), [DropReason::Halted]);
     let follow_halts = Follow::Regions([].into());
     let policy = Box::new(Policy { follow_halts, ..Policy::default() });
@@ -162,7 +157,7 @@ fn a_halt_of_another_region_is_followed_as_the_policy_says() {
 #[test]
 fn an_assumed_policy_applies_the_halts_that_it_follows() {
     let mut bench = Bench::new();
-    bench.handle(advert_of("us-1", "us", collective()));
+    bench.handle(order_of("us", collective()));
     let refused = |bench: &Bench, follow_halts| {
         let policy = Box::new(Policy { follow_halts, ..Policy::default() });
         let asked = ExplainQuery {
@@ -180,7 +175,7 @@ fn an_assumed_policy_applies_the_halts_that_it_follows() {
 #[test]
 fn our_operator_may_lift_what_another_region_halted() {
     let mut bench = Bench::new();
-    bench.handle(advert_of("us-1", "us", collective()));
+    bench.handle(order_of("us", collective()));
     assert!(!signed(&bench.handle(order(collective(), false))).is_stop);
     assert!(ping(&mut bench).is_empty());
     assert!(matches!(
@@ -215,17 +210,7 @@ fn a_halt_ends_when_its_time_is_over() {
 fn a_restarted_gateway_learns_its_orders_from_others() {
     let incarnation = Incarnation(u64::try_from(at(0).unix.as_micros()).unwrap());
     let mut bench = Bench::with(Config { incarnation, ..config("eu", "eu-1") });
-    // A peer sends back what this gateway advertised before its restart.
-    let Event::Link(LinkFact::FromPeer {
-        link,
-        message: Control::Adverts { mut adverts, answered },
-    }) = advert_of("eu-1", "eu", collective())
-    else {
-        panic!()
-    };
-    adverts[0].draft.stamp.incarnation = Incarnation(0);
-    let message = Control::Adverts { adverts, answered };
-    bench.handle(Event::Link(LinkFact::FromPeer { link, message }));
+    bench.handle(order_of("eu", collective()));
     assert_eq!(ping(&mut bench), [DropReason::Halted]);
     assert_eq!(bench.gateway.stored_orders().len(), 1);
 }
@@ -255,7 +240,7 @@ fn a_link_taken_out_of_use_stays_up_without_frames() {
 fn only_the_region_that_took_a_link_out_of_use_can_restore_it() {
     let mut bench = Bench::new();
     let theirs = Stop::Link { with: "eu".parse().unwrap() };
-    bench.handle(advert_of("us-1", "us", theirs));
+    bench.handle(order_of("us", theirs));
     let view = bench.gateway.snapshot(at(0));
     assert!(view.links[0].held_down);
     let text = serde_json::to_string(&view.orders).unwrap();

@@ -1,7 +1,7 @@
 //! Spokes: whose notice a gateway accepts, and what a hub refuses and reports.
 
 use super::*;
-use crate::{Order, OrderError, OrderGiven, Orders, SpokeNotice, Spokes, Stop};
+use crate::{Order, OrderError, OrderGiven, SpokeNotice, Spokes, Stop};
 
 const OTHER: LinkId = LinkId(2);
 
@@ -96,10 +96,8 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
         until: at(100).unix,
         ends: None,
     };
-    let adverts =
-        vec![advert("hub-1", "hub", AdvertContent::Orders(Orders { orders: vec![order] }))];
     let mut bench = site();
-    receive(&mut bench, LINK, Control::Adverts { adverts, answered: false });
+    bench.handle(signed_order("hub", order));
     assert_eq!(bench.gateway.may_order(&lift), Ok(()));
     [LINK, OTHER].into_iter().for_each(|link| notify(&mut bench, link, &["eu", "ap"]));
     assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
@@ -120,9 +118,7 @@ fn hub_keeps_the_halt_of_a_spoke_that_another_one_lifts() {
             until: at(100).unix,
             ends: None,
         };
-        let orders = AdvertContent::Orders(Orders { orders: vec![order] });
-        let adverts = vec![advert(&format!("{region}-1"), region, orders)];
-        receive(&mut bench, LINK, Control::Adverts { adverts, answered: false });
+        bench.handle(signed_order(region, order));
     }
     let (subject, payload) = golden("v1-ping.json", 0);
     assert_eq!(dropped(&bench.publish(&subject, payload)), [DropReason::Halted]);

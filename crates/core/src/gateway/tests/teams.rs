@@ -5,7 +5,7 @@ use antiphon_wire::{EventKind, EventSubject};
 use super::*;
 use crate::{
     AnswerPart, AskFailure, IdentityHash, NodeEvent, NodeQuery, Order, OrderError, OrderGiven,
-    Orders, QueriedNode, Question, QuestionKey, RequestsQuery, Stop,
+    QueriedNode, Question, QuestionKey, RequestsQuery, Stop,
     model::policy::{Carriers, Follow, NodeNames, Policy, Rate},
 };
 
@@ -48,7 +48,7 @@ fn order_in_us(bench: &mut Bench, is_stop: bool) {
     let OrderGiven { stop, by, reason, .. } = ours(is_stop);
     let order =
         Order { stop, is_stop, by, reason, made: at(5).unix, until: at(100).unix, ends: None };
-    learn(bench, vec![advert("us-1", "us", AdvertContent::Orders(Orders { orders: vec![order] }))]);
+    bench.handle(signed_order("us", order));
 }
 
 /// Returns `eu-1` and `ap-1`, which is behind `us-1` and names these carriers.

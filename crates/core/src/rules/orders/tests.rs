@@ -173,9 +173,7 @@ fn gateway_that_was_away_for_too_long_keeps_its_halts_to_itself() {
     let halt = eu.halt();
     assert_eq!(eu.run(2 * LIFT_KEPT.as_secs()).shared().len(), 1, "it has had links all the time");
     eu.unix += LIFT_KEPT.as_secs() + DAY;
-    assert!(
-        eu.is_halted() && eu.run(DAY).shared().is_empty() && eu.store.newest_of_ours().is_empty()
-    );
+    assert!(eu.is_halted() && eu.run(DAY).shared().is_empty());
     assert!(eu.store.views(&eu.policy)[0].is_outdated);
     assert_eq!(eu.take([&halt]).shared().len(), 1, "a peer still has the halt");
 }

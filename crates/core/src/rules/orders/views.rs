@@ -1,6 +1,4 @@
-//! The known orders as operators and gateways of release 0.2.0 see them.
-
-use std::{cmp::Reverse, collections::BTreeMap};
+//! The known orders as operators see them.
 
 use super::{
     OrderStore,
@@ -81,23 +79,6 @@ impl OrderStore {
     /// Returns the orders of our region about forwarding.
     pub(crate) fn forwarding(&self) -> impl Iterator<Item = &Order> {
         self.forwarding.iter()
-    }
-
-    /// Returns the newest order of our region about each matter: first the halts in force, then the
-    /// other orders, the latest first.
-    pub(crate) fn newest_of_ours(&self) -> Vec<Order> {
-        let mut newest = BTreeMap::new();
-        for held in self.matters.values().flat_map(current) {
-            let entry = &held.entry;
-            let is_ours = entry.region == self.ours && entry.suppliers.is_empty();
-            // An order that is not signed yet would reach some peers sooner than its signature.
-            if is_ours && held.state == State::Shared && entry.order.until > self.unix {
-                newest.insert(&entry.order.stop, held);
-            }
-        }
-        let mut newest: Vec<_> = newest.into_values().collect();
-        newest.sort_by_key(|held| Reverse((held.is_active, held.entry.order.made)));
-        newest.into_iter().map(|held| held.entry.order.clone()).collect()
     }
 }
 

@@ -13,7 +13,7 @@ const DIALS_MAX: usize = 1024;
 const ADDRESSES_MAX: usize = 16_384;
 /// Limit for the kinds of refusals that are remembered.
 const REFUSALS_MAX: usize = 256;
-/// Limit for the gateways of 0.1.0 that are remembered. Further ones are refused without a report.
+/// Limit for the outdated gateways that are remembered. Further ones are refused without a report.
 const OUTDATED_MAX: usize = 256;
 /// Time for which such a gateway is reported after its last link or advert. It spans several dials.
 const OUTDATED_MEMORY: Duration = Duration::from_secs(300);
@@ -29,7 +29,7 @@ pub(in crate::shell) struct Troubles {
     /// seeds.
     answered: BTreeMap<Target, GatewayId>,
     refusals: BTreeMap<(String, String), RefusalFacts>,
-    /// The gateways of 0.1.0, and until when they are reported.
+    /// The outdated gateways, and until when they are reported.
     outdated: BTreeMap<GatewayId, Duration>,
     /// The addresses of the last two processes that have had a link under each name.
     addresses: BTreeMap<GatewayId, Vec<(Incarnation, String)>>,
@@ -185,7 +185,7 @@ impl Troubles {
             .insert(key, RefusalFacts { place, kind, detail: detail.to_owned(), last: now });
     }
 
-    /// Remembers that a gateway runs 0.1.0.
+    /// Remembers that a gateway runs 0.2.0 or earlier.
     pub(in crate::shell) fn outdated(&mut self, gateway: &GatewayId, now: Duration) -> News {
         self.outdated.retain(|_, until| *until > now);
         let is_known = self.outdated.contains_key(gateway);

@@ -16,8 +16,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{
-    Action, Config, Connection, Control, GatewayId, LinkId, LinkOrder, Pace, Periods, Release,
-    Route,
+    Action, Config, Connection, Control, GatewayId, LinkId, LinkOrder, Pace, Periods, Route,
     gateway::fabric::{
         line::{Line, Segments},
         links::send,
@@ -186,9 +185,7 @@ impl Peers {
         health.is_shared = is_idle
             && peer.outbox.is_empty()
             && peer.line.is_clean(now)
-            && health.is_pinged(period, now)
-            // In 0.2.0, a ping on the data connection waits behind the frames of all other links.
-            && [config.release(), peer.hello.release()] == [Release::Current; 2];
+            && health.is_pinged(period, now);
         let measured = if health.is_shared {
             looked_after(&config.gateway, gateway)
         } else {

@@ -12,7 +12,7 @@ use super::{
     asks::{MESSAGES, message},
 };
 use crate::{
-    HintsConfig, Interest, InterestAnswer, Order, OrderGiven, Orders, Stop,
+    HintsConfig, Interest, InterestAnswer, Order, OrderGiven, Stop,
     model::policy::{CallerProof, Effect, Follow, Pattern, Policy, Rate, Rule, Rules},
 };
 
@@ -204,9 +204,11 @@ impl World {
         let unix = at(self.bench.seconds).unix;
         let made = unix + Duration::from_micros(self.version);
         let (by, reason, until) = (text.clone(), text, unix + Duration::from_secs(20));
-        let orders = vec![Order { stop, is_stop, by, reason, made, until, ends: None }];
-        let content = AdvertContent::Orders(Orders { orders });
-        self.advertise(advert(OTHERS[who].0, OTHERS[who].1, content));
+        let order = Order { stop, is_stop, by, reason, made, until, ends: None };
+        self.version += 1;
+        if let Some(link) = self.bench.gateway.peers.current_links().into_iter().next() {
+            self.bench.handle(signed_order_on(link, OTHERS[who].1, order));
+        }
     }
 
     fn apply(&mut self) {

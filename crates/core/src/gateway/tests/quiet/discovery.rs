@@ -3,7 +3,7 @@
 use super::*;
 use crate::{
     AddressSource::{self, Advert, Fallback},
-    Release, Spokes,
+    Spokes,
 };
 
 /// Returns gateways in a row, after `adjust` has changed their configurations.
@@ -45,18 +45,13 @@ fn adverts_are_used_by_for_and_behind_a_gateway_with_a_list_of_peers() {
 }
 
 #[test]
-fn adverts_are_used_for_all_beside_a_gateway_of_0_2_unless_it_is_a_spoke() {
-    for (spokes, expected) in [("none", &["ap", "sa", "us"][..]), ("sa", &["sa"])] {
-        let net = row(&["eu", "us", "ap", "sa"], |region, config| match region {
-            "ap" => {
-                let regions = [spokes.parse().unwrap()].into();
-                config.spokes = Spokes { regions, ..Spokes::default() };
-            }
-            "sa" => config.imitate(Release::V0_2),
-            _ => {}
-        });
-        assert_eq!(sources(&net, "eu"), from(Advert, expected), "{spokes}");
-    }
+fn adverts_are_used_for_the_spoke_of_another_region() {
+    let net = row(&["eu", "us", "ap", "sa"], |region, config| {
+        if region == "ap" {
+            config.spokes = Spokes { regions: ["sa".parse().unwrap()].into(), ..Spokes::default() };
+        }
+    });
+    assert_eq!(sources(&net, "eu"), from(Advert, &["sa"]));
 }
 
 #[test]

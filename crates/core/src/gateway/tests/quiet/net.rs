@@ -184,12 +184,6 @@ impl Net {
         let Some(to) = self.links.get(&link).into_iter().flatten().find(|end| **end != from) else {
             return;
         };
-        let is_0_2 = |end: &str| self.gateways[end].config.release() == crate::Release::V0_2;
-        if matches!(fact, LinkFact::FromPeer { message: Control::Orders(_), .. })
-            && (is_0_2(from) || is_0_2(to))
-        {
-            return;
-        }
         let is_advert = matches!(fact, LinkFact::FromPeer { message: Control::Adverts { .. }, .. });
         self.sent.push((from, to, order));
         if self.muted.contains(from) {

@@ -1,7 +1,6 @@
 //! The pings of an idle link, which its two ends share.
 
 use super::*;
-use crate::Release;
 
 /// Returns two gateways whose link has been idle for a while.
 fn idle(adjust_us: impl FnOnce(&mut Config)) -> Net {
@@ -25,11 +24,6 @@ fn pings(net: &mut Net) -> [[usize; 2]; 2] {
 #[test]
 fn idle_link_has_one_ping_a_second_on_each_connection() {
     assert_eq!(pings(&mut idle(|_| {})), [[10, 0], [0, 10]]);
-}
-
-#[test]
-fn link_with_the_previous_release_has_all_pings() {
-    assert_eq!(pings(&mut idle(|config| config.imitate(Release::V0_2))), [[10; 2]; 2]);
 }
 
 #[test]
