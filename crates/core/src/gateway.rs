@@ -18,7 +18,8 @@ use rand_core::SeedableRng;
 use self::{
     alarms::Alarms,
     fabric::{
-        Fabric, drain::Drain, gossip::Gossip, hints::Hinting, members::Members, peers::Peers,
+        Fabric, comparisons::Comparisons, drain::Drain, gossip::Gossip, hints::Hinting,
+        members::Members, peers::Peers,
     },
     message::Traffic,
     operator::{
@@ -201,7 +202,7 @@ impl Gateway {
             Event::AboutBucket { to, message } => self.send_about_bucket(to, message),
             Event::CredentialsChanged { is_renewed } => {
                 self.adverts.review_refusals();
-                self.compare_orders_again();
+                self.compare(Comparisons::repeat_orders);
                 if is_renewed {
                     self.advertise_again();
                 }

@@ -1,7 +1,9 @@
 //! The other gateways: links and sessions with them, adverts, routes, and how this gateway leaves.
 
+mod addresses;
 pub(crate) mod advertising;
 pub(crate) mod adverts;
+mod agreement;
 pub(crate) mod comparisons;
 mod destroyed;
 pub(crate) mod drain;

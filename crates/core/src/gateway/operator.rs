@@ -7,4 +7,5 @@ mod involved;
 pub(crate) mod node_changes;
 pub(crate) mod probes;
 pub(crate) mod questions;
+mod traces;
 pub(crate) mod view;

@@ -3,10 +3,11 @@
 pub(crate) mod disputes;
 pub(crate) mod facts;
 pub(crate) mod halts;
+mod listing;
 pub(crate) mod membership;
 pub(crate) mod node_events;
+mod ordering;
 pub(crate) mod orders;
-
 pub(crate) mod policing;
 pub(crate) mod regions;
 pub(crate) mod verification;

@@ -72,7 +72,7 @@ const STEPS: &[Step] = &[
     ),
     // Update rules, routes, queue groups and adverts, and send the batches that are due.
     step(Gateway::update_role, When::Task(|it| &it.fabric.role.task)),
-    step(Gateway::update_partners, When::Task(|it| &it.gossip.task)),
+    step(Gateway::update_partners, When::Task(|it| it.gossip.task())),
     step(Gateway::update_orders, Due(|it| it.rules.orders.next_deadline())),
     step(Gateway::continue_comparisons, Due(|it| it.fabric.comparisons.next_deadline())),
     step(Gateway::update_start, Due(|it| it.fabric.start.next_deadline())),

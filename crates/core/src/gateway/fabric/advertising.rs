@@ -44,7 +44,7 @@ impl Gateway {
         if answered {
             peer.on_synchronised();
             self.local.joining.wake();
-            self.gossip.task.wake();
+            self.gossip.wake();
         }
         for advert in adverts.into_iter().take(ADVERTS_MAX) {
             let stamp = advert.draft.stamp;

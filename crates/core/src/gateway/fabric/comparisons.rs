@@ -1,20 +1,22 @@
 //! The comparison of the list of regions and of the orders with each peer.
 
+mod replicas;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
 
+use self::replicas::OrdersFor;
 use crate::{
-    Action, Control, Disagreement, Gateway, LinkId, OrderEntry, OrderKey, OrdersMessage, RegionId,
+    Action, Control, Disagreement, LinkId, OrderEntry, OrderKey, OrdersMessage, RegionId,
     fabric::comparison::{Comparison, Replica},
     gateway::{
-        fabric::{adverts::sharing::Sharing, links::send, peer::Peer},
-        rules::membership::Membership,
+        fabric::{adverts::sharing::Sharing, links::send, peer::Peer, peers::Peers},
+        rules::Rules,
     },
-    regions::{EntryRefusal, ListMessage, SignedEntry, Source},
-    rules::orders::{OrderStore, weight},
+    regions::{ListMessage, SignedEntry},
 };
 
 /// The comparisons, by link. Limit: one for each link.
@@ -23,6 +25,8 @@ pub(crate) struct Comparisons {
     links: BTreeMap<LinkId, LinkComparisons>,
     /// The time when one of them may have work.
     due: Option<Duration>,
+    /// The messages for peers, until [`Self::take_messages`], which follows each change.
+    messages: Vec<Action>,
 }
 
 #[derive(Debug, Default)]
@@ -31,257 +35,223 @@ struct LinkComparisons {
     orders: Comparison<OrderKey>,
 }
 
+/// The entries that this gateway has at one moment, and the peers with which it compares them.
+#[derive(Clone, Copy)]
+pub(crate) struct Holdings<'a> {
+    pub(crate) rules: &'a Rules,
+    pub(crate) sharing: &'a Sharing,
+    pub(crate) peers: &'a Peers,
+    /// True if the configuration has a list of regions.
+    pub(crate) uses_list: bool,
+    pub(crate) now: Duration,
+}
+
+impl<'a> Holdings<'a> {
+    fn orders_for(self, peer: &'a Peer) -> OrdersFor<'a> {
+        OrdersFor { store: self.rules.orders.store(), sharing: self.sharing, peer }
+    }
+}
+
 impl Comparisons {
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         self.due
     }
-}
 
-impl Replica for Membership {
-    type Key = RegionId;
-    type Entry = Arc<SignedEntry>;
-    /// The entries of one region can be large, so few regions are requested at a time.
-    const WINDOW: usize = 16;
-
-    fn is_whole(&self) -> bool {
-        self.has_list()
+    /// Returns the messages that have become due since the last call.
+    pub(crate) fn take_messages(&mut self) -> Vec<Action> {
+        std::mem::take(&mut self.messages)
     }
 
-    fn keys(&self) -> impl Iterator<Item = &RegionId> {
-        self.list().regions()
-    }
-
-    fn checksum(&self, region: &RegionId) -> Option<u64> {
-        self.list().checksum(region)
-    }
-
-    fn entries(&self, region: &RegionId) -> Vec<Self::Entry> {
-        self.list().shared(region)
-    }
-
-    fn size(entry: &Self::Entry) -> usize {
-        entry.sealed.text.len()
-    }
-}
-
-/// The orders that this gateway shares with one peer.
-struct OrdersFor<'a>(&'a OrderStore, &'a Sharing, &'a Peer);
-
-impl OrdersFor<'_> {
-    fn shared(&self, key: &OrderKey) -> impl Iterator<Item = (&OrderEntry, u64)> {
-        let Self(store, sharing, peer) = self;
-        // A spoke keeps the halts that it got from another site before they became spokes.
-        let is_sibling = sharing.is_sibling(peer);
-        store.shared(key).filter(move |(entry, _)| {
-            is_sibling || entry.sources().all(|region| sharing.shares_region(peer, region))
-        })
-    }
-}
-
-impl Replica for OrdersFor<'_> {
-    type Key = OrderKey;
-    type Entry = OrderEntry;
-
-    fn is_whole(&self) -> bool {
-        true
-    }
-
-    fn keys(&self) -> impl Iterator<Item = &OrderKey> {
-        self.0.keys()
-    }
-
-    fn checksum(&self, key: &OrderKey) -> Option<u64> {
-        self.shared(key).map(|(_, checksum)| checksum).reduce(u64::wrapping_add)
-    }
-
-    fn entries(&self, key: &OrderKey) -> Vec<OrderEntry> {
-        self.shared(key).map(|(entry, _)| entry.clone()).collect()
-    }
-
-    fn size(entry: &OrderEntry) -> usize {
-        weight(entry)
-    }
-}
-
-impl Gateway {
-    /// Begins to compare the lists on a new link.
-    pub(crate) fn compare_lists(&mut self, link: LinkId) {
-        self.fabric.comparisons.links.retain(|link, _| self.peers.at(*link).is_some());
-        self.compare(link, |it| it.list.ask());
+    /// Begins to compare the lists on a new link, and forgets the links that are gone.
+    pub(crate) fn begin_list(&mut self, link: LinkId, ours: Holdings<'_>) {
+        self.links.retain(|link, _| ours.peers.at(*link).is_some());
+        self.change(link, ours, |state| state.list.ask());
     }
 
     /// Compares the orders with a peer that has sent a digest. Only then does this gateway know
     /// whether the peer names spokes, whose orders the link leaves out.
-    pub(crate) fn compare_orders(&mut self, link: LinkId) {
-        self.compare(link, |it| it.orders.ask());
+    pub(crate) fn begin_orders(&mut self, link: LinkId, ours: Holdings<'_>) {
+        self.change(link, ours, |state| state.orders.ask());
     }
 
     /// Compares the lists again on all links, because entries that were refused may count now.
-    pub(crate) fn compare_lists_again(&mut self) {
-        self.compare_all(|it| {
-            it.list.ask();
-            it.list.offer_all();
+    pub(crate) fn repeat_lists(&mut self, ours: Holdings<'_>) {
+        self.change_all(ours, |state| {
+            state.list.ask();
+            state.list.offer_all();
         });
     }
 
     /// Compares the orders again on all links, because trust or the clock has changed.
-    pub(crate) fn compare_orders_again(&mut self) {
-        self.compare_all(|it| {
-            if it.orders.is_open() {
-                it.orders.ask();
+    pub(crate) fn repeat_orders(&mut self, ours: Holdings<'_>) {
+        self.change_all(ours, |state| {
+            if state.orders.is_open() {
+                state.orders.ask();
             }
         });
     }
 
     /// Offers changed regions to the peers. A gateway of such a region gets its entries at once,
     /// because they may end its link, and it has to learn why.
-    pub(crate) fn offer_list_changes(&mut self, changed: &BTreeSet<RegionId>) {
-        for link in self.peers.current_links() {
-            let is_open =
-                self.fabric.comparisons.links.get(&link).is_some_and(|it| it.list.is_open());
-            let Some(hello) = self.peers.at(link).map(Peer::hello).filter(|_| is_open) else {
+    pub(crate) fn offer_regions(&mut self, changed: &BTreeSet<RegionId>, ours: Holdings<'_>) {
+        let membership = &ours.rules.membership;
+        for link in ours.peers.current_links() {
+            let Some(hello) = ours.peers.at(link).map(Peer::hello) else { continue };
+            if !self.links.get(&link).is_some_and(|state| state.list.is_open()) {
                 continue;
-            };
-            if changed.contains(&hello.region) {
-                let entries = self.rules.membership.entries(&hello.region);
-                let message = ListMessage::Entries { key: hello.region.clone(), entries };
-                self.actions.push(send(link, Control::List(message)));
             }
-            if !self.rules.membership.excludes(&hello.region, &hello.gateway) {
-                self.compare(link, |it| it.list.offer(changed));
+            if changed.contains(&hello.region) {
+                let entries = membership.entries(&hello.region);
+                let message = ListMessage::Entries { key: hello.region.clone(), entries };
+                self.messages.push(send(link, Control::List(message)));
+            }
+            if !membership.excludes(&hello.region, &hello.gateway) {
+                self.change(link, ours, |state| state.list.offer(changed));
             }
         }
     }
 
-    pub(crate) fn offer_order_changes(&mut self, changed: &[OrderKey]) {
+    pub(crate) fn offer_orders(&mut self, changed: &[OrderKey], ours: Holdings<'_>) {
         if !changed.is_empty() {
-            self.compare_all(|it| it.orders.offer(changed));
+            self.change_all(ours, |state| state.orders.offer(changed));
         }
     }
 
     /// Sends an order of our operator to all peers. An offer would take another round trip.
-    pub(crate) fn send_orders(&mut self, key: &OrderKey) {
-        for (link, _) in self.fabric.comparisons.links.iter().filter(|(_, it)| it.orders.is_open())
-        {
-            let Some(peer) = self.peers.at(*link) else { continue };
-            let entries =
-                OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer).entries(key);
+    pub(crate) fn send_orders(&mut self, key: &OrderKey, ours: Holdings<'_>) {
+        for (link, _) in self.links.iter().filter(|(_, state)| state.orders.is_open()) {
+            let Some(peer) = ours.peers.at(*link) else { continue };
+            let entries = ours.orders_for(peer).entries(key);
             let message = OrdersMessage::Entries { key: key.clone(), entries };
-            self.actions.push(send(*link, Control::Orders(message)));
+            self.messages.push(send(*link, Control::Orders(message)));
         }
     }
 
-    pub(crate) fn on_list_message(&mut self, link: LinkId, message: ListMessage) {
-        let Some(peer) = self.peers.at(link).map(|peer| peer.hello().clone()) else { return };
-        let is_sibling = peer.region == self.me.region;
-        // The peer is remembered even if this gateway uses no list, because a reload may change that.
-        let arrived = self.compare(link, |it| it.list.on_message(message)).flatten();
-        if self.config.regions.is_none() {
-            return;
-        }
-        if let Some((region, entries)) = arrived {
-            let is_first_list = !self.has_region_list() && is_sibling;
-            let source = if is_first_list { Source::Trusted } else { Source::Untrusted };
-            let refusal = self.merge_entries(entries, source, Some(link));
-            // A gateway whose keys sign only for some regions is meant to ignore the others.
-            let fault = refusal.as_ref().filter(|it| !matches!(it, EntryRefusal::NoSigner(_)));
-            let (fault, now) = (fault.map(ToString::to_string), self.now.mono);
-            let from = peer.gateway;
-            self.actions.extend(refusal.map(|refusal| Action::EntryRefused { from, refusal }));
-            self.compare(link, |it| it.list.on_merged(region, fault, now));
-        }
-        let state = self.fabric.comparisons.links.get(&link);
-        if is_sibling && state.is_some_and(|it| it.list.has_fetched_all()) {
-            self.complete_list();
-        }
+    /// Handles a message. Returns the entries in it, for which [`Self::on_list_merged`] must follow.
+    pub(crate) fn on_list_message(
+        &mut self,
+        link: LinkId,
+        message: ListMessage,
+        ours: Holdings<'_>,
+    ) -> Option<(RegionId, Vec<Arc<SignedEntry>>)> {
+        self.change(link, ours, |state| state.list.on_message(message))?
     }
 
-    pub(crate) fn on_orders_message(&mut self, link: LinkId, message: OrdersMessage) {
-        let Some(supplier) = self.peers.at(link).map(|peer| peer.region().clone()) else {
-            return;
-        };
-        let arrived = self.compare(link, |it| it.orders.on_message(message)).flatten();
-        let Some((key, entries)) = arrived else { return };
-        let mut refusal = None;
-        for entry in entries {
-            refusal = self.take_order(entry, &supplier).err().or(refusal);
-        }
-        let (refusal, now) = (refusal.map(|refusal| refusal.to_string()), self.now.mono);
-        self.compare(link, |it| it.orders.on_merged(key, refusal, now));
+    pub(crate) fn on_list_merged(&mut self, arrived: Arrived<RegionId>, ours: Holdings<'_>) {
+        let Arrived { link, key, refusal } = arrived;
+        self.change(link, ours, |state| state.list.on_merged(key, refusal, ours.now));
+    }
+
+    /// Handles a message. Returns the orders in it, for which [`Self::on_orders_merged`] must follow.
+    pub(crate) fn on_orders_message(
+        &mut self,
+        link: LinkId,
+        message: OrdersMessage,
+        ours: Holdings<'_>,
+    ) -> Option<(OrderKey, Vec<OrderEntry>)> {
+        self.change(link, ours, |state| state.orders.on_message(message))?
+    }
+
+    pub(crate) fn on_orders_merged(&mut self, arrived: Arrived<OrderKey>, ours: Holdings<'_>) {
+        let Arrived { link, key, refusal } = arrived;
+        self.change(link, ours, |state| state.orders.on_merged(key, refusal, ours.now));
     }
 
     /// Sends the answers that peers had to wait for, and requests refused entries again.
-    pub(crate) fn continue_comparisons(&mut self) {
-        if self.fabric.comparisons.due.take_if(|due| *due <= self.now.mono).is_some() {
-            self.compare_all(|_| {});
+    pub(crate) fn resume(&mut self, ours: Holdings<'_>) {
+        if self.due.take_if(|due| *due <= ours.now).is_some() {
+            self.change_all(ours, |_| {});
         }
     }
 
+    /// Returns true if the peer on a link has offered its whole list, and that has arrived.
+    pub(crate) fn has_fetched_list(&self, link: LinkId) -> bool {
+        self.links.get(&link).is_some_and(|state| state.list.has_fetched_all())
+    }
+
     /// Returns true if this gateway has all orders and entries that a linked peer had for it.
-    pub(crate) fn has_compared(&self, peer: &Peer) -> bool {
-        let state = peer.link().and_then(|link| self.fabric.comparisons.links.get(&link.id));
+    pub(crate) fn is_done(&self, peer: &Peer, ours: Holdings<'_>) -> bool {
+        let state = peer.link().and_then(|link| self.links.get(&link.id));
         // The peer's summaries precede its answer to our digest.
         peer.is_synchronised()
-            && state.is_some_and(|it| {
-                it.orders.is_done() && (self.config.regions.is_none() || it.list.is_done())
+            && state.is_some_and(|state| {
+                state.orders.is_done() && (!ours.uses_list || state.list.is_done())
             })
     }
 
     /// Returns what each peer has, and this gateway has lacked for a minute. A region that is shut
     /// out cannot cause such a fault.
-    pub(crate) fn disagreements(&self, now: Duration) -> Vec<Disagreement> {
-        let of_link = |(link, state): (&LinkId, &LinkComparisons)| {
-            let peer = self.peers.at(*link).filter(|peer| !self.rules.shuts_out(peer.region()))?;
-            let list = state.list.differences(&self.rules.membership, now);
-            let list = list.map(|(region, why)| (format!("a list entry of region {region}"), why));
-            let orders = OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer);
-            let mut orders = state.orders.differences(&orders, now).peekable();
-            let is_foreign_list = orders.peek().is_none() && *peer.region() != self.me.region;
-            let list = list.filter(|_| self.config.regions.is_some());
-            let mut all = list.chain(orders.map(|(key, why)| (key.to_string(), why)));
-            let (about, reason) = all.next()?;
-            let gateway = peer.hello().gateway.clone();
-            Some(Disagreement {
-                gateway,
-                about,
-                reason: reason.to_owned(),
-                more: all.count(),
-                is_foreign_list,
-            })
-        };
-        self.fabric.comparisons.links.iter().filter_map(of_link).collect()
+    pub(crate) fn disagreements(&self, ours: Holdings<'_>) -> Vec<Disagreement> {
+        let linked =
+            self.links.iter().filter_map(|(link, state)| Some((ours.peers.at(*link)?, state)));
+        let trusted = linked.filter(|(peer, _)| !ours.rules.shuts_out(peer.region()));
+        trusted.filter_map(|(peer, state)| state.disagreement(peer, ours)).collect()
     }
 
-    fn compare_all(&mut self, change: impl Fn(&mut LinkComparisons)) {
-        for link in self.peers.current_links() {
-            self.compare(link, &change);
+    fn change_all(&mut self, ours: Holdings<'_>, change: impl Fn(&mut LinkComparisons)) {
+        for link in ours.peers.current_links() {
+            self.change(link, ours, &change);
         }
     }
 
-    /// Changes the comparisons of a link, and sends the messages that are due. Returns `None` if the
+    /// Changes the comparisons of a link, and adds the messages that are due. Returns `None` if the
     /// link is gone.
-    fn compare<T>(
+    fn change<T>(
         &mut self,
         link: LinkId,
+        ours: Holdings<'_>,
         change: impl FnOnce(&mut LinkComparisons) -> T,
     ) -> Option<T> {
-        let (peer, now) = (self.peers.at(link)?, self.now.mono);
-        let mut state = self.fabric.comparisons.links.remove(&link).unwrap_or_default();
-        let result = change(&mut state);
-        let (mut messages, mut due) = (Vec::new(), vec![self.fabric.comparisons.due]);
-        if self.config.regions.is_some() {
-            let list = state.list.poll(&self.rules.membership, now);
-            messages.extend(list.into_iter().map(Control::List));
-            due.push(state.list.next_deadline());
+        let peer = ours.peers.at(link)?;
+        let state = self.links.entry(link).or_default();
+        let result = change(state);
+        let mut list_due = None;
+        if ours.uses_list {
+            let list = state.list.poll(&ours.rules.membership, ours.now);
+            self.messages
+                .extend(list.into_iter().map(|message| send(link, Control::List(message))));
+            list_due = state.list.next_deadline();
         }
-        let orders = state
-            .orders
-            .poll(&OrdersFor(self.rules.orders.store(), self.adverts.sharing(), peer), now);
-        messages.extend(orders.into_iter().map(Control::Orders));
-        due.push(state.orders.next_deadline());
-        self.actions.extend(messages.into_iter().map(|message| send(link, message)));
-        self.fabric.comparisons.links.insert(link, state);
-        self.fabric.comparisons.due = due.into_iter().flatten().min();
+        let orders = state.orders.poll(&ours.orders_for(peer), ours.now);
+        self.messages
+            .extend(orders.into_iter().map(|message| send(link, Control::Orders(message))));
+        self.due = [self.due, list_due, state.orders.next_deadline()].into_iter().flatten().min();
         Some(result)
     }
 }
+
+/// The result of taking the entries that a peer has sent for one key.
+pub(crate) struct Arrived<K> {
+    pub(crate) link: LinkId,
+    pub(crate) key: K,
+    /// The reason why one of the entries was refused.
+    pub(crate) refusal: Option<String>,
+}
+
+impl LinkComparisons {
+    fn disagreement(&self, peer: &Peer, ours: Holdings<'_>) -> Option<Disagreement> {
+        let mut lacking = Vec::new();
+        if ours.uses_list {
+            let regions = self.list.differences(&ours.rules.membership, ours.now);
+            lacking.extend(
+                regions.map(|(region, why)| (format!("a list entry of region {region}"), why)),
+            );
+        }
+        let of_list = lacking.len();
+        let orders = ours.orders_for(peer);
+        lacking.extend(
+            self.orders.differences(&orders, ours.now).map(|(key, why)| (key.to_string(), why)),
+        );
+        let ((about, reason), others) = lacking.split_first()?;
+        Some(Disagreement {
+            gateway: peer.hello().gateway.clone(),
+            about: about.clone(),
+            reason: (*reason).to_owned(),
+            more: others.len(),
+            is_foreign_list: lacking.len() == of_list && !ours.sharing.is_sibling(peer),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -6,13 +6,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    Action, AddressSource, AdvertKind, Gateway, GatewayId, GatewayState, LinkId, Member, RegionId,
-    Topology,
-    fabric::discovery::{Advertised, Discovery, GOSSIP_WAIT, MemberKey, Path, key_of},
-    gateway::{
-        fabric::{adverts::Adverts, peer::Peer},
-        task::Task,
-    },
+    Action, AddressSource, GatewayId, GatewayState, LinkId, Member, RegionId, Topology,
+    fabric::discovery::{Advertised, Discovery, GOSSIP_WAIT, MemberKey, key_of},
+    gateway::task::Task,
 };
 
 /// The part of this gateway in gossip.
@@ -25,10 +21,21 @@ pub(crate) struct Gossip {
     /// The peers whose links carry gossip. Limit: peers.
     partners: BTreeMap<GatewayId, LinkId>,
     /// The task that finds the partners. Depends on links, notices and the topologies of peers.
-    pub(crate) task: Task,
+    task: Task,
     discovery: Discovery,
     /// When the members next change by themselves.
     members_due: Option<Duration>,
+}
+
+/// The role of this gateway in gossip.
+#[derive(Debug)]
+pub(crate) enum GossipRole {
+    /// It does not know yet whether it is a spoke.
+    AwaitsSeeds,
+    /// It takes no part.
+    Apart,
+    /// It gossips over these links.
+    With(BTreeMap<GatewayId, LinkId>),
 }
 
 impl Gossip {
@@ -42,6 +49,86 @@ impl Gossip {
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         self.members_due
+    }
+
+    pub(crate) const fn task(&self) -> &Task {
+        &self.task
+    }
+
+    /// Notes that the partners may have changed.
+    pub(crate) fn wake(&mut self) {
+        self.task.wake();
+    }
+
+    /// Returns true if the partners have to be chosen now.
+    pub(crate) fn begin(&mut self, now: Duration) -> bool {
+        self.task.begin(now)
+    }
+
+    /// Returns true while a gateway that has heard none of its seeds has to wait for them.
+    pub(crate) fn awaits_seeds(&self, now: Duration) -> bool {
+        now < self.seeds_until
+    }
+
+    /// Takes the role of this gateway. Returns an action if the links for gossip have changed.
+    pub(crate) fn set_role(&mut self, role: GossipRole) -> Option<Action> {
+        self.task.due = matches!(role, GossipRole::AwaitsSeeds).then_some(self.seeds_until);
+        self.is_on = matches!(role, GossipRole::With(_));
+        let partners = match role {
+            GossipRole::With(partners) => partners,
+            GossipRole::AwaitsSeeds | GossipRole::Apart => BTreeMap::new(),
+        };
+        if partners == self.partners {
+            return None;
+        }
+        self.partners.clone_from(&partners);
+        Some(Action::GossipWith { partners })
+    }
+
+    pub(crate) fn is_partner(&self, peer: &GatewayId) -> bool {
+        self.partners.contains_key(peer)
+    }
+
+    /// Takes a verified record, unless `limit` gateways have one.
+    pub(crate) fn take_record(&mut self, member: Member, limit: usize, now: Duration) {
+        self.discovery.take_record(member, limit, now);
+    }
+
+    /// Takes the addresses that adverts report.
+    pub(crate) fn take_adverts(&mut self, advertised: Vec<Advertised>, now: Duration) {
+        self.discovery.take_adverts(advertised, now);
+        self.members_due = Some(now);
+    }
+
+    /// Returns the gateways of which a source has an address.
+    pub(crate) fn candidates(&self) -> Vec<MemberKey> {
+        self.discovery.candidates().cloned().collect()
+    }
+
+    /// Returns true if no source reports a member any more.
+    pub(crate) fn has_lost(&self, member: &Member, now: Duration) -> bool {
+        self.discovery.choose(&key_of(member), Some(member), now).is_none()
+    }
+
+    /// Returns the description of a gateway if it has to replace the current one.
+    pub(crate) fn news(
+        &self,
+        key: &MemberKey,
+        current: Option<&Member>,
+        now: Duration,
+    ) -> Option<Member> {
+        let member = self.discovery.choose(key, current, now)?;
+        // A goodbye is newer than all records and adverts of its incarnation.
+        let has_left = |known: &Member| {
+            known.state == GatewayState::Left && known.incarnation == member.incarnation
+        };
+        let is_known = current.is_some_and(|current| *current == member || has_left(current));
+        (!is_known).then_some(member)
+    }
+
+    /// Notes that the members are up to date.
+    pub(crate) fn on_members_updated(&mut self, now: Duration) {
+        self.members_due = self.discovery.next_deadline(now);
     }
 
     /// Notes that the topology of a peer has changed.
@@ -72,111 +159,48 @@ impl Gossip {
     }
 }
 
-impl Adverts {
-    /// Returns true if a peer takes part in gossip. The topology of an earlier incarnation does not
-    /// count, because the configuration may have changed. After a corrected clock, the current one may
-    /// look earlier too.
-    fn gossips_with(&self, peer: &Peer) -> bool {
-        let gateway = &peer.hello().gateway;
-        let stamp = self.database().stamp(gateway, AdvertKind::Topology);
-        let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello().incarnation);
-        self.database().topology(gateway).is_some_and(|(_, topology)| topology.gossips())
-            && (is_new || peer.is_synchronised())
-            && self.sharing().is_link_without_spoke(peer)
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::member;
 
-impl Gateway {
-    pub(crate) fn on_record(&mut self, member: Member) {
-        let (key, now) = (key_of(&member), self.now.mono);
-        self.gossip.discovery.take_record(member, self.config.limits.gateways_max, now);
-        self.offer_member(&key);
-        self.gossip.members_due = self.gossip.discovery.next_deadline(now);
-    }
+    const START: Duration = Duration::ZERO;
 
-    pub(crate) fn update_partners(&mut self) {
-        if self.gossip.task.begin(self.now.mono) {
-            self.review_partners();
-        }
-    }
-
-    /// Passes the gateways that are present, or recently were, to discovery.
-    pub(crate) fn review_addresses(&mut self) {
-        self.review_partners();
-        let (database, gossip) = (self.adverts.database(), &self.gossip);
-        let by_gossip = self.adverts.search(
-            &self.peers,
-            |peer| gossip.partners.contains_key(peer),
-            |gateway| database.topology(gateway).is_some_and(|(_, it)| it.gossips()),
+    #[test]
+    fn partners_are_reported_only_when_they_change() {
+        let mut gossip = Gossip::new(START);
+        let partners = BTreeMap::from([("us-1".parse().unwrap(), LinkId(1))]);
+        let with_us = || GossipRole::With(partners.clone());
+        assert_eq!(
+            gossip.set_role(with_us()),
+            Some(Action::GossipWith { partners: partners.clone() })
         );
-        let advertised = self.adverts.members(self.now.mono).into_iter().map(|member| {
-            // A spoke sees no links that lead to its siblings, until it has dialled them.
-            let path = if gossip.is_on && !database.holds(&member.gateway) {
-                Path::Gone
-            } else if by_gossip.contains_key(&member.gateway) {
-                Path::Gossip
-            } else {
-                Path::Adverts
-            };
-            Advertised { member, path }
-        });
-        let advertised = advertised.collect();
-        self.gossip.discovery.take_adverts(advertised, self.now.mono);
-        self.gossip.members_due = Some(self.now.mono);
+        assert_eq!(gossip.set_role(with_us()), None);
+        assert!(gossip.is_on());
+        assert_eq!(
+            gossip.set_role(GossipRole::Apart),
+            Some(Action::GossipWith { partners: BTreeMap::new() })
+        );
+        assert!(!gossip.is_on());
     }
 
-    /// Makes the members those that discovery chooses.
-    pub(crate) fn update_members(&mut self) {
-        let now = self.now.mono;
-        if self.gossip.members_due.is_none_or(|due| now < due) {
-            return;
-        }
-        let discovery = &self.gossip.discovery;
-        let seen = self.members.iter().filter(|(_, known)| known.is_seen());
-        let gone = seen.filter(|(_, known)| {
-            discovery.choose(&key_of(&known.member), Some(&known.member), now).is_none()
-        });
-        for gateway in gone.map(|(gateway, _)| gateway.clone()).collect::<Vec<_>>() {
-            self.on_member_gone(&gateway);
-        }
-        for key in self.gossip.discovery.candidates().cloned().collect::<Vec<_>>() {
-            self.offer_member(&key);
-        }
-        self.gossip.members_due = self.gossip.discovery.next_deadline(now);
+    #[test]
+    fn wait_for_seeds_ends_by_itself() {
+        let mut gossip = Gossip::new(START);
+        assert!(gossip.begin(START));
+        gossip.set_role(GossipRole::AwaitsSeeds);
+        assert!(!gossip.begin(GOSSIP_WAIT / 2));
+        assert!(gossip.begin(GOSSIP_WAIT) && !gossip.awaits_seeds(GOSSIP_WAIT));
     }
 
-    /// Enters a gateway as a member, if discovery has news about it.
-    fn offer_member(&mut self, key: &MemberKey) {
-        let (gateway, region) = key;
-        let known =
-            self.members.get(gateway).filter(|it| it.is_seen() && it.member.region == *region);
-        let current = known.map(|known| &known.member);
-        let Some(member) = self.gossip.discovery.choose(key, current, self.now.mono) else {
-            return;
-        };
-        // A goodbye is newer than all records and adverts of its incarnation.
-        let has_left =
-            |it: &Member| it.state == GatewayState::Left && it.incarnation == member.incarnation;
-        if !current.is_some_and(|current| *current == member || has_left(current)) {
-            self.on_member(member);
-        }
-    }
-
-    fn review_partners(&mut self) {
-        let is_waiting = self.now.mono < self.gossip.seeds_until && !self.has_heard_a_seed();
-        self.gossip.task.due = is_waiting.then_some(self.gossip.seeds_until);
-        let is_on = self.config.peers.is_none()
-            && !is_waiting
-            && !self.fabric.role.is_named_as_spoke(&self.peers, self.region());
-        self.fabric.stale.ours |= std::mem::replace(&mut self.gossip.is_on, is_on) != is_on;
-        let partners =
-            self.peers.iter().filter(|(_, peer)| is_on && self.adverts.gossips_with(peer));
-        let partners: BTreeMap<_, _> = partners
-            .filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link_id()?)))
-            .collect();
-        if partners != self.gossip.partners {
-            self.gossip.partners.clone_from(&partners);
-            self.actions.push(Action::GossipWith { partners });
-        }
+    #[test]
+    fn advert_does_not_undo_a_goodbye() {
+        let mut gossip = Gossip::new(START);
+        let us = member("us", "us-1");
+        let path = crate::fabric::discovery::Path::Adverts;
+        gossip.take_adverts(vec![Advertised { member: us.clone(), path }], START);
+        let left = Member { state: GatewayState::Left, ..us.clone() };
+        assert_eq!(gossip.news(&key_of(&us), Some(&left), START), None);
+        assert_eq!(gossip.news(&key_of(&us), None, START), Some(us));
     }
 }

@@ -94,7 +94,7 @@ impl Gateway {
         if self.peers.is_from_sibling(link, &self.me.region) {
             self.actions.push(self.traffic.replays.begin_reports(link, self.now));
         }
-        self.compare_lists(link);
+        self.compare(|all, ours| all.begin_list(link, ours));
         self.send_expected(link);
     }
 
@@ -153,7 +153,7 @@ impl Gateway {
             }
             Control::Digest(digest) => {
                 self.on_spokes_complete(link);
-                self.compare_orders(link);
+                self.compare(|all, ours| all.begin_orders(link, ours));
                 self.on_digest(link, &digest);
             }
             Control::Spokes(notice) => self.on_spoke_notice(link, notice),

@@ -208,7 +208,7 @@ impl Gateway {
         if !self.fabric.role.task.begin(self.now.mono) {
             return;
         }
-        self.gossip.task.wake();
+        self.gossip.wake();
         self.fabric.role.review_seed_notices(&self.members.dialer, &self.peers, &self.me.region);
         let seeds = &self.fabric.role.seeds;
         let names_us = |notice: &SpokeNotice| notice.spokes.contains(self.region());

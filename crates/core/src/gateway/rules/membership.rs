@@ -9,9 +9,10 @@ use std::{
 };
 
 use crate::{
-    Action, Config, Endpoint, Gateway, GatewayId, Hello, LinkId, RegionId,
-    gateway::{fabric::peer::Peer, rules::disputes::Disputes},
-    regions::{EntryRefusal, Exclusion, RegionList, SignedEntry, Source, is_whole_list},
+    Action, Config, Endpoint, GatewayId, Hello, RegionId,
+    fabric::database::Database,
+    gateway::{fabric::peers::Peers, rules::disputes::Disputes},
+    regions::{Exclusion, Merged, RegionList, SignedEntry, Source},
 };
 
 /// The list of regions, and what follows from it. The list limits all collections.
@@ -52,17 +53,84 @@ impl Membership {
             exclusion: None,
         };
         membership.configure(config);
-        membership.review(config);
         membership
     }
 
     /// Takes the signers and the entries of a configuration.
-    fn configure(&mut self, config: &Config) {
+    pub(crate) fn configure(&mut self, config: &Config) {
         self.list.set_signers(config.regions.clone().unwrap_or_default().signers);
         if let Some(entries) = &config.region_entries {
             self.list.merge(entries.iter().cloned(), Source::Trusted);
             self.has_list = true;
         }
+        self.review(config);
+    }
+
+    /// Adds entries to the list, and works out what it then excludes.
+    pub(crate) fn merge(
+        &mut self,
+        entries: &[Arc<SignedEntry>],
+        source: Source,
+        config: &Config,
+    ) -> Merged {
+        let merged = self.list.merge(entries.iter().cloned(), source);
+        if !merged.changed.is_empty() {
+            self.review(config);
+        }
+        merged
+    }
+
+    /// Notes that the list is whole. Returns true if it was not before.
+    pub(crate) fn complete(&mut self, config: &Config) -> bool {
+        let is_new = !std::mem::replace(&mut self.has_list, true);
+        if is_new {
+            self.review(config);
+        }
+        is_new
+    }
+
+    /// Takes the listed regions whose callers our region vouches for.
+    pub(crate) fn set_vouch_for(&mut self, regions: BTreeSet<RegionId>) {
+        self.vouch_for = regions;
+    }
+
+    /// Notes whether the list revokes our certificate. Returns true if that has changed.
+    pub(crate) fn set_certificate_revoked(&mut self, is_revoked: bool, config: &Config) -> bool {
+        let has_changed =
+            std::mem::replace(&mut self.is_certificate_revoked, is_revoked) != is_revoked;
+        if has_changed {
+            self.review(config);
+        }
+        has_changed
+    }
+
+    /// Remembers the entries of a sibling that the list has refused. Returns true if
+    /// [`Self::review_disputes`] has to follow.
+    pub(crate) fn note_disputes(&mut self, sibling: &Hello, entries: &[Arc<SignedEntry>]) -> bool {
+        self.disputes.note(sibling, entries, &self.list)
+    }
+
+    /// Adds gateways whose certificates the disputed entries revoke.
+    pub(crate) fn add_disputed(&mut self, gateways: Vec<GatewayId>, database: &Database) {
+        self.disputes.add_gateways(gateways, database);
+    }
+
+    /// Forgets the disputes that are over.
+    pub(crate) fn review_disputes(&mut self, config: &Config, peers: &Peers) -> Option<Action> {
+        self.disputes.review(config.regions.is_some().then_some(&self.list), peers)
+    }
+
+    pub(crate) const fn disputes(&self) -> &Disputes {
+        &self.disputes
+    }
+
+    pub(crate) const fn exclusion(&self) -> Option<Exclusion> {
+        self.exclusion
+    }
+
+    /// Returns true if the list has this address for a gateway that is revoked or removed.
+    pub(crate) fn excludes_address(&self, endpoint: &Endpoint) -> bool {
+        self.addresses.contains(endpoint)
     }
 
     /// Returns true if a region is removed, or the configuration refuses it.
@@ -131,180 +199,40 @@ impl Membership {
     }
 }
 
-impl Gateway {
-    /// Returns the list of regions. It is empty if the gateway has never used one.
-    #[must_use]
-    pub const fn region_list(&self) -> &RegionList {
-        &self.rules.membership.list
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        model::regions::tests::{ALICE, STRANGER, draft, region, signers},
+        regions::{Change, ListSettings},
+        testing::config,
+    };
+
+    fn using_list() -> Config {
+        let settings = ListSettings { signers: signers(&[ALICE], 1), ..ListSettings::default() };
+        Config { regions: Some(settings), ..config("eu", "eu-1") }
     }
 
-    /// Returns true if the list is whole. Only then may the driver store it.
-    #[must_use]
-    pub const fn has_region_list(&self) -> bool {
-        self.rules.membership.has_list
+    #[test]
+    fn gateway_is_excluded_without_a_list_and_with_a_revoked_certificate() {
+        let config = using_list();
+        let mut membership = Membership::new(&config);
+        assert_eq!(membership.exclusion(), Some(Exclusion::NoList));
+        assert!(membership.complete(&config));
+        assert_eq!(membership.exclusion(), None);
+        assert!(membership.set_certificate_revoked(true, &config));
+        assert_eq!(membership.exclusion(), Some(Exclusion::Revoked));
     }
 
-    /// Returns the other regions that are removed, or that the configuration refuses.
-    #[must_use]
-    pub const fn removed_regions(&self) -> &BTreeSet<RegionId> {
-        &self.rules.membership.removed
-    }
-
-    /// Returns the regions of peers that the list does not describe.
-    #[must_use]
-    pub fn unlisted_regions(&self) -> BTreeSet<RegionId> {
-        let linked = self.peers.values().map(|peer| peer.region());
-        linked.filter(|region| self.region_list().description(region).is_none()).cloned().collect()
-    }
-
-    /// Returns true if the list has this address for a gateway that is revoked or removed.
-    #[must_use]
-    pub fn is_excluded_address(&self, endpoint: &Endpoint) -> bool {
-        self.rules.membership.addresses.contains(endpoint)
-    }
-
-    /// Returns the reason why the list keeps this gateway from carrying messages.
-    #[must_use]
-    pub const fn exclusion(&self) -> Option<Exclusion> {
-        self.rules.membership.exclusion
-    }
-
-    /// Handles entries from the state directory, or from an operator.
-    pub(crate) fn on_entries_given(&mut self, entries: Vec<Arc<SignedEntry>>, source: Source) {
-        let is_whole = is_whole_list(&entries, &self.me.region);
-        let is_accepted = self.merge_entries(entries, source, None).is_none();
-        if source != Source::Untrusted || (is_whole && is_accepted) {
-            self.complete_list();
+    #[test]
+    fn removal_shuts_a_region_out_only_with_a_trusted_key() {
+        let config = using_list();
+        for (key, is_shut_out) in [(ALICE, true), (STRANGER, false)] {
+            let mut membership = Membership::new(&config);
+            membership.complete(&config);
+            let removal = draft(membership.list(), "us", Change::Remove, key);
+            membership.merge(&[removal.into()], Source::Untrusted, &config);
+            assert_eq!(membership.shuts_out(&region("us"), &config.region), is_shut_out);
         }
-    }
-
-    /// Adds entries to the list, and applies them. Returns the reason if one was refused. `from` is
-    /// the link of the peer that has sent them.
-    pub(crate) fn merge_entries(
-        &mut self,
-        entries: Vec<Arc<SignedEntry>>,
-        source: Source,
-        from: Option<LinkId>,
-    ) -> Option<EntryRefusal> {
-        let Membership { disputes, list, .. } = &mut self.rules.membership;
-        let mut merged = list.merge(entries.iter().cloned(), source);
-        if let Some(hello) = from.and_then(|link| self.peers.at(link)).map(Peer::hello)
-            && hello.region == self.me.region
-            && disputes.note(hello, &entries, list)
-        {
-            self.review_disputes();
-        }
-        if !merged.changed.is_empty() {
-            self.rules.membership.review(&self.config);
-            if self.rules.membership.has_list {
-                self.offer_list_changes(&merged.changed);
-            }
-            self.apply_membership();
-            self.actions.push(Action::ListChanged { regions: merged.changed });
-        }
-        merged.refused.pop().map(|(_, refusal)| refusal)
-    }
-
-    /// Notes that the list is whole, so that this gateway may carry messages.
-    pub(crate) fn complete_list(&mut self) {
-        if !std::mem::replace(&mut self.rules.membership.has_list, true) {
-            self.review_whole_list();
-        }
-    }
-
-    /// Applies other signers, other refused regions, or another configured list.
-    pub(crate) fn reconfigure_membership(&mut self, before: &Config) {
-        let Config { regions, region_entries, .. } = &self.config;
-        if *regions != before.regions || *region_entries != before.region_entries {
-            self.rules.membership.configure(&self.config);
-            self.review_whole_list();
-        }
-        // The seeds may be new.
-        self.bar_seeds();
-    }
-
-    /// Handles the driver's report that it trusts other certificates than before.
-    pub(crate) fn on_trust_changed(&mut self, is_revoked: bool, vouch_for: BTreeSet<RegionId>) {
-        let membership = &mut self.rules.membership;
-        membership.vouch_for = vouch_for;
-        if std::mem::replace(&mut membership.is_certificate_revoked, is_revoked) != is_revoked {
-            membership.review(&self.config);
-            self.apply_membership();
-        }
-        self.bar_seeds();
-        self.members.forget_unlisted(&self.rules.membership.list);
-        self.enter_listed_members();
-        self.reconfigure_dialing();
-        // Adverts of a new region may have arrived before its entry, and have been rejected.
-        self.actions.extend(self.adverts.digests(&self.peers, self.now));
-    }
-
-    /// Returns the reason if the list forbids a link with this peer.
-    pub(crate) fn list_rejection(&self, peer: &Hello) -> Option<&'static str> {
-        if self.rules.membership.excludes(&peer.region, &peer.gateway) {
-            Some("the gateway is revoked, or its region is removed or refused")
-        } else if self.exclusion() == Some(Exclusion::NoList) && peer.region != self.me.region {
-            Some("this gateway has no list of regions yet")
-        } else {
-            None
-        }
-    }
-
-    fn review_whole_list(&mut self) {
-        self.rules.membership.review(&self.config);
-        self.apply_membership();
-        self.compare_lists_again();
-        self.actions.push(Action::ListChanged { regions: BTreeSet::new() });
-    }
-
-    /// Ends all that this gateway has to do with excluded regions and gateways.
-    fn apply_membership(&mut self) {
-        let rejected = |(name, peer): (&GatewayId, &Peer)| {
-            Some((name.clone(), self.list_rejection(peer.hello())?))
-        };
-        for (gateway, reason) in self.peers.iter().filter_map(rejected).collect::<Vec<_>>() {
-            self.end_session(&gateway, reason);
-        }
-        self.forget_excluded();
-        self.review_disputes();
-        self.bar_seeds();
-        self.local.joining.wake();
-        self.review_avoided_links();
-    }
-
-    fn forget_excluded(&mut self) {
-        let membership = &self.rules.membership;
-        let advertised = self.adverts.database().gateways();
-        let hinted = self.adverts.hints().all().map(|(region, gateway, _)| (gateway, region));
-        let excluded = advertised.chain(hinted).filter(|(name, of)| membership.excludes(of, name));
-        let excluded: Vec<GatewayId> = excluded.map(|(gateway, _)| gateway.clone()).collect();
-        let members = self.members.iter().map(|(_, known)| &known.member);
-        let members = members.filter(|member| membership.excludes(&member.region, &member.gateway));
-        for member in members.cloned().collect::<Vec<_>>() {
-            self.members.forget_of_region(&member.gateway, &member.region);
-        }
-        self.on_distrusted(&excluded);
-        self.rules.forget_orders_of_removed();
-    }
-
-    fn bar_seeds(&mut self) {
-        let addresses = &self.rules.membership.addresses;
-        self.members.dialer.bar_seeds(|seed| addresses.contains(seed));
-    }
-
-    /// Returns the entries that this gateway has refused from its siblings.
-    #[must_use]
-    pub const fn list_disputes(&self) -> &Disputes {
-        &self.rules.membership.disputes
-    }
-
-    pub(crate) fn on_disputed(&mut self, gateways: Vec<GatewayId>) {
-        self.rules.membership.disputes.add_gateways(gateways, self.adverts.database());
-    }
-
-    pub(crate) fn review_disputes(&mut self) {
-        let Membership { disputes, list, .. } = &mut self.rules.membership;
-        let list = self.config.regions.is_some().then_some(&*list);
-        self.actions.extend(disputes.review(list, &self.peers));
     }
 }

@@ -1,0 +1,110 @@
+//! Connects gossip with links and adverts, and makes members of the gateways that these report.
+
+use crate::{
+    AdvertKind, Gateway, Member,
+    fabric::discovery::{Advertised, MemberKey, Path, key_of},
+    gateway::fabric::{adverts::Adverts, gossip::GossipRole, peer::Peer},
+};
+
+impl Adverts {
+    /// Returns true if a peer takes part in gossip. The topology of an earlier incarnation does not
+    /// count, because the configuration may have changed. After a corrected clock, the current one may
+    /// look earlier too.
+    fn gossips_with(&self, peer: &Peer) -> bool {
+        let gateway = &peer.hello().gateway;
+        let stamp = self.database().stamp(gateway, AdvertKind::Topology);
+        let is_new = stamp.is_some_and(|stamp| stamp.incarnation >= peer.hello().incarnation);
+        self.database().topology(gateway).is_some_and(|(_, topology)| topology.gossips())
+            && (is_new || peer.is_synchronised())
+            && self.sharing().is_link_without_spoke(peer)
+    }
+}
+
+impl Gateway {
+    pub(crate) fn on_record(&mut self, member: Member) {
+        let key = key_of(&member);
+        let now = self.now.mono;
+        self.gossip.take_record(member, self.config.limits.gateways_max, now);
+        self.offer_member(&key);
+        self.gossip.on_members_updated(now);
+    }
+
+    pub(crate) fn update_partners(&mut self) {
+        if self.gossip.begin(self.now.mono) {
+            self.review_partners();
+        }
+    }
+
+    /// Passes the gateways that are present, or recently were, to discovery.
+    pub(crate) fn review_addresses(&mut self) {
+        self.review_partners();
+        let database = self.adverts.database();
+        let gossip = &self.gossip;
+        let by_gossip = self.adverts.search(
+            &self.peers,
+            |peer| gossip.is_partner(peer),
+            |gateway| database.topology(gateway).is_some_and(|(_, topology)| topology.gossips()),
+        );
+        let advertised = self.adverts.members(self.now.mono).into_iter().map(|member| {
+            // A spoke sees no links that lead to its siblings, until it has dialled them.
+            let path = if gossip.is_on() && !database.holds(&member.gateway) {
+                Path::Gone
+            } else if by_gossip.contains_key(&member.gateway) {
+                Path::Gossip
+            } else {
+                Path::Adverts
+            };
+            Advertised { member, path }
+        });
+        let advertised = advertised.collect();
+        self.gossip.take_adverts(advertised, self.now.mono);
+    }
+
+    /// Makes the members those that discovery chooses.
+    pub(crate) fn update_members(&mut self) {
+        let now = self.now.mono;
+        if self.gossip.next_deadline().is_none_or(|due| now < due) {
+            return;
+        }
+        let seen = self.members.iter().filter(|(_, known)| known.is_seen());
+        let gone = seen.filter(|(_, known)| self.gossip.has_lost(&known.member, now));
+        for gateway in gone.map(|(gateway, _)| gateway.clone()).collect::<Vec<_>>() {
+            self.on_member_gone(&gateway);
+        }
+        for key in self.gossip.candidates() {
+            self.offer_member(&key);
+        }
+        self.gossip.on_members_updated(now);
+    }
+
+    /// Enters a gateway as a member, if discovery has news about it.
+    fn offer_member(&mut self, key: &MemberKey) {
+        let (gateway, region) = key;
+        let known = self
+            .members
+            .get(gateway)
+            .filter(|known| known.is_seen() && known.member.region == *region);
+        let current = known.map(|known| &known.member);
+        if let Some(member) = self.gossip.news(key, current, self.now.mono) {
+            self.on_member(member);
+        }
+    }
+
+    fn review_partners(&mut self) {
+        let role = if self.gossip.awaits_seeds(self.now.mono) && !self.has_heard_a_seed() {
+            GossipRole::AwaitsSeeds
+        } else if self.config.peers.is_some()
+            || self.fabric.role.is_named_as_spoke(&self.peers, self.region())
+        {
+            GossipRole::Apart
+        } else {
+            let partners = self.peers.iter().filter(|(_, peer)| self.adverts.gossips_with(peer));
+            let links =
+                partners.filter_map(|(gateway, peer)| Some((gateway.clone(), peer.link_id()?)));
+            GossipRole::With(links.collect())
+        };
+        let was_on = self.gossip.is_on();
+        self.actions.extend(self.gossip.set_role(role));
+        self.fabric.stale.ours |= self.gossip.is_on() != was_on;
+    }
+}
