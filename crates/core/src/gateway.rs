@@ -191,6 +191,7 @@ impl Gateway {
             }
             Event::Ordered { order } => self.on_ordered(*order),
             Event::OrderSigned { entry } => self.on_order_signed(*entry),
+            Event::OrdersRenewed { orders } => self.rules.orders.on_renewed(&orders),
             Event::OrdersRestored { orders } => self.rules.restore_orders(orders),
             Event::RegionsRestored { regions } => self.on_regions_restored(regions),
             Event::RegionRefused { region } => self.on_region_refused(&region),

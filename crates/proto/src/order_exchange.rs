@@ -104,10 +104,10 @@ fn read_entry(key: &OrderKey, entry: v1::OrderEntry) -> Result<OrderEntry, Field
             // Orders are kept for long. A copy does not keep the whole received message in memory.
             let sealed = Bytes::copy_from_slice(&sealed);
             let statement = Statement::decode(v1::Sealed::read(sealed.clone())?.statement)?;
-            let StatementBody::Order { region, order, .. } = statement.body else {
+            let StatementBody::Order { region, order, renewed, .. } = statement.body else {
                 return Err(invalid("entry.sealed", &"expected an order"));
             };
-            OrderEntry { sealed, ..OrderEntry::unsigned(region, order) }
+            OrderEntry { sealed, renewed, ..OrderEntry::unsigned(region, order) }
         }
     };
     if read.key() != *key {

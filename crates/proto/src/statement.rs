@@ -42,6 +42,8 @@ pub enum StatementBody {
         region: RegionId,
         /// The order.
         order: Order,
+        /// See [`antiphon_core::OrderEntry::renewed`].
+        renewed: Option<Duration>,
     },
 }
 
@@ -52,12 +54,13 @@ impl Statement {
             StatementBody::Advert(draft) => v1::statement::Body::Advert(draft.into()),
             StatementBody::Endpoint(member) => v1::statement::Body::Endpoint(member.into()),
             StatementBody::Beacon(beacon) => v1::statement::Body::Beacon(beacon.into()),
-            StatementBody::Order { gateway, region, order } => {
+            StatementBody::Order { gateway, region, order, renewed } => {
                 let (gateway, region) = (gateway.to_string(), region.to_string());
                 v1::statement::Body::Order(v1::OrderStatement {
                     gateway,
                     region,
                     order: Some(order.into()),
+                    renewed_us: renewed.map_or(0, micros),
                 })
             }
         };
@@ -82,6 +85,7 @@ impl Statement {
                 gateway: name("statement.order.gateway", &given.gateway)?,
                 region: name("statement.order.region", &given.region)?,
                 order: required("statement.order.order", given.order)?.try_into()?,
+                renewed: (given.renewed_us > 0).then(|| Duration::from_micros(given.renewed_us)),
             },
         };
         Ok(Self { fabric: name("statement.fabric", &statement.fabric)?, body })
@@ -89,6 +93,14 @@ impl Statement {
 }
 
 impl v1::Sealed {
+    /// Prefixes the encoded envelope of an order with the date of its signature. Of two valid
+    /// signatures, a gateway of 0.3.0 keeps the one whose bytes sort last.
+    pub fn sorted_by(renewed: Duration, encoded: &[u8]) -> Bytes {
+        /// The key of the reserved field 15, and its length.
+        const FIELD: &[u8] = &[(15 << 3) | 2, 8];
+        [FIELD, &micros(renewed).to_be_bytes(), encoded].concat().into()
+    }
+
     /// Decodes the signed envelope of a statement.
     pub fn read(bytes: Bytes) -> Result<Self, FieldError> {
         let sealed = Self::decode(bytes).map_err(|error| undecodable(&error))?;

@@ -81,6 +81,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::PolicyApplied { .. } => (22, 0),
         Event::Ordered { order } => (29, u64::from(order.is_stop)),
         Event::OrderSigned { entry } => (90, u64::from(entry.order.is_stop)),
+        Event::OrdersRenewed { orders } => (191, orders.len() as u64),
         Event::OrdersRestored { orders } => (70, orders.len() as u64),
         Event::RegionsRestored { regions } => (151, regions.len() as u64),
         Event::RegionRefused { region } => (152, text(region.as_str())),

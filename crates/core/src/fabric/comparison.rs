@@ -40,6 +40,10 @@ pub(crate) trait Replica {
     fn keys(&self) -> impl Iterator<Item = &Self::Key>;
     /// Returns a checksum of the entries with this key, or `None` if there are none.
     fn checksum(&self, key: &Self::Key) -> Option<u64>;
+    /// Returns true if entries with this checksum are known to add nothing.
+    fn has(&self, key: &Self::Key, checksum: u64) -> bool {
+        self.checksum(key) == Some(checksum)
+    }
     fn entries(&self, key: &Self::Key) -> Vec<Self::Entry>;
     /// Returns the approximate size of an entry, in bytes.
     fn size(entry: &Self::Entry) -> usize;
@@ -290,7 +294,7 @@ impl<K: Clone + Ord> Comparison<K> {
             && let Some((key, checksum)) = self.offered.pop_first()
         {
             let known = self.lacking.remove(&key);
-            if ours.checksum(&key) == Some(checksum) {
+            if ours.has(&key, checksum) {
                 continue;
             }
             let (since, refusal) = known.map_or((now, None), |lack| (lack.since, lack.refusal));

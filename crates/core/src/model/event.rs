@@ -147,6 +147,11 @@ pub enum Event {
         /// The order, without signer and signature if the driver could not sign.
         entry: Box<OrderEntry>,
     },
+    /// The driver has replaced or removed signatures of [`crate::Gateway::own_orders`].
+    OrdersRenewed {
+        /// The orders with their new signatures.
+        orders: Vec<OrderEntry>,
+    },
     /// The orders that the driver stored before the start; see [`crate::Gateway::stored_orders`].
     OrdersRestored {
         /// The orders.

@@ -10,6 +10,8 @@
 //! Cost: a region that other regions follow can halt anything there, and each gateway uses its own
 //! clock to decide when an order expires.
 
+pub(crate) mod signature;
+
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use antiphon_wire::Collective;
@@ -34,6 +36,9 @@ pub const ORDER_ENTRIES_MAX: usize = 32;
 pub const ORDER_LASTS_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Time for which gateways remember that a region has lifted its own halt without an end.
 pub const LIFT_KEPT: Duration = Duration::from_secs(400 * 24 * 3600);
+/// Limit on how far the clock of another gateway may be ahead of ours, where dates decide: between
+/// two signatures, and between the orders that release 0.2.0 has stored.
+pub(crate) const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
 /// The end of an order that does not expire: the last second of the year 9999.
 pub const FOREVER: Duration = Duration::from_secs(253_402_300_799);
 /// Longest reason of an order, and longest name of its operator, in bytes.
@@ -151,6 +156,10 @@ pub struct OrderEntry {
     /// The signed bytes with the certificate chain, or none. The core does not read them.
     #[serde(default, skip_serializing_if = "Bytes::is_empty", with = "as_base64")]
     pub sealed: Bytes,
+    /// The time when its region signed it again, since 1970-01-01 UTC; `None` for the first
+    /// signature. It is part of the signed bytes, and gateways keep the latest valid signature.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewed: Option<Duration>,
     /// The regions that have passed it on without a valid signature, the latest last; at most
     /// [`SUPPLIERS_MAX`]. The order counts only where all of them are followed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -159,14 +168,37 @@ pub struct OrderEntry {
     /// 1970-01-01 UTC. Peers do not get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compared: Option<Duration>,
+    /// This gateway's own knowledge about the order. Peers do not get it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub notes: OrderNotes,
+}
+
+/// The facts about an order that one gateway has observed. They do not change its effect.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OrderNotes {
+    /// True if this gateway took the order from an operator.
+    pub is_given_here: bool,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl OrderEntry {
     /// Returns the entry for an order without a signature.
     #[must_use]
     pub fn unsigned(region: RegionId, order: Order) -> Self {
-        let (sealed, suppliers) = (Bytes::new(), Vec::new());
-        Self { region, order, signer: None, sealed, suppliers, compared: None }
+        Self {
+            region,
+            order,
+            signer: None,
+            sealed: Bytes::new(),
+            renewed: None,
+            suppliers: Vec::new(),
+            compared: None,
+            notes: OrderNotes::default(),
+        }
     }
 
     /// Returns the name by which other orders end this one.

@@ -15,13 +15,16 @@ pub(crate) use self::active::{ActiveOrders, OrderOrigin};
 use self::{
     following::Following,
     forwarding::Forwarding,
-    matter::{AHEAD_MAX, Held, Matter, State, kept},
+    matter::{Held, Matter, State, kept},
 };
 use crate::{
     SUPPLIERS_MAX, Spokes,
     model::{
         id::RegionId,
-        order::{ORDER_ENTRIES_MAX, ORDERS_MAX, Order, OrderEntry, OrderGiven, OrderKey, Stop},
+        order::{
+            AHEAD_MAX, ORDER_ENTRIES_MAX, ORDERS_MAX, Order, OrderEntry, OrderGiven, OrderKey,
+            OrderNotes, Stop,
+        },
         policy::Policy,
     },
 };
@@ -104,6 +107,8 @@ impl OrderStore {
     ) -> (bool, Result<(), OrderRefusal>) {
         without_renewals(&mut entry.order);
         entry.compared = Some(day_of(unix));
+        entry.notes = OrderNotes::default();
+        entry.renewed = entry.credible_renewal(unix);
         let is_followed = self.settings(policy).follows(&entry);
         let (is_new, result) = self.admit(&Held::new(entry, State::Shared, is_followed), unix);
         (is_new, if is_followed { result } else { Ok(()) })
@@ -149,6 +154,28 @@ impl OrderStore {
             let is_followed = self.settings(policy).follows(&entry);
             self.add(&Held::new(entry, State::Shared, is_followed));
         }
+    }
+
+    /// Returns the orders of our region that peers get, except those that only another region's word
+    /// supports.
+    pub(crate) fn own(&self) -> impl Iterator<Item = &OrderEntry> {
+        let shared = self.held().filter(|held| held.state == State::Shared).map(|held| &held.entry);
+        shared.filter(|entry| entry.region == self.ours && entry.suppliers.is_empty())
+    }
+
+    /// Replaces the signature of one of these orders.
+    pub(crate) fn renew(&mut self, signed: &OrderEntry) {
+        if let Some(matter) = self.matters.get_mut(&signed.order.stop) {
+            matter.renew(signed, self.unix);
+        }
+    }
+
+    /// Returns the checksum that the shared orders with a key had with their previous signatures.
+    pub(crate) fn former_checksum(&self, key: &OrderKey) -> Option<u64> {
+        let held = self.matters.get(&key.stop)?.iter();
+        let shared =
+            held.filter(|held| held.state == State::Shared && held.entry.region == key.region);
+        shared.map(|held| held.former_checksum).reduce(u64::wrapping_add)
     }
 
     /// Takes an order that an operator gives now. Returns it if it has to be signed.

@@ -5,6 +5,7 @@
 //! region and gateway in a statement must therefore match the certificate that signed it. If the
 //! certificate names no gateway, only the region must match.
 
+mod orders;
 mod verified_cache;
 
 use std::sync::{
@@ -12,9 +13,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use antiphon_core::{
-    Advert, AdvertDraft, Beacon, GatewayId, Member, OrderEntry, OriginKey, RegionId, Relayed,
-};
+use antiphon_core::{Advert, AdvertDraft, Beacon, GatewayId, Member, OriginKey, RegionId, Relayed};
 use antiphon_identity::{
     CertificateDer, Context, Credentials, Names, PeerIdentity, SignError, Signature,
     StatementVerifier, UnixTime,
@@ -161,19 +160,6 @@ impl Notary {
         Ok(Advert { draft, sealed })
     }
 
-    /// Signs an order that an operator has given at this gateway.
-    pub(crate) fn sign_order(
-        &self,
-        entry: &mut OrderEntry,
-        gateway: GatewayId,
-    ) -> Result<(), SignError> {
-        let (region, order) = (entry.region.clone(), entry.order.clone());
-        let body = StatementBody::Order { gateway: gateway.clone(), region, order };
-        entry.sealed = self.seal(body, ChainPart::Whole)?;
-        entry.signer = Some(gateway);
-        Ok(())
-    }
-
     /// Signs a beacon. Adds only the leaf certificate.
     pub fn sign_beacon(&self, beacon: Beacon) -> Result<Bytes, SignError> {
         self.seal(StatementBody::Beacon(beacon), ChainPart::Leaf)
@@ -187,7 +173,9 @@ impl Notary {
     /// Verifies an advert. Returns it decoded, together with its original bytes.
     pub fn open_advert(&self, sealed: Bytes) -> Result<Advert, StatementError> {
         let current = self.current();
-        let StatementBody::Advert(draft) = self.open_with(&current, sealed.clone())? else {
+        let StatementBody::Advert(draft) =
+            self.open_with(&current, sealed.clone(), UnixTime::now())?
+        else {
             return Err(StatementError::WrongKind);
         };
         current.verified().add(&sealed, UnixTime::now());
@@ -250,10 +238,15 @@ impl Notary {
     }
 
     fn open(&self, sealed: Bytes) -> Result<StatementBody, StatementError> {
-        self.open_with(&self.current(), sealed)
+        self.open_with(&self.current(), sealed, UnixTime::now())
     }
 
-    fn open_with(&self, current: &Current, sealed: Bytes) -> Result<StatementBody, StatementError> {
+    fn open_with(
+        &self,
+        current: &Current,
+        sealed: Bytes,
+        at: UnixTime,
+    ) -> Result<StatementBody, StatementError> {
         let sealed = Sealed::read(sealed)?;
         let chain: Vec<_> =
             sealed.chain.iter().map(|certificate| CertificateDer::from(&**certificate)).collect();
@@ -267,7 +260,7 @@ impl Notary {
             signature: &signature,
             chain: &chain,
         };
-        let signer = current.verifier.verify(&signed, UnixTime::now())?;
+        let signer = current.verifier.verify(&signed, at)?;
         let statement = Statement::decode(sealed.statement.clone())?;
         if statement.fabric != self.fabric {
             return Err(StatementError::WrongFabric { presented: statement.fabric });

@@ -109,6 +109,7 @@ impl Builder {
         shell.start_verifying();
         shell.configure_buckets();
         let links = shell.links.clone();
+        self.spawn_for_shell("signatures", shell.renew_orders(handle.clone()));
         self.spawn_fallible(SHELL, shell.run());
         let policies = Policies::new(self.config.policy.clone(), handle.clone());
         let reloader = Reloader {

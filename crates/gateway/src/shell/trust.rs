@@ -116,6 +116,7 @@ impl Shell {
         self.perform_all(actions);
         self.close_untrusted_links();
         self.drive(Event::CredentialsChanged { is_renewed: !same });
+        self.orders.review_signatures();
         self.forget_untrusted_gateways(cause);
         if !same {
             self.state.open_links.renew_all(self.clock.now().unix);

@@ -319,7 +319,7 @@ fn lift() -> OrderEntry {
 #[test]
 fn recorded_orders_are_read_as_they_were_meant() {
     let (gateway, region) = ("eu-1".parse().unwrap(), lift().region);
-    let body = StatementBody::Order { gateway, region, order: lift().order };
+    let body = StatementBody::Order { gateway, region, order: lift().order, renewed: None };
     let statement = Statement { fabric: "acme".parse().unwrap(), body }.encode();
     let sealed = v1::Sealed { statement, chain: vec![vec![1].into()], ..v1::Sealed::default() };
     let entries = vec![lift(), OrderEntry { sealed: sealed.encode_to_vec().into(), ..lift() }];

@@ -20,6 +20,15 @@ impl Rules {
         self.forget_orders_of_removed();
     }
 
+    /// Removes the signature of a gateway that the list revokes by its name. The driver verifies
+    /// only certificates, which need not contain that name.
+    fn discard_revoked_signature(&self, entry: &mut OrderEntry) {
+        if entry.signer.take_if(|signer| self.membership.excludes(&entry.region, signer)).is_some()
+        {
+            entry.sealed.clear();
+        }
+    }
+
     /// Forgets the orders of the regions that are removed from the list.
     pub(crate) fn forget_orders_of_removed(&mut self) {
         self.orders.forget(self.membership.removed());
@@ -92,6 +101,15 @@ impl Gateway {
         self.rules.orders.store().stored()
     }
 
+    /// Returns the orders whose signatures the driver has to keep valid: see
+    /// [`OrderEntry::signature_work`].
+    #[must_use]
+    pub fn own_orders(&self) -> Vec<OrderEntry> {
+        let mut own: Vec<_> = self.rules.orders.store().own().cloned().collect();
+        own.iter_mut().for_each(|entry| self.rules.discard_revoked_signature(entry));
+        own
+    }
+
     /// Returns a number that grows whenever [`Self::stored_orders`] may have changed.
     #[must_use]
     pub const fn order_reviews(&self) -> u64 {
@@ -123,8 +141,7 @@ impl Gateway {
         mut entry: OrderEntry,
         supplier: &RegionId,
     ) -> Result<(), OrderRefusal> {
-        // The driver verifies certificates, but the list may also revoke a gateway by its name.
-        entry.signer.take_if(|signer| self.rules.membership.excludes(&entry.region, signer));
+        self.rules.discard_revoked_signature(&mut entry);
         let is_own = *supplier == entry.region && entry.suppliers.is_empty();
         if entry.signer.is_some() {
             entry.suppliers.clear();
@@ -132,6 +149,7 @@ impl Gateway {
             entry.suppliers.retain(|region| region != supplier);
             entry.suppliers.push(supplier.clone());
             entry.sealed.clear();
+            entry.renewed = None;
         }
         if entry.sources().any(|region| self.removed_regions().contains(region)) {
             return Ok(());

@@ -140,9 +140,16 @@ impl OrderState {
     }
 
     /// Takes an order of our operator back from the driver, with its signature.
-    pub(crate) fn on_signed(&mut self, entry: OrderEntry, policy: &Policy) {
+    pub(crate) fn on_signed(&mut self, mut entry: OrderEntry, policy: &Policy) {
+        entry.notes.is_given_here = true;
         self.wake_at_once();
         self.store.restore(entry, policy);
+    }
+
+    /// Takes the orders whose signatures the driver has replaced.
+    pub(crate) fn on_renewed(&mut self, orders: &[OrderEntry]) {
+        orders.iter().for_each(|entry| self.store.renew(entry));
+        self.wake();
     }
 
     /// Takes an order from a peer.

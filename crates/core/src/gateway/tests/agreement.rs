@@ -1,5 +1,7 @@
 //! Gateways agree on halts, also with old files and while some of them are away.
 
+mod renewals;
+
 use super::{
     quiet::net::{Net, id},
     *,

@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use super::matter::AHEAD_MAX;
-use crate::model::order::{FOREVER, ORDERS_MAX, Order, OrderGiven, Stop};
+use crate::model::order::{AHEAD_MAX, FOREVER, ORDERS_MAX, Order, OrderGiven, Stop};
 
 /// The newest order about each collective. It does not expire, because a region must not stop
 /// forwarding by itself. Limit: [`ORDERS_MAX`]; orders about further collectives are ignored.

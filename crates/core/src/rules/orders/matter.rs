@@ -10,16 +10,13 @@ use crate::model::{
     hash::fnv1a,
     id::RegionId,
     order::{
-        EndedOrders, FOREVER, LIFT_KEPT, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order, OrderEntry,
-        OrderGiven, OrderId,
+        AHEAD_MAX, EndedOrders, FOREVER, LIFT_KEPT, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order,
+        OrderEntry, OrderGiven, OrderId,
     },
 };
 
 /// Limit on the orders about one matter in one [`Account`]. The oldest ones go.
 const OWNED_MAX: usize = 16;
-/// Limit on how far the clock of another region may be ahead of ours, where dates matter: release
-/// 0.2.0 decides by them, and refuses later ones.
-pub(super) const AHEAD_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The orders about one matter, the oldest first. Limit: [`OWNED_MAX`] for each account.
 #[derive(Clone, Debug, Default)]
@@ -29,8 +26,10 @@ pub(super) struct Matter(Vec<Held>);
 #[derive(Clone, Debug)]
 pub(super) struct Held {
     pub(super) entry: OrderEntry,
-    /// A hash of all that decides about its effect.
+    /// A hash of all that decides about its effect, and of the date of its signature.
     pub(super) checksum: u64,
+    /// The checksum before its signature was last replaced.
+    pub(super) former_checksum: u64,
     pub(super) state: State,
     /// True if it stops something here.
     pub(super) is_active: bool,
@@ -52,8 +51,30 @@ pub(super) struct Account<'a> {
 
 impl Held {
     pub(super) fn new(entry: OrderEntry, state: State, is_followed: bool) -> Self {
-        let (checksum, is_active) = (checksum(&entry), is_followed && entry.order.is_stop);
-        Self { entry, checksum, state, is_active, is_followed, is_reviewed: false }
+        let checksum = checksum(&entry);
+        let is_active = is_followed && entry.order.is_stop;
+        Self {
+            entry,
+            checksum,
+            former_checksum: checksum,
+            state,
+            is_active,
+            is_followed,
+            is_reviewed: false,
+        }
+    }
+
+    /// Returns true if an entry differs at most in its signature and in the notes of a gateway.
+    fn is_copy(&self, other: &OrderEntry) -> bool {
+        let OrderEntry { region, order, suppliers, .. } = &self.entry;
+        *region == other.region && *order == other.order && *suppliers == other.suppliers
+    }
+
+    fn replace_signature(&mut self, copy: &OrderEntry) {
+        self.entry.signer.clone_from(&copy.signer);
+        self.entry.sealed = copy.sealed.clone();
+        self.entry.renewed = copy.renewed;
+        self.former_checksum = std::mem::replace(&mut self.checksum, checksum(&self.entry));
     }
 
     pub(super) fn account(&self) -> Account<'_> {
@@ -107,6 +128,12 @@ impl Matter {
 
     /// Adds an order, and removes those that it makes needless.
     pub(super) fn add(&mut self, new: &Held) {
+        if let Some(known) = self.0.iter_mut().find(|held| held.is_copy(&new.entry)) {
+            known.entry.notes.is_given_here |= new.entry.notes.is_given_here;
+            if !covers(&known.entry, &new.entry) {
+                known.replace_signature(&new.entry);
+            }
+        }
         if let Some(known) = self.0.iter_mut().find(|held| covers(&held.entry, &new.entry)) {
             if known.entry.order == new.entry.order {
                 known.entry.compared = known.entry.compared.max(new.entry.compared);
@@ -123,6 +150,16 @@ impl Matter {
                 self.0.iter().position(|held| is_owned(held) && held.state != State::Unsigned)
         {
             self.0.remove(oldest);
+        }
+    }
+
+    /// Takes a signature from our driver. While the driver worked, the order may have been replaced,
+    /// or a sibling may have signed it.
+    pub(super) fn renew(&mut self, signed: &OrderEntry, unix: Duration) {
+        if let Some(known) = self.0.iter_mut().find(|held| held.is_copy(signed))
+            && known.entry.credible_renewal(unix) <= signed.renewed
+        {
+            known.replace_signature(signed);
         }
     }
 
@@ -311,7 +348,12 @@ fn covers(new: &OrderEntry, old: &OrderEntry) -> bool {
     }
     if new.order == old.order {
         let proof = |entry: &OrderEntry| {
-            (Reverse(entry.suppliers.len()), entry.signer.is_some(), entry.sealed.clone())
+            (
+                Reverse(entry.suppliers.len()),
+                entry.signer.is_some(),
+                entry.renewed,
+                entry.sealed.clone(),
+            )
         };
         return proof(new) >= proof(old);
     }
@@ -347,5 +389,8 @@ pub(super) fn time_after(order: &Order) -> Duration {
 
 fn checksum(entry: &OrderEntry) -> u64 {
     let content = (&entry.region, &entry.order, &entry.suppliers);
-    fnv1a(&serde_json::to_vec(&content).unwrap_or_default())
+    let mut bytes = serde_json::to_vec(&content).unwrap_or_default();
+    // With its first signature, an order has the same checksum as in release 0.3.0.
+    bytes.extend(entry.renewed.iter().flat_map(|date| date.as_micros().to_be_bytes()));
+    fnv1a(&bytes)
 }

@@ -91,7 +91,13 @@ impl Site {
 
     fn shared(&self) -> Vec<OrderEntry> {
         let shared = self.store.keys().flat_map(|key| self.store.shared(key));
-        shared.map(|(entry, _)| OrderEntry { compared: None, ..entry.clone() }).collect()
+        shared
+            .map(|(entry, _)| OrderEntry {
+                compared: None,
+                notes: OrderNotes::default(),
+                ..entry.clone()
+            })
+            .collect()
     }
 }
 

@@ -1,6 +1,9 @@
 //! Keeps the file of orders up to date.
 
+use std::sync::Arc;
+
 use antiphon_core::{Gateway, OrderEntry};
+use tokio::sync::Notify;
 
 use super::file::{OrdersFile, OrdersFileError};
 use crate::shell::stored::Stored;
@@ -12,6 +15,8 @@ pub(crate) struct OrderStorage {
     restored: Option<Vec<OrderEntry>>,
     /// The core's count of reviews when its orders were last compared.
     reviews: u64,
+    /// The signal for the task that keeps signatures valid.
+    changes: Arc<Notify>,
     pub(in crate::shell) stored: Stored<Vec<OrderEntry>>,
 }
 
@@ -23,7 +28,10 @@ impl OrderStorage {
     ) -> Result<(Self, impl Future<Output = ()> + Send + use<>), OrdersFileError> {
         let restored = file.as_ref().map(OrdersFile::read).transpose()?.unwrap_or_default();
         let (stored, writing) = Stored::new(file.map(|file| file.0), restored.clone());
-        Ok((Self { restored: Some(restored), reviews: 0, stored }, writing))
+        Ok((
+            Self { restored: Some(restored), reviews: 0, changes: Arc::default(), stored },
+            writing,
+        ))
     }
 
     /// Returns the orders that were read at the start. From now on, those of the core are stored.
@@ -31,11 +39,21 @@ impl OrderStorage {
         self.restored.take().unwrap_or_default()
     }
 
+    pub(super) fn changes(&self) -> Arc<Notify> {
+        Arc::clone(&self.changes)
+    }
+
+    /// Has the signatures examined, because the orders, our certificate or trust have changed.
+    pub(in crate::shell) fn review_signatures(&self) {
+        self.changes.notify_one();
+    }
+
     /// Has the orders of the core written, if they have changed.
     pub(in crate::shell) fn follow(&mut self, core: &Gateway) {
         if self.reviews != core.order_reviews() && self.restored.is_none() {
             self.reviews = core.order_reviews();
             self.stored.set(core.stored_orders());
+            self.review_signatures();
         }
     }
 }

@@ -74,6 +74,12 @@ impl Replica for OrdersFor<'_> {
         self.shared(key).map(|(_, checksum)| checksum).reduce(u64::wrapping_add)
     }
 
+    /// A renewal also replaces the links, on which peers then offer the signatures that they still
+    /// have. Fetching these would double the traffic.
+    fn has(&self, key: &OrderKey, checksum: u64) -> bool {
+        [self.checksum(key), self.store.former_checksum(key)].contains(&Some(checksum))
+    }
+
     fn entries(&self, key: &OrderKey) -> Vec<OrderEntry> {
         self.shared(key).map(|(entry, _)| entry.clone()).collect()
     }
