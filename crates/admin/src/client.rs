@@ -5,8 +5,8 @@ mod ssh;
 use std::{fmt, io, path::PathBuf, str::FromStr, time::Duration};
 
 use antiphon_core::{
-    Endpoint, ExplainQuery, Explanation, GatewayId, OrderGiven, OrderView, RequestsQuery,
-    RequestsView,
+    Endpoint, ExplainQuery, Explanation, GatewayId, OrderGiven, OrderTerms, OrderView,
+    RequestsQuery, RequestsView,
 };
 use antiphon_https::tcp;
 use antiphon_identity::{CredentialFiles, CredentialsError, tls};
@@ -33,6 +33,7 @@ pub use self::ssh::SshAddress;
 use crate::{
     Answer, PolicyOutcome, Purpose, Question, Report,
     earlier::{RELEASE, with_release},
+    orders::OrderWithTerms,
     regions::{ListFile, Submitted},
 };
 
@@ -237,10 +238,21 @@ impl Client {
         &mut self,
         order: &OrderGiven,
     ) -> Result<Answer<Vec<OrderView>>, AdminError> {
-        let json = serde_json::to_vec(order)?.into();
-        let refused = |status: Status| match status.code() == Code::InvalidArgument {
-            true => invalid_or_refused(status),
-            false => declined(status),
+        let has_terms = order.terms != OrderTerms::Usual;
+        let json = if has_terms {
+            serde_json::to_vec(&OrderWithTerms { order: order.clone() })?.into()
+        } else {
+            serde_json::to_vec(order)?.into()
+        };
+        let refused = |status: Status| {
+            if status.code() != Code::InvalidArgument {
+                declined(status)
+            } else if has_terms && status.message().starts_with("missing field") {
+                let reason = "nothing has changed: --own and --no-shorten need a gateway of 0.4.0";
+                AdminError::Declined(reason.to_owned())
+            } else {
+                invalid_or_refused(status)
+            }
         };
         let reply = self.client.order(OrderRequest { json }).await.map_err(refused)?;
         Ok(serde_json::from_slice(&reply.into_inner().json)?)

@@ -1,10 +1,46 @@
-//! The question by which `halt` and `resume` learn where an order is in force.
+//! What `halt` and `resume` send to a gateway, and the words in which halts are named.
 
-use antiphon_core::{GatewayId, OrderEffect, OrderId, RegionId, Stop};
+use antiphon_core::{
+    GatewayId, Order, OrderEffect, OrderGiven, OrderId, OrderView, RegionId, Stop,
+};
+use antiphon_identity::{Date, UnixTime};
 use serde::{Deserialize, Serialize};
 
 /// Schema of the effects of orders.
 pub const EFFECTS_SCHEMA: &str = "antiphon.order-effects.v1";
+
+/// An order whose terms are not the usual ones. A gateway before 0.4.0 would ignore the terms, and
+/// end halts that were to stay. It refuses this form.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderWithTerms {
+    /// The order with its terms.
+    pub order: OrderGiven,
+}
+
+/// Names a halt by its subject, region, reason and end.
+#[must_use]
+pub fn name_halt(region: &RegionId, halt: &Order) -> String {
+    let reason = if halt.reason.is_empty() { "no reason given" } else { &halt.reason };
+    let end = if halt.is_forever() {
+        "forever".to_owned()
+    } else {
+        format!("until {}", Date(UnixTime::since_unix_epoch(halt.until)))
+    };
+    format!("the halt of {} by region {region} ({reason}; {end})", halt.stop)
+}
+
+/// Returns the warning that a change puts a halt in force.
+#[must_use]
+pub fn warn_of_return(halt: &OrderView) -> String {
+    let name = name_halt(&halt.region, &halt.order);
+    match &halt.lifted_by {
+        Some(lift) => format!(
+            "with this change, {name} returns, because the lift by region {} no longer counts",
+            lift.id.region
+        ),
+        None => format!("with this change, {name} comes into force here"),
+    }
+}
 
 /// A query for the effects of orders at one gateway.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

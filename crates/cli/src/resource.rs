@@ -82,6 +82,8 @@ pub enum Resource {
     Policy,
     /// Halts, and links that operators hold down.
     Halts,
+    /// The same, and the halts that were lifted before their end.
+    HaltsWithLifted,
     /// Collectives whose requests are only observed.
     Observe,
 }
@@ -102,7 +104,7 @@ impl Resource {
             Self::Collectives => "collectives",
             Self::Drops { .. } => "drops",
             Self::Policy => "policy",
-            Self::Halts => "halts",
+            Self::Halts | Self::HaltsWithLifted => "halts",
             Self::Observe => "observe",
         }
     }
@@ -128,6 +130,7 @@ impl Resource {
             Self::Collectives => vec![collectives::rows(report)],
             Self::Policy => policy::tables(report),
             Self::Halts => vec![halts::rows(report)],
+            Self::HaltsWithLifted => vec![halts::rows(report), halts::lifted::rows(report)],
             Self::Observe => observe::tables(report),
             Self::Drops { examples: 0 } => vec![drops::rows(core)],
             Self::Drops { examples } => {
@@ -150,6 +153,7 @@ impl Resource {
             | Self::Collectives
             | Self::Policy
             | Self::Halts
+            | Self::HaltsWithLifted
             | Self::Drops { .. } => None,
         }
     }
@@ -174,6 +178,7 @@ impl Resource {
                 | Self::Collectives
                 | Self::Policy
                 | Self::Halts
+                | Self::HaltsWithLifted
                 | Self::Observe
                 | Self::Drops { .. },
                 _,
@@ -193,7 +198,7 @@ impl Resource {
             Self::Collectives => sorted(&collectives::document(report)),
             Self::Drops { .. } => sorted(&drops::document(report)),
             Self::Policy => sorted(&policy::document(report)),
-            Self::Halts => sorted(&halts::document(report)),
+            Self::Halts | Self::HaltsWithLifted => sorted(&halts::document(report)),
             Self::Observe => sorted(&observe::document(report)),
         }
     }
@@ -229,6 +234,7 @@ impl Resource {
             | Self::Collectives
             | Self::Policy
             | Self::Halts
+            | Self::HaltsWithLifted
             | Self::Observe
             | Self::Drops { .. } => Ok(Exit::Good),
         }

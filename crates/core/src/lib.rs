@@ -76,9 +76,10 @@ pub use model::node_query::{NODE_NAME_BYTES_MAX, NodeQuery, QUERIED_NODES_MAX, Q
 pub use model::now::Now;
 pub use model::order::signature::{CertificateSpan, SignatureState, SignatureWork};
 pub use model::order::{
-    EndedOrders, FOREVER, LIFT_KEPT, ORDER_ENTRIES_MAX, ORDER_LASTS_MAX, ORDER_TEXT_MAX,
-    ORDERS_MAX, ORDERS_NAMED_MAX, Order, OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId,
-    OrderKey, OrderNotes, OrderView, Orders, OrdersMessage, SUPPLIERS_MAX, Stop,
+    EndedOrders, FOREVER, HaltSettings, LIFT_KEPT, Lift, ORDER_ENTRIES_MAX, ORDER_LASTS_MAX,
+    ORDER_TEXT_MAX, ORDERS_MAX, ORDERS_NAMED_MAX, Order, OrderEffect, OrderEntry, OrderError,
+    OrderGiven, OrderId, OrderKey, OrderNotes, OrderTerms, OrderView, Orders, OrdersMessage,
+    SUPPLIERS_MAX, Stop,
 };
 pub use model::policy;
 pub use model::priority::Priority;

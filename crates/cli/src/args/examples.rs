@@ -80,6 +80,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon halt --between eu us", "in both directions"),
     ("antiphon halt list", "by whom, and until when"),
     ("antiphon resume --collective mcollective", ""),
+    ("antiphon resume --collective mcollective --own", "not those of other regions"),
     ("antiphon resume --all", "all current halts"),
     ("antiphon link down us --reason 'line under test'", "uses other routes"),
     ("antiphon link up us", ""),

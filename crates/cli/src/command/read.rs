@@ -134,7 +134,9 @@ async fn once(resource: &Resource, args: &ReadArgs, lines: Lines) -> Result<Exit
     } else {
         args.output.screen().show_tables(&tables(resource, &view, &args.pick)?)?;
     }
-    if let (Resource::Halts, Some(doubt)) = (resource, halts::doubt(view.reports())) {
+    if let (Resource::Halts | Resource::HaltsWithLifted, Some(doubt)) =
+        (resource, halts::doubt(view.reports()))
+    {
         message(doubt);
     }
     Ok(if print_unanswered(&view) { exit.max(Exit::Problem) } else { exit })

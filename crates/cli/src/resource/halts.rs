@@ -1,6 +1,8 @@
 //! `antiphon halt list`: the halts and held links of all regions, and whether they are in force
 //! here.
 
+pub(crate) mod lifted;
+
 use antiphon_admin::Report;
 use antiphon_core::{OrderView, RegionId, Snapshot, Stop, policy::Pattern};
 use schemars::JsonSchema;
@@ -83,15 +85,25 @@ pub(crate) fn what(view: &OrderView) -> String {
 
 /// Returns the command that lifts an order.
 pub(crate) fn lift(view: &OrderView) -> CommandLine {
-    const RESUME: CommandLine = CommandLine::new("antiphon resume");
-    match &view.order.stop {
-        Stop::Collective { collective } => RESUME.option("--collective", collective),
-        Stop::Caller { caller } => RESUME.option("--caller", caller),
-        Stop::Pair { one: region, other } => RESUME.option("--between", region).value(other),
-        Stop::Link { with } => CommandLine::new("antiphon link up").value(with),
-        Stop::Forwarding { collective } => {
-            CommandLine::new("antiphon observe off").option("--collective", collective)
+    let command = match &view.order.stop {
+        Stop::Collective { .. } | Stop::Caller { .. } | Stop::Pair { .. } => {
+            CommandLine::new("antiphon resume")
         }
+        Stop::Link { .. } => CommandLine::new("antiphon link up"),
+        Stop::Forwarding { .. } => CommandLine::new("antiphon observe off"),
+    };
+    with_subject(command, &view.order.stop)
+}
+
+/// Adds the arguments that name the subject of an order.
+pub(crate) fn with_subject(command: CommandLine, stop: &Stop) -> CommandLine {
+    match stop {
+        Stop::Collective { collective } | Stop::Forwarding { collective } => {
+            command.option("--collective", collective)
+        }
+        Stop::Caller { caller } => command.option("--caller", caller),
+        Stop::Pair { one: region, other } => command.option("--between", region).value(other),
+        Stop::Link { with } => command.value(with),
     }
 }
 
@@ -112,6 +124,9 @@ pub struct Document<'a> {
     header: Header<'a>,
     /// Ordered by what is halted.
     halts: Vec<Halt<'a>>,
+    /// The halts that were lifted before their end, as far as the gateway remembers them.
+    #[schemars(extend("$comment" = "since 0.4.0"))]
+    lifted: Vec<lifted::LiftedHalt<'a>>,
 }
 
 /// One command of an operator that is still active.
@@ -155,7 +170,11 @@ enum Kind {
 
 /// Returns the orders for programs.
 pub fn document(report: &Report) -> Document<'_> {
-    Document { header: report.into(), halts: standing(&report.core).filter_map(entry).collect() }
+    Document {
+        header: report.into(),
+        halts: standing(&report.core).filter_map(entry).collect(),
+        lifted: lifted::entries(report),
+    }
 }
 
 fn entry(view: &OrderView) -> Option<Halt<'_>> {

@@ -165,9 +165,12 @@ pub fn changes(trial: &PolicyTrial) -> Table {
         Column::words("THEN"),
     ];
     let rows = trial.changes.iter().map(change_row);
-    Table::new(columns)
-        .or_say("nothing changes for the requests of the last minutes")
-        .with_rows(rows)
+    let empty = if trial.returning_halts.is_empty() {
+        "nothing changes for the requests of the last minutes"
+    } else {
+        "the rules decide as before, but halts come into force"
+    };
+    Table::new(columns).or_say(empty).with_rows(rows)
 }
 
 fn change_row(change: &Change) -> Vec<Cell> {

@@ -21,7 +21,8 @@ use serde::{Deserialize, Serialize};
 use crate::model::{
     comparison::ComparisonMessage,
     id::{GatewayId, RegionId},
-    policy::Pattern,
+    policy::{Pattern, Policy},
+    spokes::Spokes,
 };
 
 /// Limit on the orders of one region that are in force, and on the orders in one advert.
@@ -179,6 +180,21 @@ pub struct OrderEntry {
 pub struct OrderNotes {
     /// True if this gateway took the order from an operator.
     pub is_given_here: bool,
+    /// See [`OrderView::lifted_by`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lifted_by: Option<Box<Lift>>,
+    /// See [`OrderView::replaced`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<Order>,
+}
+
+/// The command that has ended a halt.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Lift {
+    /// Its region and its date.
+    pub id: OrderId,
+    /// Its operator; empty if the gateway knows only a later halt of that region.
+    pub by: String,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -257,6 +273,22 @@ pub struct OrderGiven {
     pub reason: String,
     /// The duration: [`FOREVER`], or at most [`ORDER_LASTS_MAX`], which is also the default.
     pub lasts: Option<Duration>,
+    /// The halts that it leaves in force.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub terms: OrderTerms,
+}
+
+/// The halts about the same matter that a new order leaves in force.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum OrderTerms {
+    /// A halt replaces those of its region. A lift ends all that its region may lift.
+    #[default]
+    Usual,
+    /// A lift leaves the halts of other regions.
+    OwnOnly,
+    /// A halt leaves those of its region that last longer.
+    NoShorten,
 }
 
 /// The reason why an order is rejected.
@@ -271,6 +303,9 @@ pub enum OrderError {
     /// There is nothing to lift: no such order is in force.
     #[error("{0}: no such order is in force here")]
     NothingHolds(Stop),
+    /// Only our region's halt was to be lifted, and there is none.
+    #[error("{0}: this region has no such halt: see antiphon halt list")]
+    NoOwnHalt(Stop),
     /// Another region gave the order, and only that region can lift it.
     #[error("{0} were taken out of use by region {1}: only its operators can lift that")]
     TheirsToLift(Stop, RegionId),
@@ -297,13 +332,59 @@ pub struct OrderView {
     pub region: RegionId,
     /// True if our policy follows that region in this matter.
     pub followed: bool,
-    /// True if the order stops something here: it is a stop, its region is followed, no order has
-    /// ended it, and it is the newest such order about its matter.
+    /// True if the order stops something here: it is a stop, its region is followed, and no order has
+    /// ended it. Gateways before 0.4.0 mark only the newest such order about a matter.
     pub holds: bool,
     /// True if only this gateway applies the halt, because it had no link with another region for
     /// [`LIFT_KEPT`], and other gateways may have forgotten a lift.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_outdated: bool,
+    /// The lift of another region that has ended the halt here. The halt still holds where that lift
+    /// does not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lifted_by: Option<Box<Lift>>,
+    /// The halts of its own region that the order has ended, as far as this gateway had them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<Order>,
+    /// See [`OrderEntry::suppliers`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub suppliers: Vec<RegionId>,
+}
+
+impl OrderView {
+    /// Returns the view of an order that counts here, and that no other order has touched.
+    #[must_use]
+    pub const fn new(region: RegionId, order: Order) -> Self {
+        Self {
+            holds: order.is_stop,
+            order,
+            region,
+            followed: true,
+            is_outdated: false,
+            lifted_by: None,
+            replaced: Vec::new(),
+            suppliers: Vec::new(),
+        }
+    }
+
+    /// Returns the name of the order among those about its matter.
+    #[must_use]
+    pub fn id(&self) -> OrderId {
+        OrderId { region: self.region.clone(), made: self.order.made }
+    }
+}
+
+/// The settings that decide which halts are in force, as a change would leave them.
+#[derive(Clone, Copy, Debug)]
+pub struct HaltSettings<'a> {
+    /// The name of our region.
+    pub region: &'a RegionId,
+    /// The policy, with the regions that it follows or shuts out.
+    pub policy: &'a Policy,
+    /// The spokes of this hub.
+    pub spokes: &'a Spokes,
+    /// The other regions that are removed or refused.
+    pub removed: &'a BTreeSet<RegionId>,
 }
 
 /// The effect of one order at one gateway.

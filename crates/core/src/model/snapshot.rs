@@ -154,6 +154,9 @@ pub struct PolicyTrial {
     pub others: u64,
     /// The decisions that would differ, the most frequent first.
     pub changes: Vec<Change>,
+    /// The halts that the policy puts in force.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub returning_halts: Vec<OrderView>,
 }
 
 /// The broker connection.

@@ -1,6 +1,7 @@
 //! The orders of all regions, and which of them are in force here.
 
 mod active;
+mod draft;
 mod following;
 mod forwarding;
 mod matter;
@@ -193,6 +194,15 @@ impl OrderStore {
         }
         let none = Matter::default();
         let matter = self.matters.get(&given.stop).unwrap_or(&none);
+        let stays = |Held { entry, is_active, .. }: &Held| {
+            *is_active
+                && entry.region == self.ours
+                && entry.suppliers.is_empty()
+                && draft::spares(&given, &entry.order, unix)
+        };
+        if matter.iter().any(stays) {
+            return None;
+        }
         let order = matter.draft(given, self.settings(policy), unix);
         let compared = Some(day_of(unix));
         let entry = OrderEntry { compared, ..OrderEntry::unsigned(self.ours.clone(), order) };
@@ -249,7 +259,7 @@ impl OrderStore {
         let following = self.settings(policy);
         let holders = self.matters.values().flat_map(|matter| self.holders(matter, following));
         let mut holders: Vec<_> = holders.collect();
-        // Ours come last and replace the others, so that our operators can see and lift them.
+        // A rejection names the last order about its matter, and our operators can lift ours.
         holders.sort_by_key(|entry| entry.region == self.ours);
         let mut force = ActiveOrders::default();
         holders.iter().for_each(|entry| force.add(&entry.region, &entry.order, &self.ours));
@@ -262,6 +272,15 @@ impl OrderStore {
         let matter = self.matters.get(stop).filter(|_| stop.is_halt());
         let held = matter.into_iter().flat_map(Matter::iter);
         held.filter(|held| held.is_active).map(|held| &held.entry.region)
+    }
+
+    /// Returns true if our region has an order about this matter that may be in force anywhere.
+    pub(crate) fn has_own(&self, stop: &Stop) -> bool {
+        self.matters.get(stop).is_some_and(|matter| {
+            matter
+                .entries()
+                .any(|entry| entry.region == self.ours && matter.could_hold(entry, self.unix))
+        })
     }
 
     /// Returns true if our region has no room for an order about this matter.
@@ -310,19 +329,9 @@ impl OrderStore {
         Following { ours: &self.ours, policy, spokes: &self.spokes, sites: &self.sites }
     }
 
-    /// Returns the orders that operators see as in force: the newest about the matter, or the newest
-    /// of each region if these count separately.
+    /// Returns the orders about a matter that are in force, the newest last.
     fn holders<'a>(&self, matter: &'a Matter, following: Following<'_>) -> Vec<&'a OrderEntry> {
-        let active = matter.entries().filter(|entry| matter.is_active(entry, following, self.unix));
-        let mut active: Vec<_> = active.collect();
-        // An order with a date far ahead must not hide all later ones.
-        active.sort_by_key(|entry| entry.order.made <= self.unix.saturating_add(AHEAD_MAX));
-        let by_region = active.into_iter().map(|entry| {
-            ((!following.is_shared(&entry.order.stop)).then_some(&entry.region), entry)
-        });
-        let mut newest = BTreeMap::new();
-        newest.extend(by_region);
-        newest.into_values().collect()
+        matter.entries().filter(|entry| matter.is_active(entry, following, self.unix)).collect()
     }
 
     fn add(&mut self, new: &Held) {

@@ -9,9 +9,10 @@ mod socket;
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use antiphon_admin::{
-    Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier, regions::ListFile,
+    Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier, orders::OrderWithTerms,
+    regions::ListFile,
 };
-use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, RequestsQuery, Stop};
+use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, OrderTerms, RequestsQuery, Stop};
 use antiphon_proto::admin_v1::{
     ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
     ExplainReply, ExplainRequest, LogReply, LogRequest, OrderReply, OrderRequest, RequestsReply,
@@ -227,7 +228,11 @@ impl Admin for Service {
     }
 
     async fn order(&self, request: Request<OrderRequest>) -> Result<Response<OrderReply>, Status> {
-        let mut order: OrderGiven = read(&request.get_ref().json)?;
+        let json = &request.get_ref().json;
+        let mut order = match read::<OrderWithTerms>(json) {
+            Ok(wrapped) => wrapped.order,
+            Err(_) => read(json)?,
+        };
         order.by = authorize(&request, Right::Change)?.claiming(&order.by);
         let (by, verb, detail) = (order.by.clone(), verb(&order), detail(&order));
         let known = self.shell.order(order).await.map_err(gone)?.map_err(not_taken)?;
@@ -343,7 +348,12 @@ fn detail(order: &OrderGiven) -> String {
     });
     let reason: String = order.reason.chars().filter(|c| !c.is_control()).collect();
     let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-    format!("{}{}{why}", order.stop, lasts.unwrap_or_default())
+    let terms = match order.terms {
+        OrderTerms::Usual => "",
+        OrderTerms::OwnOnly => " (--own)",
+        OrderTerms::NoShorten => " (--no-shorten)",
+    };
+    format!("{}{}{terms}{why}", order.stop, lasts.unwrap_or_default())
 }
 
 fn not_taken(error: OrderError) -> Status {
@@ -353,6 +363,7 @@ fn not_taken(error: OrderError) -> Status {
         }
         OrderError::Full(_)
         | OrderError::NothingHolds(_)
+        | OrderError::NoOwnHalt(_)
         | OrderError::TheirsToLift(..)
         | OrderError::AtSpoke(..)
         | OrderError::TheirHalt(..) => Status::failed_precondition(error.to_string()),

@@ -7,8 +7,11 @@ mod candidate;
 
 use std::{sync::Arc, time::Duration};
 
-use antiphon_admin::{Purpose, ReloadOutcome, ReloadQuery, UnappliedConfig};
+use antiphon_admin::{
+    Purpose, ReloadOutcome, ReloadQuery, UnappliedConfig, orders::warn_of_return,
+};
 use antiphon_config::read_text;
+use antiphon_core::policy::Policy;
 use tokio::sync::{mpsc, watch};
 
 use self::candidate::Candidate;
@@ -73,6 +76,12 @@ impl Reloader {
         let before = self.shell.call(Shell::policy_in_force).await?;
         let Candidate { mut outcome, text, mut new } =
             Candidate::read(&self.config, before.clone(), &query.by).await;
+        if let Some(valid) = &new {
+            outcome.warnings.extend(self.returning_halts(valid, &before).await?);
+        }
+        if !outcome.accepted {
+            new = None;
+        }
         if let Some(config) = new.as_ref().map(|new| Arc::clone(&new.config)) {
             let lapses = move |shell: &mut Shell| {
                 (shell.own_lapse_with(&config), shell.lapses_with(&config))
@@ -96,7 +105,13 @@ impl Reloader {
         }
         drop(source);
         if !outcome.accepted && self.config.policy.file.is_some() {
-            let mut problems = policies.reload(Purpose::Apply, &query.by).await?.problems;
+            let applied = policies.reload(Purpose::Apply, &query.by).await?;
+            for warning in applied.trial.returning_halts.iter().map(warn_of_return) {
+                if !outcome.warnings.contains(&warning) {
+                    outcome.warnings.push(warning);
+                }
+            }
+            let mut problems = applied.problems;
             problems.retain(|problem| !outcome.problems.contains(problem));
             outcome.problems.extend(problems);
         }
@@ -104,6 +119,18 @@ impl Reloader {
         self.log(&outcome, &query.by);
         self.compare_files().await?;
         Ok(outcome)
+    }
+
+    /// Returns a warning for each halt that a configuration puts in force.
+    async fn returning_halts(
+        &self,
+        new: &NewConfig,
+        in_force: &Policy,
+    ) -> Result<Vec<String>, ShellGone> {
+        let config = Arc::clone(&new.config);
+        let read = new.policy.as_ref().and_then(|order| order.read.as_ref().ok());
+        let policy = read.map_or(in_force, |(read, _)| &read.policy).clone();
+        self.shell.call(move |shell| shell.halts_returning_at_reload(&config, &policy)).await
     }
 
     async fn apply(

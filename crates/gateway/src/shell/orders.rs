@@ -1,6 +1,7 @@
 //! Passes operators' orders, such as halts, to the state machine, and keeps them for the next start.
 
 mod file;
+mod preview;
 mod renewal;
 mod store;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use antiphon_admin::{PolicyFacts, Purpose, RefusedPolicy};
+use antiphon_admin::{PolicyFacts, Purpose, RefusedPolicy, orders::warn_of_return};
 use antiphon_core::{Event, PolicyTrial};
 
 use super::{Shell, facts};
@@ -67,6 +67,9 @@ impl Shell {
             self.audit.note(&by, "policy apply", &source);
             let changes = trial.changes.len();
             tracing::info!(source, changes, "a new policy is in force");
+            for halt in &trial.returning_halts {
+                tracing::warn!("{}", warn_of_return(halt));
+            }
             self.state.trust.callers = callers.as_deref().map(facts::caller_facts);
             self.verifiers.renew(callers);
             let file = std::mem::take(&mut self.state.policy.file);

@@ -62,6 +62,7 @@ pub(super) fn acts(
             by: "operator".to_owned(),
             reason: step.describe(),
             lasts: step.lasts.map(|span| span.0).or(spec.forever.then_some(FOREVER)),
+            terms: Default::default(),
         };
         found = Some(vec![(step.at.0, Act::Order(slots, given))]);
     }

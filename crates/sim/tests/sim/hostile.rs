@@ -124,7 +124,10 @@ fn with_bad_region(policy: &Policy) -> World {
 fn order(world: &mut World, region: &str, is_stop: bool) {
     let stop = Stop::pair("eu".parse().unwrap(), "us".parse().unwrap());
     let (by, reason) = ("root".to_owned(), String::new());
-    world.operate(&slots(world, region), &OrderGiven { stop, is_stop, by, reason, lasts: None });
+    world.operate(
+        &slots(world, region),
+        &OrderGiven { stop, is_stop, by, reason, lasts: None, terms: Default::default() },
+    );
     wait(world, 1);
 }
 

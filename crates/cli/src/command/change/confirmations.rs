@@ -1,21 +1,52 @@
 //! Asks all gateways whether a halt or a lift is in force there, and names those that do not confirm.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_admin::{
     UNKNOWN_TOPIC,
     orders::{EffectsQuery, EffectsView},
 };
-use antiphon_core::{GatewayId, ORDERS_MAX, OrderEffect, OrderId, Stop};
+use antiphon_core::{GatewayId, ORDERS_MAX, OrderEffect, OrderGiven, OrderId, OrderTerms, Stop};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{
-    output::human,
+    output::{human, summary::names},
     source::{admin::AdminConnection, ask_all, target::Target},
 };
 
 /// The pause before a gateway is asked again. A region may ask another one 20 questions in a second.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The orders of one command.
+#[derive(Clone, Debug)]
+pub(super) struct Awaited {
+    pub(super) orders: Vec<(Stop, OrderId)>,
+    pub(super) goal: Goal,
+}
+
+/// The effect that a gateway has to confirm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    Halted,
+    Resumed,
+    /// Our region's halt has ended. Those of other regions may stay.
+    Withdrawn,
+}
+
+impl Goal {
+    pub(super) fn of(given: &OrderGiven) -> Self {
+        if given.is_stop {
+            Self::Halted
+        } else if given.terms == OrderTerms::OwnOnly {
+            Self::Withdrawn
+        } else {
+            Self::Resumed
+        }
+    }
+}
 
 /// The result of one question.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +63,7 @@ enum Progress {
 pub(super) async fn wait(
     asked: &AdminConnection,
     giver: Target,
-    orders: Vec<(Stop, OrderId)>,
+    awaited: Awaited,
     limit: Duration,
 ) -> Vec<String> {
     let deadline = Instant::now() + limit;
@@ -43,8 +74,8 @@ pub(super) async fn wait(
     };
     let targets = fabric.gateways.into_iter().map(|(gateway, region)| Target { gateway, region });
     let asking = ask_all(asked, targets.collect(), |asked, target| {
-        let orders = orders.clone();
-        async move { Ok(confirm(&asked, &target, &orders, deadline).await) }
+        let awaited = awaited.clone();
+        async move { Ok(confirm(&asked, &target, &awaited, deadline).await.map(|()| target.region)) }
     });
     let (confirmed, silent) = match asking.await {
         Ok(results) => results,
@@ -60,7 +91,15 @@ pub(super) async fn wait(
     let lost = (!fabric.lost.is_empty()).then(|| {
         format!("not confirmed in {}: no gateway can be reached there", human::list(&fabric.lost))
     });
-    missing
+    let reach = match awaited.goal {
+        Goal::Halted => names(confirmed.iter().collect::<BTreeSet<_>>()),
+        Goal::Resumed | Goal::Withdrawn => None,
+    };
+    let reach =
+        reach.map(|regions| format!("the halt applies to requests that enter or leave {regions}"));
+    reach
+        .into_iter()
+        .chain(missing)
         .chain(lost)
         .chain(antiphon_client::away_line(&fabric.away))
         .chain([format!("confirmed by {} of {all}", confirmed.len())])
@@ -76,16 +115,16 @@ fn unasked(giver: &Target, reason: &str) -> String {
 async fn confirm(
     asked: &AdminConnection,
     target: &Target,
-    orders: &[(Stop, OrderId)],
+    awaited: &Awaited,
     deadline: Instant,
 ) -> Result<(), String> {
-    for part in orders.chunks(ORDERS_MAX) {
+    for part in awaited.orders.chunks(ORDERS_MAX) {
         let query = EffectsQuery { orders: part.to_vec() };
         let mut reason = "no answer in time".to_owned();
         loop {
             let left = deadline.saturating_duration_since(Instant::now());
             let progress = match timeout_at(deadline, asked.ask(target, &query, left)).await {
-                Ok(Ok(Ok(answer))) => progress(&answer.content, part),
+                Ok(Ok(Ok(answer))) => progress(&answer.content, part, awaited.goal),
                 Ok(Ok(Err(why))) if why.contains(UNKNOWN_TOPIC) => Progress::Declined(
                     "release 0.2.0 cannot confirm: see antiphon halt list there".into(),
                 ),
@@ -104,11 +143,16 @@ async fn confirm(
     Ok(())
 }
 
-fn progress(view: &EffectsView, orders: &[(Stop, OrderId)]) -> Progress {
+fn progress(view: &EffectsView, orders: &[(Stop, OrderId)], goal: Goal) -> Progress {
     let effects = view.effects.iter().chain(std::iter::repeat(&OrderEffect::Missing));
     for ((stop, id), effect) in orders.iter().zip(effects) {
         return match effect {
             OrderEffect::InForce => continue,
+            OrderEffect::StillStopped(region)
+                if goal == Goal::Withdrawn && *region != id.region =>
+            {
+                continue;
+            }
             OrderEffect::Missing => {
                 Progress::Pending("the command has not arrived there".to_owned())
             }
@@ -141,7 +185,7 @@ mod tests {
         let order = (Stop::Caller { caller: "choria=alice".parse().unwrap() }, id);
         let of = |effects: &[OrderEffect], is_stored| {
             let view = EffectsView { effects: effects.to_vec(), is_stored, ..Default::default() };
-            progress(&view, &[order.clone(), order.clone()])
+            progress(&view, &[order.clone(), order.clone()], Goal::Halted)
         };
         use OrderEffect::{InForce, Missing, NotFollowed};
         assert_eq!(of(&[InForce, InForce], true), Progress::Confirmed);

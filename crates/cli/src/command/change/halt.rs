@@ -1,17 +1,22 @@
 //! `antiphon halt` and `antiphon resume`: the emergency stop.
 
+mod others;
+
 use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_admin::{Answer, Fault, Report};
 use antiphon_core::{
-    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderId, OrderView, RegionId, Stop,
+    FOREVER, ORDER_LASTS_MAX, OrderGiven, OrderTerms, OrderView, RegionId, Stop,
     policy::{Pattern, PatternError},
 };
 use antiphon_gateway::config::{CallerIds, complete_caller, unmatched_caller};
 use antiphon_wire::Collective;
 use anyhow::anyhow;
 
-use super::{confirmations, effect};
+use super::{
+    confirmations::{self, Awaited, Goal},
+    effect,
+};
 use crate::command::read::{self, ReadArgs};
 use crate::{
     Exit, Failure,
@@ -36,6 +41,9 @@ pub struct HaltArgs {
     what: What,
     #[command(flatten)]
     terms: Terms,
+    /// Keep this region's halt of the same subject if it lasts longer; for scheduled jobs
+    #[arg(long)]
+    no_shorten: bool,
     #[command(flatten)]
     wait: Wait,
     #[command(flatten)]
@@ -47,9 +55,12 @@ pub struct HaltArgs {
 pub struct ResumeArgs {
     #[command(flatten)]
     what: What,
-    /// Lift all halts that are in force here
+    /// Lift all halts that are in force here, and all of this region
     #[arg(long, conflicts_with_all = ["collective", "caller", "between"])]
     all: bool,
+    /// Lift only the halts that this region has given
+    #[arg(long)]
+    own: bool,
     /// The reason, which is shown to all operators
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
@@ -69,7 +80,13 @@ struct Wait {
 #[derive(Clone, Debug, clap::Subcommand)]
 enum List {
     /// Show the halts of all regions, and the links that are held down
-    List(ReadArgs),
+    List {
+        /// Also show the halts that were lifted, and who lifted them
+        #[arg(long)]
+        lifted: bool,
+        #[command(flatten)]
+        read: ReadArgs,
+    },
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -139,17 +156,20 @@ impl What {
 /// at once, in every region whose policy follows our halts. Without anything to halt, shows the
 /// current halts.
 pub async fn halt(args: &HaltArgs) -> Result<Exit, Failure> {
-    if let Some(List::List(args)) = &args.list {
-        return Box::pin(read::run(&Resource::Halts, args)).await;
+    if let Some(List::List { lifted, read }) = &args.list {
+        let resource = if *lifted { Resource::HaltsWithLifted } else { Resource::Halts };
+        return Box::pin(read::run(&resource, read)).await;
     }
     let (lasts, reason) = (args.terms.lasts(), &args.terms.reason);
     match args.what.stop()? {
         Some(stop) => {
             require_callers(&stop)?;
             let asked = args.admin.connect().await?;
-            give(asked, vec![order(stop, true, reason, lasts)], args.wait.wait).await
+            let terms = if args.no_shorten { OrderTerms::NoShorten } else { OrderTerms::Usual };
+            let halt = OrderGiven { terms, ..order(stop, true, reason, lasts) };
+            give(asked, vec![halt], args.wait.wait).await
         }
-        None if lasts.is_some() || !reason.is_empty() => {
+        None if lasts.is_some() || args.no_shorten || !reason.is_empty() => {
             let wanted = "nothing to halt: add --collective, --caller or --between";
             Err(Failure::usage(anyhow!(wanted)))
         }
@@ -173,7 +193,8 @@ fn require_callers(stop: &Stop) -> Result<(), Failure> {
 
 /// Lifts halts.
 pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
-    let lift = |stop| order(stop, false, &args.reason, None);
+    let terms = if args.own { OrderTerms::OwnOnly } else { OrderTerms::Usual };
+    let lift = |stop| OrderGiven { terms, ..order(stop, false, &args.reason, None) };
     if let Some(stop) = args.what.stop()? {
         return give_lift(&args.admin, lift(stop), args.wait.wait).await;
     }
@@ -183,12 +204,27 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
     }
     let mut asked = args.admin.connect().await?;
     let report = asked.report().await?;
-    let halts = report.core.orders.iter().filter(|view| view.holds && view.order.stop.is_halt());
+    let halts =
+        report.core.orders.iter().filter(|view| view.order.is_stop && view.order.stop.is_halt());
+    let halts = halts.filter(|view| {
+        if view.region == report.core.region {
+            // Our own halt may hold in another region, even if it does not hold here.
+            view.holds || view.lifted_by.is_some() || !view.suppliers.is_empty()
+        } else {
+            view.holds && !args.own
+        }
+    });
     let halted: BTreeSet<_> = halts.map(|view| view.order.stop.clone()).collect();
     let lifts: Vec<_> = halted.into_iter().map(lift).collect();
     warn_of_missed_halts(&report);
     if lifts.is_empty() {
-        message(if report.core.is_uncompared { "no halt is known" } else { "nothing is halted" });
+        message(if report.core.is_uncompared {
+            "no halt is known"
+        } else if args.own {
+            "this region has halted nothing"
+        } else {
+            "nothing is halted"
+        });
     }
     give(asked, lifts, args.wait.wait).await
 }
@@ -220,7 +256,14 @@ pub(super) fn order(
     reason: &str,
     lasts: Option<Duration>,
 ) -> OrderGiven {
-    OrderGiven { stop, is_stop, by: String::new(), reason: reason.to_owned(), lasts }
+    OrderGiven {
+        stop,
+        is_stop,
+        by: String::new(),
+        reason: reason.to_owned(),
+        lasts,
+        terms: OrderTerms::Usual,
+    }
 }
 
 /// Sends an operator's orders to the gateway, one after the other, and prints the result of each. Then
@@ -230,13 +273,25 @@ pub(super) async fn give(
     orders: Vec<OrderGiven>,
     wait: Duration,
 ) -> Result<Exit, Failure> {
-    let (mut exit, mut in_force, mut giver) = (Exit::Good, Vec::new(), None);
+    let mut exit = Exit::Good;
+    let mut in_force = Vec::new();
+    let mut giver = None;
     for order in &orders {
-        let known = asked.order(order.clone()).await?;
+        let known = match asked.order(order.clone()).await {
+            Ok(known) => known,
+            // A halt that this region may not lift must not keep the others in force.
+            Err(refusal) if orders.len() > 1 && refusal.exit == Exit::Problem => {
+                message(refusal);
+                exit = Exit::Problem;
+                continue;
+            }
+            Err(failure) => return Err(failure),
+        };
         match accepted(order, &known) {
-            Some(id) => {
+            Some(ours) => {
                 tell(&asked, order, &known);
-                in_force.push((order.stop.clone(), id));
+                others::notes(order, ours, &known.content).into_iter().for_each(message);
+                in_force.push((order.stop.clone(), ours.id()));
             }
             None => {
                 let (address, stop) = (asked.address(), &order.stop);
@@ -251,21 +306,25 @@ pub(super) async fn give(
     }
     let confirming = async {
         let giver = giver.filter(|_| !wait.is_zero() && !in_force.is_empty())?;
-        Some(confirmations::wait(&asked, giver, in_force, wait).await)
+        let awaited = Awaited { orders: in_force, goal: Goal::of(orders.first()?) };
+        Some(confirmations::wait(&asked, giver, awaited, wait).await)
     };
     let ((), confirmed) = tokio::join!(tell_doubts(asked.clone(), &orders), confirming);
     confirmed.into_iter().flatten().for_each(message);
     Ok(exit)
 }
 
-/// Returns the name of the order that the gateway has just accepted, unless that has no effect there.
-fn accepted(given: &OrderGiven, known: &Answer<Vec<OrderView>>) -> Option<OrderId> {
+/// Returns the order that the gateway has just accepted, unless that has no effect there.
+fn accepted<'a>(given: &OrderGiven, known: &'a Answer<Vec<OrderView>>) -> Option<&'a OrderView> {
     let mut about = known.content.iter().filter(|view| view.order.stop == given.stop);
     let ours = about.clone().filter(|view| view.region == known.region);
+    if given.terms == OrderTerms::NoShorten {
+        // The gateway may have kept an earlier halt instead.
+        return ours.filter(|view| view.holds).max_by_key(|view| view.order.until);
+    }
     let ours = ours.max_by_key(|view| view.order.made)?;
     let has_effect = !given.is_stop || about.any(|view| view.holds);
-    (ours.order.is_stop == given.is_stop && has_effect)
-        .then(|| OrderId { region: ours.region.clone(), made: ours.order.made })
+    (ours.order.is_stop == given.is_stop && has_effect).then_some(ours)
 }
 
 /// Prints notes if an order seems to stop nothing, or if the gateway could not store it.
@@ -305,7 +364,7 @@ fn tell(asked: &AdminConnection, given: &OrderGiven, known: &Answer<Vec<OrderVie
         Some(_) | None => view.order.stop == *stop,
     };
     let holding = known.content.iter().filter(|view| view.holds && is_same(view));
-    match holding.max_by_key(|view| view.region == known.region) {
+    match holding.max_by_key(|view| (view.region == known.region, view.order.until)) {
         Some(OrderView { region, .. }) if !is_stop => message(format_args!(
             "{}: {stop}: the order of this region is lifted, but still {held} by region {region}",
             asked.address()

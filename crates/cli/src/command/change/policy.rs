@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{PolicyOutcome, Purpose, ReportQuery};
+use antiphon_admin::{PolicyOutcome, Purpose, ReportQuery, orders::warn_of_return};
 use antiphon_core::Snapshot;
 use antiphon_gateway::config;
 use antiphon_text::read_sound_text;
@@ -145,6 +145,9 @@ fn conclude(outcome: &PolicyOutcome, places: Option<&str>) -> Exit {
     if !outcome.problems.is_empty() {
         message(format_args!("the previous policy stays in force"));
         return Exit::Usage;
+    }
+    for halt in &outcome.trial.returning_halts {
+        message(format_args!("{} (warning)", warn_of_return(halt)));
     }
     let state = if outcome.applied {
         format!("is in force at {}", places.unwrap_or("this gateway"))

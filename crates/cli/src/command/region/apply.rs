@@ -217,11 +217,16 @@ fn require_bystander(core: &Snapshot, after: &RegionList) -> Result<(), Failure>
 fn show_ended_orders(core: &Snapshot, list: &RegionList) {
     let (ended, kept): (Vec<_>, Vec<_>) =
         core.orders.iter().partition(|view| list.is_removed(&view.region));
+    // Since 0.4.0, a gateway reports who lifted a halt, and itself names the halts that return.
+    let is_lifted_unnamed = |halt: &OrderView| {
+        halt.order.is_stop && halt.followed && !halt.holds && halt.lifted_by.is_none()
+    };
     for OrderView { order, region, holds, .. } in ended.into_iter().filter(|view| view.followed) {
         let stop = &order.stop;
         if *holds {
             message(format_args!("{stop}: the order of {region} has ended with it (warning)"));
-        } else if !order.is_stop && kept.iter().any(|it| it.order.is_stop && it.order.stop == *stop)
+        } else if !order.is_stop
+            && kept.iter().any(|halt| is_lifted_unnamed(halt) && halt.order.stop == *stop)
         {
             message(format_args!("{stop}: halted again, because {region} had lifted it (warning)"));
         }

@@ -1,6 +1,6 @@
 //! The policy in force, and the result of applying a new one, for programs.
 
-use antiphon_admin::{PolicyOutcome, Report};
+use antiphon_admin::{PolicyOutcome, Report, orders::name_halt};
 use antiphon_core::{
     PolicyView, RegionId,
     policy::{Direction, Effect, Judged, Pattern, Rate},
@@ -132,6 +132,9 @@ pub struct Applied<'a> {
     untold_messages: u64,
     /// Requests about which the new policy decides differently, the most frequent first.
     changes: Vec<Change<'a>>,
+    /// The halts that the new policy puts in force, for people.
+    #[schemars(extend("$comment" = "since 0.4.0"))]
+    returning_halts: Vec<String>,
 }
 
 /// Requests of one kind.
@@ -230,6 +233,7 @@ pub fn applied(outcome: &PolicyOutcome) -> Applied<'_> {
         before: &change.before,
         after: &change.after,
     });
+    let returning = outcome.trial.returning_halts.iter();
     Applied {
         applied: outcome.applied,
         source: &outcome.source,
@@ -237,5 +241,6 @@ pub fn applied(outcome: &PolicyOutcome) -> Applied<'_> {
         recent_messages: outcome.trial.requests,
         untold_messages: outcome.trial.others,
         changes: changes.collect(),
+        returning_halts: returning.map(|halt| name_halt(&halt.region, &halt.order)).collect(),
     }
 }

@@ -268,13 +268,7 @@ fn order(stop: Stop) -> OrderView {
         until: NOW + Duration::from_secs(3600),
         ends: None,
     };
-    OrderView {
-        order,
-        region: "us".parse().unwrap(),
-        followed: true,
-        holds: true,
-        is_outdated: false,
-    }
+    OrderView::new("us".parse().unwrap(), order)
 }
 
 /// Returns what a gateway reports about a collective that it only observes.

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::{
-    Action, AdvertContent, AdvertDraft, AdvertKind, Gateway, Now, ORDER_TEXT_MAX, ORDERS_MAX,
-    Order, OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId, OrderView, Orders, RegionId,
-    Stop,
+    Action, AdvertContent, AdvertDraft, AdvertKind, Gateway, HaltSettings, Now, ORDER_TEXT_MAX,
+    ORDERS_MAX, Order, OrderEffect, OrderEntry, OrderError, OrderGiven, OrderId, OrderTerms,
+    OrderView, Orders, RegionId, Stop,
     gateway::{
         fabric::comparisons::Comparisons,
         rules::{Rules, orders::ReviewInput},
@@ -60,14 +60,15 @@ impl Gateway {
         if takes_room && store.is_full(stop) {
             return Err(OrderError::Full(me.clone()));
         }
-        if given.is_stop {
+        // Our own halt may hold in another region, even if it does not hold here.
+        if given.is_stop || store.has_own(stop) {
             return Ok(());
         }
-        if self.adverts.sharing().is_spoke()
-            && self.policy().halts == Halts::Shared
-            && let Some(region) = store.halting(stop).find(|it| *it != me && !self.is_apart(it))
-        {
-            return Err(OrderError::AtSpoke(stop.clone(), region.clone()));
+        if given.terms == OrderTerms::OwnOnly {
+            return Err(OrderError::NoOwnHalt(stop.clone()));
+        }
+        if let Some(region) = self.halting_beyond_spoke(stop) {
+            return Err(OrderError::AtSpoke(stop.clone(), region));
         }
         match store.in_force().origin(stop) {
             // The configuration may make the gateways observe, without an order to lift.
@@ -81,6 +82,32 @@ impl Gateway {
             }
             Some(_) => Ok(()),
         }
+    }
+
+    /// Returns a region whose halt this gateway may not lift because it is a spoke.
+    fn halting_beyond_spoke(&self, stop: &Stop) -> Option<RegionId> {
+        if !self.adverts.sharing().is_spoke() || self.policy().halts != Halts::Shared {
+            return None;
+        }
+        let mut halting = self.rules.orders.store().halting(stop);
+        halting.find(|region| *region != self.region() && !self.is_apart(region)).cloned()
+    }
+
+    /// Returns the settings in force that decide about halts.
+    #[must_use]
+    pub fn halt_settings(&self) -> HaltSettings<'_> {
+        HaltSettings {
+            region: self.region(),
+            policy: self.policy(),
+            spokes: &self.config.spokes,
+            removed: self.removed_regions(),
+        }
+    }
+
+    /// Returns the halts that other settings would put in force.
+    #[must_use]
+    pub fn returning_halts(&self, then: HaltSettings<'_>) -> Vec<OrderView> {
+        self.rules.orders.store().returning(self.policy(), then)
     }
 
     /// Returns all known orders, and which of them are in force here.
@@ -123,7 +150,10 @@ impl Gateway {
             return;
         }
         let by = cut(format!("{} at {}", given.by, self.me.gateway));
-        let given = OrderGiven { by, reason: cut(given.reason), ..given };
+        let mut given = OrderGiven { by, reason: cut(given.reason), ..given };
+        if !given.is_stop && self.halting_beyond_spoke(&given.stop).is_some() {
+            given.terms = OrderTerms::OwnOnly;
+        }
         let unix = self.read_order_clock();
         let unsigned = self.rules.orders.give(given, self.rules.policing.policy(), unix);
         self.actions.extend(unsigned.map(|entry| Action::SignOrder { entry: Box::new(entry) }));

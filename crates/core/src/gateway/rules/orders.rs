@@ -233,6 +233,7 @@ mod tests {
             by: String::new(),
             reason: String::new(),
             lasts: Some(Duration::from_secs(60)),
+            terms: Default::default(),
         };
         let entry = state.give(given, &Policy::default(), at(0).unix).unwrap();
         (state, entry)

@@ -10,8 +10,8 @@ use antiphon_wire::RequestHead;
 
 use super::node_events::to_agent;
 use crate::{
-    Body, DropReason, EndToEnd, Gateway, HitView, Now, PolicyTrial, PolicyView, RegionId,
-    Rejection,
+    Body, DropReason, EndToEnd, Gateway, HaltSettings, HitView, Now, PolicyTrial, PolicyView,
+    RegionId, Rejection,
     gateway::{
         message::{
             decide::DecisionInput,
@@ -77,7 +77,12 @@ impl Policing {
 
     fn try_policy(&self, policy: &Policy, now: Duration) -> PolicyTrial {
         let (requests, others) = self.recent.totals(now);
-        PolicyTrial { requests, others, changes: self.recent.compare(&self.policy, policy, now) }
+        PolicyTrial {
+            requests,
+            others,
+            changes: self.recent.compare(&self.policy, policy, now),
+            returning_halts: Vec::new(),
+        }
     }
 
     /// Checks that the caller has not exceeded its rate.
@@ -366,7 +371,8 @@ impl Gateway {
     /// Returns what another policy would decide about the requests of the last minutes.
     #[must_use]
     pub fn try_policy(&self, policy: &Policy, now: Now) -> PolicyTrial {
-        self.rules.policing.try_policy(policy, now.mono)
+        let returning_halts = self.returning_halts(HaltSettings { policy, ..self.halt_settings() });
+        PolicyTrial { returning_halts, ..self.rules.policing.try_policy(policy, now.mono) }
     }
 
     /// Returns the policy in force.

@@ -1,5 +1,6 @@
 //! Gateways agree on halts, also with old files and while some of them are away.
 
+mod lifts;
 mod renewals;
 
 use super::{
@@ -18,7 +19,8 @@ fn caller(name: &str) -> Stop {
 
 fn order(stop: Stop, lasts: Option<Duration>) -> Event {
     let (by, reason) = ("root".to_owned(), String::new());
-    let order = OrderGiven { stop, is_stop: lasts.is_some(), by, reason, lasts };
+    let order =
+        OrderGiven { stop, is_stop: lasts.is_some(), by, reason, lasts, terms: Default::default() };
     Event::Ordered { order: Box::new(order) }
 }
 

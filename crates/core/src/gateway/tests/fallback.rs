@@ -46,7 +46,8 @@ pub(super) fn record(bench: &Bench) -> RequestView {
 fn halt(bench: &mut Bench) {
     let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
     let (by, reason) = ("ops".to_owned(), String::new());
-    let order = OrderGiven { stop, is_stop: true, by, reason, lasts: None };
+    let order =
+        OrderGiven { stop, is_stop: true, by, reason, lasts: None, terms: Default::default() };
     bench.handle(Event::Ordered { order: Box::new(order) });
 }
 

@@ -205,6 +205,7 @@ fn a_halt_refuses_no_request_for_a_local_node() {
         by: "ops".to_owned(),
         reason: String::new(),
         lasts: None,
+        terms: Default::default(),
     };
     bench.handle(Event::Ordered { order: Box::new(order) });
     assert_eq!(ask(&mut bench, "n1.eu"), (vec![], vec![DropReason::LocalNode]));

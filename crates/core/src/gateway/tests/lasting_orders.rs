@@ -11,7 +11,8 @@ fn alice() -> Stop {
 
 fn give(bench: &mut Bench, stop: Stop, is_stop: bool, lasts: Option<Duration>) -> Vec<Action> {
     let (by, reason) = ("root".to_owned(), String::new());
-    let order = Box::new(OrderGiven { stop, is_stop, by, reason, lasts });
+    let order =
+        Box::new(OrderGiven { stop, is_stop, by, reason, lasts, terms: Default::default() });
     bench.handle(Event::Ordered { order })
 }
 

@@ -17,7 +17,14 @@ fn observing() -> Config {
 
 fn forwarding(is_stop: bool) -> OrderGiven {
     let stop = Stop::Forwarding { collective: "mcollective".parse().unwrap() };
-    OrderGiven { stop, is_stop, by: "root".to_owned(), reason: String::new(), lasts: None }
+    OrderGiven {
+        stop,
+        is_stop,
+        by: "root".to_owned(),
+        reason: String::new(),
+        lasts: None,
+        terms: Default::default(),
+    }
 }
 
 fn order(bench: &mut Bench, is_stop: bool) -> Vec<Action> {

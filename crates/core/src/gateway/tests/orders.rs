@@ -10,7 +10,7 @@ use crate::{
 
 fn given(stop: Stop, is_stop: bool) -> OrderGiven {
     let (by, reason) = ("root".to_owned(), "leak".to_owned());
-    OrderGiven { stop, is_stop, by, reason, lasts: None }
+    OrderGiven { stop, is_stop, by, reason, lasts: None, terms: Default::default() }
 }
 
 fn order(stop: Stop, is_stop: bool) -> Event {

@@ -455,7 +455,14 @@ fn a_halted_caller_is_stopped_under_each_of_its_names() {
     let caller: crate::Stop =
         crate::Stop::Caller { caller: "choria=mallory.mcollective".parse().unwrap() };
     let (by, reason) = ("root".to_owned(), "leak".to_owned());
-    let order = crate::OrderGiven { stop: caller, is_stop: true, by, reason, lasts: None };
+    let order = crate::OrderGiven {
+        stop: caller,
+        is_stop: true,
+        by,
+        reason,
+        lasts: None,
+        terms: Default::default(),
+    };
     for (id, reason) in [
         ("choria=mallory.mcollective", DropReason::Halted),
         ("x=mallory.mcollective", DropReason::Halted),

@@ -158,7 +158,14 @@ fn a_probe_turns_around_at_transit_rules_and_halts() {
 
 fn halted_pair(region: &str, other: &str) -> OrderGiven {
     let stop = Stop::Pair { one: region.parse().unwrap(), other: other.parse().unwrap() };
-    OrderGiven { stop, is_stop: true, by: "ops".into(), reason: String::new(), lasts: None }
+    OrderGiven {
+        stop,
+        is_stop: true,
+        by: "ops".into(),
+        reason: String::new(),
+        lasts: None,
+        terms: Default::default(),
+    }
 }
 
 #[test]

@@ -21,7 +21,16 @@ fn aged() -> Net {
 
 fn order(stop: Stop) -> Event {
     let (by, reason) = (String::new(), String::new());
-    Event::Ordered { order: Box::new(OrderGiven { stop, is_stop: true, by, reason, lasts: None }) }
+    Event::Ordered {
+        order: Box::new(OrderGiven {
+            stop,
+            is_stop: true,
+            by,
+            reason,
+            lasts: None,
+            terms: Default::default(),
+        }),
+    }
 }
 
 fn halt() -> Event {

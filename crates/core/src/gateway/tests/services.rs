@@ -221,7 +221,14 @@ fn a_service_request_that_is_halted_while_it_waits_is_not_published() {
         let mut bench = bench();
         let question = waiting_request(&mut bench);
         let (by, reason) = (String::new(), String::new());
-        let order = Box::new(OrderGiven { stop, is_stop: true, by, reason, lasts: None });
+        let order = Box::new(OrderGiven {
+            stop,
+            is_stop: true,
+            by,
+            reason,
+            lasts: None,
+            terms: Default::default(),
+        });
         bench.handle(Event::Ordered { order });
         let answer = InterestAnswer { question, interest: Interest::Present };
         let actions = bench.handle(Event::InterestAnswered(answer));

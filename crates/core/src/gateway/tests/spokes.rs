@@ -86,6 +86,7 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
         by: by.clone(),
         reason: reason.clone(),
         lasts: None,
+        terms: Default::default(),
     };
     let order = Order {
         stop,
@@ -101,6 +102,12 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
     assert_eq!(bench.gateway.may_order(&lift), Ok(()));
     [LINK, OTHER].into_iter().for_each(|link| notify(&mut bench, link, &["eu", "ap"]));
     assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
+
+    for is_stop in [true, false] {
+        bench.handle(Event::Ordered { order: Box::new(OrderGiven { is_stop, ..lift.clone() }) });
+    }
+    let holding: Vec<_> = bench.gateway.orders().into_iter().filter(|view| view.holds).collect();
+    assert!(matches!(&holding[..], [only] if only.region.as_str() == "hub"), "it lifts its own");
 }
 
 #[test]

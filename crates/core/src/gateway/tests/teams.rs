@@ -40,7 +40,7 @@ fn collective() -> Stop {
 
 fn ours(is_stop: bool) -> OrderGiven {
     let (by, reason) = ("root".to_owned(), String::new());
-    OrderGiven { stop: collective(), is_stop, by, reason, lasts: None }
+    OrderGiven { stop: collective(), is_stop, by, reason, lasts: None, terms: Default::default() }
 }
 
 /// Lets `us` halt the collective or lift its halt, after all orders of ours.

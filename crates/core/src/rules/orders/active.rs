@@ -27,6 +27,8 @@ pub(crate) struct ActiveOrders {
     collectives: BTreeMap<Collective, OrderOrigin>,
     callers: BTreeMap<Pattern, OrderOrigin>,
     pairs: BTreeMap<(RegionId, RegionId), OrderOrigin>,
+    /// An alarm for each halt. The fields above have only one halt about each matter.
+    halted: BTreeSet<Alarm>,
     /// Links that are taken out of use, by the other region.
     links: BTreeMap<RegionId, OrderOrigin>,
     /// Collectives about whose forwarding our region has given an order: true if its gateways only
@@ -89,30 +91,14 @@ impl ActiveOrders {
 
     /// Returns the alarms for the orders in force.
     pub(crate) fn alarms(&self, me: &RegionId) -> BTreeSet<Alarm> {
-        let halted = |stop: Stop, origin: &OrderOrigin| Alarm::Halted {
-            what: stop.to_string(),
-            region: origin.region.clone(),
-            by: origin.by.clone(),
-            reason: origin.reason.clone(),
-        };
         // A gateway that observes does what it should, so there is no alarm about that.
-        let ActiveOrders { collectives, callers, pairs, links, observed: _ } = self;
-        let collectives = collectives.iter().map(|(collective, origin)| {
-            halted(Stop::Collective { collective: collective.clone() }, origin)
-        });
-        let callers = callers
-            .iter()
-            .map(|(caller, origin)| halted(Stop::Caller { caller: caller.clone() }, origin));
-        let pairs = pairs.iter().map(|((region, other), origin)| {
-            halted(Stop::pair(region.clone(), other.clone()), origin)
-        });
-        let links = links.iter().map(|(region, origin)| Alarm::LinkOrderedDown {
+        let links = self.links.iter().map(|(region, origin)| Alarm::LinkOrderedDown {
             between: [me.clone(), region.clone()],
             region: origin.region.clone(),
             by: origin.by.clone(),
             reason: origin.reason.clone(),
         });
-        collectives.chain(callers).chain(pairs).chain(links).collect()
+        self.halted.iter().cloned().chain(links).collect()
     }
 
     pub(super) fn add(&mut self, region: &RegionId, order: &Order, me: &RegionId) {
@@ -121,6 +107,10 @@ impl ActiveOrders {
             by: order.by.clone(),
             reason: order.reason.clone(),
         };
+        if order.stop.is_halt() {
+            let OrderOrigin { region, by, reason } = origin.clone();
+            self.halted.insert(Alarm::Halted { what: order.stop.to_string(), region, by, reason });
+        }
         match order.stop.clone() {
             Stop::Collective { collective } => drop(self.collectives.insert(collective, origin)),
             Stop::Caller { caller } => drop(self.callers.insert(caller, origin)),

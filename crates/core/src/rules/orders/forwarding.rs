@@ -43,7 +43,7 @@ impl Forwarding {
 
     /// Takes an order that an operator gives now.
     pub(super) fn give(&mut self, given: OrderGiven, unix: Duration) {
-        let OrderGiven { stop, is_stop, by, reason, lasts: _ } = given;
+        let OrderGiven { stop, is_stop, by, reason, .. } = given;
         let after = self.orders.get(&stop).map(|known| known.made + Duration::from_micros(1));
         // The clock may have been set back since the start.
         let made = unix.max(self.started).max(after.unwrap_or_default());

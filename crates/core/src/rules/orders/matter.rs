@@ -3,20 +3,20 @@
 //! The set only grows, whatever the order of arrival. It loses an order only to another one that has
 //! all its effects, or when the order can have no effect any more.
 
-use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
+use std::{cmp::Reverse, time::Duration};
 
 use super::following::Following;
 use crate::model::{
     hash::fnv1a,
     id::RegionId,
-    order::{
-        AHEAD_MAX, EndedOrders, FOREVER, LIFT_KEPT, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order,
-        OrderEntry, OrderGiven, OrderId,
-    },
+    order::{LIFT_KEPT, Lift, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order, OrderEntry, OrderId},
 };
 
 /// Limit on the orders about one matter in one [`Account`]. The oldest ones go.
 const OWNED_MAX: usize = 16;
+/// Limit on the replaced halts that an order remembers. There is more than one only if several
+/// gateways of a region took one at the same time.
+const REPLACED_MAX: usize = 4;
 
 /// The orders about one matter, the oldest first. Limit: [`OWNED_MAX`] for each account.
 #[derive(Clone, Debug, Default)]
@@ -73,8 +73,10 @@ impl Held {
     fn replace_signature(&mut self, copy: &OrderEntry) {
         self.entry.signer.clone_from(&copy.signer);
         self.entry.sealed = copy.sealed.clone();
-        self.entry.renewed = copy.renewed;
-        self.former_checksum = std::mem::replace(&mut self.checksum, checksum(&self.entry));
+        let is_later = std::mem::replace(&mut self.entry.renewed, copy.renewed) < copy.renewed;
+        let before = std::mem::replace(&mut self.checksum, checksum(&self.entry));
+        // A later signature that could not be verified is worth fetching again, as trust may change.
+        self.former_checksum = if is_later { before } else { self.checksum };
     }
 
     pub(super) fn account(&self) -> Account<'_> {
@@ -141,8 +143,13 @@ impl Matter {
             }
             return;
         }
+        let mut added = new.clone();
+        // An order from our own file has its notes already.
+        if added.entry.notes.replaced.is_empty() {
+            added.entry.notes.replaced = self.replaced_by(&new.entry);
+        }
         self.0.retain(|held| !covers(&new.entry, &held.entry));
-        self.0.push(new.clone());
+        self.0.push(added);
         self.0.sort_by(|a, b| (a.entry.order.made, &a.entry).cmp(&(b.entry.order.made, &b.entry)));
         let is_owned = |held: &Held| held.account() == new.account();
         if self.0.iter().filter(|held| is_owned(held)).count() > OWNED_MAX
@@ -151,6 +158,34 @@ impl Matter {
         {
             self.0.remove(oldest);
         }
+    }
+
+    /// Returns the halts of its own region that a new order ends.
+    fn replaced_by(&self, new: &OrderEntry) -> Vec<Order> {
+        let ended = self
+            .entries()
+            .filter(|old| withdraws(new, old) && self.could_hold(old, new.order.made));
+        // A halt that follows a lifted one shortens nothing here.
+        let ended = ended.filter(|old| !new.order.is_stop || old.notes.lifted_by.is_none());
+        ended.take(REPLACED_MAX).map(|old| Order { ends: None, ..old.order.clone() }).collect()
+    }
+
+    /// Returns the lift of another region that ends a halt here.
+    fn lift_of(&self, halt: &OrderEntry, following: Following<'_>) -> Option<Box<Lift>> {
+        if !halt.order.is_stop {
+            return None;
+        }
+        let mut lifts =
+            self.entries().filter(|lift| names(lift, halt) && following.lifts_for_all(lift));
+        // Later orders of the lifting region repeat the name, but have other operators.
+        if let Some(noted) = &halt.notes.lifted_by
+            && lifts.clone().any(|lift| lift.region == noted.id.region)
+        {
+            return Some(noted.clone());
+        }
+        let lift = lifts.next()?;
+        let by = if lift.order.is_stop { String::new() } else { lift.order.by.clone() };
+        Some(Box::new(Lift { id: lift.id(), by }))
     }
 
     /// Takes a signature from our driver. While the driver worked, the order may have been replaced,
@@ -176,11 +211,11 @@ impl Matter {
             } else {
                 State::Shared
             };
-            (state, self.is_active(entry, following, unix))
+            (state, self.is_active(entry, following, unix), self.lift_of(entry, following))
         });
         let results: Vec<_> = results.collect();
         for (held, result) in self.0.iter_mut().zip(results) {
-            (held.state, held.is_active) = result;
+            (held.state, held.is_active, held.entry.notes.lifted_by) = result;
             (held.is_followed, held.is_reviewed) = (following.follows(&held.entry), true);
         }
     }
@@ -233,71 +268,6 @@ impl Matter {
             halt.order.is_stop && halt.order.until > unix && names(entry, halt) && !is_void(halt)
         };
         is_void(entry) || (is_over(entry) && !self.entries().any(is_held_back))
-    }
-
-    /// Returns the order that an operator gives now. It takes effect whatever dates the known orders
-    /// have, because it names those that it ends.
-    pub(super) fn draft(
-        &self,
-        given: OrderGiven,
-        following: Following<'_>,
-        unix: Duration,
-    ) -> Order {
-        let OrderGiven { stop, is_stop, by, reason, lasts } = given;
-        let mut order = Order { stop, is_stop, by, reason, made: unix, until: unix, ends: None };
-        let ends = self.ended_by(&order, following, unix);
-        order.until = match lasts {
-            _ if !is_stop => ends.kept.max(unix.saturating_add(ORDER_LASTS_MAX)),
-            Some(FOREVER) => FOREVER,
-            _ => unix.saturating_add(lasts.unwrap_or(ORDER_LASTS_MAX).min(ORDER_LASTS_MAX)),
-        };
-        // Gateways of 0.2.0 decide by the date, and renew an order without an end within its second.
-        let is_near = |entry: &&OrderEntry| entry.order.made <= unix.saturating_add(AHEAD_MAX);
-        let earlier = self.entries().filter(is_near).filter(|entry| following.follows(entry));
-        order.made = earlier.map(|entry| time_after(&entry.order)).fold(unix, Duration::max);
-        if order.is_forever() && order.made.subsec_nanos() > 0 {
-            order.made = time_after(&order);
-        }
-        // A clock that was set back repeats dates, and another region can name future ones.
-        let named =
-            self.entries().flat_map(named).cloned().chain(self.entries().map(OrderEntry::id));
-        let taken: BTreeSet<_> =
-            named.filter(|id| id.region == *following.ours).map(|id| id.made).collect();
-        while taken.contains(&order.made) {
-            order.made = time_after(&order);
-        }
-        Order { ends: Some(ends), ..order }
-    }
-
-    /// Returns the orders that a new one of our region ends.
-    fn ended_by(&self, new: &Order, following: Following<'_>, unix: Duration) -> EndedOrders {
-        let (mut ids, mut kept_until) = (BTreeSet::new(), Duration::ZERO);
-        for entry in self.entries() {
-            let Order { is_stop, until, ends, .. } = &entry.order;
-            let is_ours = entry.region == *following.ours;
-            let is_lifted = !new.is_stop && self.could_hold(entry, unix);
-            // A lift of 0.2.0 with a later date would end the new halt.
-            let is_in_the_way =
-                new.is_stop && !is_stop && ends.is_none() && entry.order.made > unix;
-            if !(is_ours || new.stop.is_halt() && (is_lifted || is_in_the_way)) {
-                continue;
-            }
-            ids.insert((!is_ours, self.is_active(entry, following, unix), entry.id()));
-            if is_ours && entry.suppliers.is_empty() {
-                ids.extend(named(entry).map(|id| (id.region != entry.region, false, id.clone())));
-                kept_until = kept_until.max(kept(entry));
-            }
-            // Where our region is not followed, another region's halt holds on, and can come back
-            // from there at any time.
-            let limit = if is_ours { unix.saturating_add(LIFT_KEPT) } else { FOREVER };
-            if *is_stop {
-                kept_until = kept_until.max(limit.min(*until));
-            }
-        }
-        let mut ids: Vec<_> = ids.into_iter().collect();
-        ids.sort_by_key(|(is_foreign, is_active, id)| Reverse((*is_active, *is_foreign, id.made)));
-        let orders = ids.into_iter().map(|(.., id)| id).take(ORDERS_NAMED_MAX).collect();
-        EndedOrders { orders, kept: kept_until }
     }
 }
 
@@ -377,14 +347,6 @@ fn covers(new: &OrderEntry, old: &OrderEntry) -> bool {
         }
         (Some(_), None) | (None, Some(_)) => false,
     }
-}
-
-/// Returns the earliest date that release 0.2.0 takes for later than an order and its renewals.
-pub(super) fn time_after(order: &Order) -> Duration {
-    if order.until.saturating_sub(order.made) > ORDER_LASTS_MAX {
-        return Duration::from_secs(order.made.as_secs().saturating_add(1));
-    }
-    order.made.saturating_add(Duration::from_micros(1))
 }
 
 fn checksum(entry: &OrderEntry) -> u64 {

@@ -40,7 +40,14 @@ impl Site {
     }
 
     fn give(&mut self, stop: Stop, is_stop: bool, lasts: Option<Duration>) -> OrderEntry {
-        let given = OrderGiven { stop, is_stop, by: "ops".into(), reason: String::new(), lasts };
+        let given = OrderGiven {
+            stop,
+            is_stop,
+            by: "ops".into(),
+            reason: String::new(),
+            lasts,
+            terms: Default::default(),
+        };
         let mut entry = self.store.give(given, &self.policy, at(self.unix)).unwrap();
         entry.signer = Some("signer".parse().unwrap());
         self.store.restore(entry.clone(), &self.policy);
@@ -263,6 +270,17 @@ fn halt_that_has_expired_here_is_a_difference_and_holds_if_the_clock_is_correcte
 
 mod slow {
     use super::*;
+
+    #[test]
+    fn lifted_halt_stays_lifted_however_many_other_halts_are_lifted() {
+        let mut us = Site::new("us");
+        let mut ap = Site::new("ap");
+        us.take([&Site::new("eu").halt()]).lift();
+        for round in 0..ORDERS_NAMED_MAX + 30 {
+            us.run(2).take([&ap.run(2).halt()]).lift();
+            assert!(!us.is_halted(), "round {round}");
+        }
+    }
 
     #[test]
     fn many_halts_and_lifts_of_one_matter_stay_one_order() {

@@ -1,11 +1,14 @@
 //! The known orders as operators see them.
 
+use std::collections::BTreeSet;
+
 use super::{
     OrderStore,
+    following::Following,
     matter::{Held, Matter, State, kept, named},
 };
 use crate::model::{
-    order::{Order, OrderEffect, OrderId, OrderView, Stop},
+    order::{HaltSettings, Order, OrderEffect, OrderId, OrderView, Stop},
     policy::Policy,
 };
 
@@ -34,17 +37,39 @@ impl OrderStore {
                     followed: following.follows(&held.entry),
                     holds: holds(held),
                     is_outdated: held.is_active && held.state == State::Outdated,
+                    lifted_by: held.entry.notes.lifted_by.clone(),
+                    replaced: held.entry.notes.replaced.clone(),
+                    suppliers: held.entry.suppliers.clone(),
                 }
             }));
         }
-        all.extend(self.forwarding().map(|order| OrderView {
-            order: order.clone(),
-            region: self.ours.clone(),
-            followed: true,
-            holds: order.is_stop,
-            is_outdated: false,
-        }));
+        all.extend(self.forwarding().map(|order| OrderView::new(self.ours.clone(), order.clone())));
         all
+    }
+
+    /// Returns the halts that are not in force under `policy`, and would be after a change.
+    pub(crate) fn returning(&self, policy: &Policy, then: HaltSettings<'_>) -> Vec<OrderView> {
+        let before = self.settings(policy);
+        let after =
+            Following { ours: then.region, policy: then.policy, spokes: then.spokes, ..before };
+        let mut returning = Vec::new();
+        for (_, matter) in self.matters.iter().filter(|(stop, _)| stop.is_halt()) {
+            let mut seen: BTreeSet<_> =
+                self.holders(matter, before).iter().map(|halt| halt.id()).collect();
+            let mut remaining = matter.clone();
+            remaining
+                .retain(|held| !held.entry.sources().any(|region| then.removed.contains(region)));
+            for halt in self.holders(&remaining, after) {
+                if seen.insert(halt.id()) {
+                    let view = OrderView::new(
+                        halt.region.clone(),
+                        Order { ends: None, ..halt.order.clone() },
+                    );
+                    returning.push(OrderView { lifted_by: halt.notes.lifted_by.clone(), ..view });
+                }
+            }
+        }
+        returning
     }
 
     /// Returns true if an operator gave this order as a lift. An expired halt looks the same.

@@ -76,7 +76,14 @@ async fn an_order_reaches_the_shell_with_who_gives_it() {
     let mut client = Client::connect(&address, None).await.unwrap();
     let stop = Stop::Link { with: "us".parse().unwrap() };
     let reason = "line under test".to_owned();
-    let order = OrderGiven { stop: stop.clone(), is_stop: true, by: who(), reason, lasts: None };
+    let order = OrderGiven {
+        stop: stop.clone(),
+        is_stop: true,
+        by: who(),
+        reason,
+        lasts: None,
+        terms: Default::default(),
+    };
     for (error, invalid) in [
         (OrderError::SameRegion("us".parse().unwrap()), true),
         (OrderError::NothingHolds(stop), false),
@@ -177,7 +184,14 @@ async fn an_operator_who_may_only_read_changes_nothing() {
     let mut client = Client::connect(&address, Some(&dashboard)).await.unwrap();
     client.snapshot().await.unwrap();
     let stop = Stop::Link { with: "us".parse().unwrap() };
-    let order = OrderGiven { stop, is_stop: true, by: who(), reason: String::new(), lasts: None };
+    let order = OrderGiven {
+        stop,
+        is_stop: true,
+        by: who(),
+        reason: String::new(),
+        lasts: None,
+        terms: Default::default(),
+    };
     let us: antiphon_core::GatewayId = "us-1".parse().unwrap();
     let denied = [
         client.drain(None, who()).await.err(),

@@ -23,7 +23,7 @@ pub(super) struct Candidate {
     pub(super) outcome: ReloadOutcome,
     /// The text; `None`: it cannot be read.
     pub(super) text: Option<String>,
-    /// The configuration; `None`: it is refused.
+    /// The configuration; `None`: it is invalid. A valid one may still need a restart.
     pub(super) new: Option<NewConfig>,
 }
 
@@ -67,7 +67,7 @@ impl Candidate {
             outcome.policy_changed = read.is_some_and(|(read, _)| read.policy != *in_force);
         }
         outcome.accepted = new.is_some() && outcome.restart_keys().next().is_none();
-        Self { new: new.filter(|_| outcome.accepted), outcome, text: text.ok() }
+        Self { new, outcome, text: text.ok() }
     }
 }
 

@@ -50,8 +50,9 @@ impl Shell {
                 status.region
             )
         });
+        let returning = self.halts_returning(&self.config, self.core.policy(), &list);
         Submitted {
-            warnings: warnings.collect(),
+            warnings: warnings.chain(returning).collect(),
             changed: merged.changed,
             refused,
             distrusted: Some(distrusted),

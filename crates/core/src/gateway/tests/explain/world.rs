@@ -197,7 +197,14 @@ impl World {
         let (stop, text) = (stop(which), String::new());
         let Some(who) = by else {
             let (by, reason) = (text.clone(), text);
-            let order = Box::new(OrderGiven { stop, is_stop, by, reason, lasts: None });
+            let order = Box::new(OrderGiven {
+                stop,
+                is_stop,
+                by,
+                reason,
+                lasts: None,
+                terms: Default::default(),
+            });
             self.bench.handle(Event::Ordered { order });
             return;
         };

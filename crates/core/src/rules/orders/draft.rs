@@ -1,0 +1,150 @@
+//! Turns the command of an operator into an order, which names the orders that it ends.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use super::{
+    following::Following,
+    matter::{Matter, kept, named},
+};
+use crate::model::order::{
+    AHEAD_MAX, EndedOrders, FOREVER, LIFT_KEPT, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order,
+    OrderEntry, OrderGiven, OrderId, OrderTerms,
+};
+
+/// The need to name an order. Beyond [`ORDERS_NAMED_MAX`], the oldest with the least need go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Need {
+    /// A later order of its own region has ended it.
+    Withdrawn,
+    /// This gateway does not have it, but another one may.
+    Unknown,
+    /// This gateway has it.
+    Held,
+    /// It stops something here.
+    Active,
+}
+
+impl Matter {
+    /// Returns the order that an operator gives now. It takes effect whatever dates the known orders
+    /// have, because it names those that it ends.
+    pub(super) fn draft(
+        &self,
+        given: OrderGiven,
+        following: Following<'_>,
+        unix: Duration,
+    ) -> Order {
+        let ends = self.ended_by(&given, following, unix);
+        let OrderGiven { stop, is_stop, by, reason, lasts, .. } = given;
+        let until = if is_stop { end_of(lasts, unix) } else { ends.kept.max(end_of(None, unix)) };
+        let mut order = Order { stop, is_stop, by, reason, made: unix, until, ends: None };
+        // The orders that 0.2.0 has stored decide by the date, in whole seconds if they have no end.
+        let is_near = |entry: &&OrderEntry| entry.order.made <= unix.saturating_add(AHEAD_MAX);
+        let earlier = self.entries().filter(is_near).filter(|entry| following.follows(entry));
+        order.made = earlier.map(|entry| time_after(&entry.order)).fold(unix, Duration::max);
+        if order.is_forever() && order.made.subsec_nanos() > 0 {
+            order.made = time_after(&order);
+        }
+        // A clock that was set back repeats dates, and another region can name future ones.
+        let named =
+            self.entries().flat_map(named).cloned().chain(self.entries().map(OrderEntry::id));
+        let taken: BTreeSet<_> =
+            named.filter(|id| id.region == *following.ours).map(|id| id.made).collect();
+        while taken.contains(&order.made) {
+            order.made = time_after(&order);
+        }
+        Order { ends: Some(ends), ..order }
+    }
+
+    /// Returns the orders that a new one of our region ends.
+    fn ended_by(
+        &self,
+        given: &OrderGiven,
+        following: Following<'_>,
+        unix: Duration,
+    ) -> EndedOrders {
+        let mut needs = BTreeMap::new();
+        let mut kept_until = Duration::ZERO;
+        for entry in self.entries().filter(|entry| self.is_ended_by(entry, given, following, unix))
+        {
+            let is_ours = entry.region == *following.ours;
+            let need =
+                if self.is_active(entry, following, unix) { Need::Active } else { Need::Held };
+            let known = needs.entry(entry.id()).or_insert(need);
+            *known = need.max(*known);
+            if is_ours && entry.suppliers.is_empty() {
+                for id in named(entry) {
+                    needs.entry(id.clone()).or_insert_with(|| self.need_of_inherited(id));
+                }
+                kept_until = kept_until.max(kept(entry));
+            }
+            // Where our region is not followed, another region's halt holds on, and can come back
+            // from there at any time.
+            let limit = if is_ours { unix.saturating_add(LIFT_KEPT) } else { FOREVER };
+            if entry.order.is_stop {
+                kept_until = kept_until.max(limit.min(entry.order.until));
+            }
+        }
+        let mut needs: Vec<_> = needs.into_iter().collect();
+        needs.sort_by_key(|(id, need)| Reverse((*need, id.made)));
+        let orders = needs.into_iter().map(|(id, _)| id).take(ORDERS_NAMED_MAX).collect();
+        EndedOrders { orders, kept: kept_until }
+    }
+
+    fn is_ended_by(
+        &self,
+        entry: &OrderEntry,
+        given: &OrderGiven,
+        following: Following<'_>,
+        unix: Duration,
+    ) -> bool {
+        let order = &entry.order;
+        if entry.region == *following.ours {
+            !(spares(given, order, unix) && self.could_hold(entry, unix))
+        } else if given.is_stop {
+            // A lift that 0.2.0 has stored with a later date would end the new halt.
+            given.stop.is_halt() && !order.is_stop && order.ends.is_none() && order.made > unix
+        } else {
+            // The lift also counts in regions with another policy. It must not end a halt there that
+            // our operator could not lift here.
+            given.terms != OrderTerms::OwnOnly
+                && following.is_shared(&given.stop)
+                && self.is_active(entry, following, unix)
+        }
+    }
+
+    /// Returns the need to repeat a name from an earlier order of our region.
+    fn need_of_inherited(&self, id: &OrderId) -> Need {
+        let mut of_region = self.entries().filter(|entry| entry.region == id.region);
+        if of_region.clone().any(|entry| entry.order.made == id.made) {
+            Need::Held
+        } else if of_region.any(|entry| entry.suppliers.is_empty() && entry.order.made > id.made) {
+            Need::Withdrawn
+        } else {
+            Need::Unknown
+        }
+    }
+}
+
+/// Returns true if a new halt must leave a halt of our region, because that lasts as long.
+pub(super) fn spares(given: &OrderGiven, old: &Order, unix: Duration) -> bool {
+    given.is_stop && given.terms == OrderTerms::NoShorten && old.until >= end_of(given.lasts, unix)
+}
+
+fn end_of(lasts: Option<Duration>, unix: Duration) -> Duration {
+    if lasts == Some(FOREVER) {
+        return FOREVER;
+    }
+    unix.saturating_add(lasts.unwrap_or(ORDER_LASTS_MAX).min(ORDER_LASTS_MAX))
+}
+
+/// Returns the earliest date that release 0.2.0 takes for later than an order and its renewals.
+fn time_after(order: &Order) -> Duration {
+    if order.until.saturating_sub(order.made) > ORDER_LASTS_MAX {
+        return Duration::from_secs(order.made.as_secs().saturating_add(1));
+    }
+    order.made.saturating_add(Duration::from_micros(1))
+}
