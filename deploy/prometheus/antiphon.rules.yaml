@@ -187,7 +187,7 @@ groups:
       # operator can end it. It also covers the kinds that no alert names.
       - alert: AntiphonAlarm
         expr: |-
-          (antiphon_alarms{kind!~"monitor-slow|dns-slow|log-not-written|disk-stalled|natively-joined|peer-misbehaves|origin-unsigned|halted|link-ordered-down|certificate-not-renewed"} > 0)
+          (antiphon_alarms{kind!~"foreign-list|monitor-slow|dns-slow|log-not-written|disk-stalled|natively-joined|peer-misbehaves|origin-unsigned|halted|link-ordered-down|certificate-not-renewed"} > 0)
           * on (instance, job) group_left (fabric, region, gateway) antiphon_info
         for: 1m
         labels:
@@ -197,7 +197,7 @@ groups:
           description: 'Requests miss nodes, or reach nodes that they should not. Run antiphon status for details.'
       - alert: AntiphonAttention
         expr: |-
-          (antiphon_alarms{kind=~"monitor-slow|dns-slow|log-not-written|disk-stalled|natively-joined|peer-misbehaves|origin-unsigned"} > 0)
+          (antiphon_alarms{kind=~"foreign-list|monitor-slow|dns-slow|log-not-written|disk-stalled|natively-joined|peer-misbehaves|origin-unsigned"} > 0)
           * on (instance, job) group_left (fabric, region, gateway) antiphon_info
         for: 1m
         labels:

@@ -65,6 +65,8 @@ pub enum Fault<'a> {
     NotCompared,
     /// Only this gateway applies this halt, because it may have missed its lift.
     OutdatedHalt(&'a antiphon_core::OrderView),
+    /// A halt of the gateway's own region is not in force there, because it has no valid signature.
+    OwnHaltUnproven(&'a antiphon_core::OrderView),
     /// The list of regions needs attention.
     List(ListFault<'a>),
     /// The audit log cannot be written. Its lines wait in memory for a while.
@@ -127,6 +129,7 @@ impl Fault<'_> {
         "log-not-written",
         "disk-stalled",
         "region-list",
+        "foreign-list",
         "monitor-slow",
         "disagreement",
     ];
@@ -142,9 +145,13 @@ impl Fault<'_> {
             Self::DnsSlow(_) => Some("dns-slow"),
             Self::LogNotWritten { .. } => Some("log-not-written"),
             Self::DiskStalled(_) => Some("disk-stalled"),
+            Self::List(ListFault::Foreign(_)) => Some("foreign-list"),
+            Self::Disagreement(about) if about.is_foreign_list => Some("foreign-list"),
             Self::List(_) => Some("region-list"),
             Self::MonitorSlow(_) => Some("monitor-slow"),
-            Self::Disagreement(_) | Self::OutdatedHalt(_) => Some("disagreement"),
+            Self::Disagreement(_) | Self::OutdatedHalt(_) | Self::OwnHaltUnproven(_) => {
+                Some("disagreement")
+            }
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::NotActive(_)
@@ -189,6 +196,7 @@ impl Fault<'_> {
             | Self::NoRoute(_)
             | Self::MonitorSlow(_)
             | Self::Disagreement(_)
+            | Self::OwnHaltUnproven(_)
             | Self::List(
                 ListFault::Excluded(_)
                 | ListFault::OwnRejection(_)
@@ -253,6 +261,21 @@ impl From<ExpiryStage> for Severity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn key_of_another_region_raises_only_its_own_warning() {
+        let disagreement = antiphon_core::Disagreement {
+            gateway: "us-1".parse().unwrap(),
+            about: String::new(),
+            reason: String::new(),
+            more: 0,
+            is_foreign_list: true,
+        };
+        for fault in [Fault::Disagreement(&disagreement), Fault::List(ListFault::Foreign(""))] {
+            assert_eq!(fault.alarm_kind(), Some("foreign-list"));
+            assert_eq!(fault.severity(), Severity::Warning);
+        }
+    }
 
     /// Without its row of zeros, an alert would miss the first alarm of a kind.
     #[test]

@@ -1,4 +1,4 @@
-//! What `halt` and `resume` send to a gateway, and the words in which halts are named.
+//! The queries of `halt` and `resume`, and the words in which halts are named.
 
 use antiphon_core::{
     GatewayId, Order, OrderEffect, OrderGiven, OrderId, OrderView, RegionId, Stop,
@@ -64,4 +64,7 @@ pub struct EffectsView {
     pub lost: Vec<RegionId>,
     /// The sites that are away. They are in no other field.
     pub away: Vec<RegionId>,
+    /// The pairs of regions whose brokers are joined, so that no halt separates them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub joined: Vec<(RegionId, RegionId)>,
 }

@@ -21,6 +21,7 @@ mod events;
 pub mod evidence;
 pub mod facts;
 mod files;
+pub mod halts;
 mod host;
 mod identity;
 mod joined;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, Snapshot};
+use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, OrderView, Snapshot};
 use antiphon_identity::{ExpiryStage, Lifetime};
 
 use super::Fault;
@@ -43,6 +43,7 @@ impl Report {
         faults.extend(core.disagreements.iter().map(Fault::Disagreement));
         faults.extend(core.is_uncompared.then_some(Fault::NotCompared));
         faults.extend(core.orders.iter().filter(|view| view.is_outdated).map(Fault::OutdatedHalt));
+        faults.extend(unproven_own_halts(core).map(Fault::OwnHaltUnproven));
         if let Some(trouble) = daemon.enrolment.as_ref().and_then(|vault| vault.trouble.as_ref()) {
             let lasted = at.saturating_sub(trouble.since);
             let left = daemon.certificate.lifetime().left(*at);
@@ -153,6 +154,19 @@ impl Report {
         });
         lists.chain(others).chain(peers).chain(unused)
     }
+}
+
+/// Returns the halts of the gateway's region that it does not follow. A region that is shut out
+/// cannot cause this fault by inventing one.
+fn unproven_own_halts(core: &Snapshot) -> impl Iterator<Item = &OrderView> {
+    let shut_out = &core.policy.policy.shut_out;
+    core.orders.iter().filter(|view| {
+        view.region == core.region
+            && view.order.is_stop
+            && !view.followed
+            && view.lifted_by.is_none()
+            && !view.suppliers.iter().any(|region| shut_out.contains(region))
+    })
 }
 
 fn region_faults(core: &Snapshot) -> Vec<Fault<'_>> {

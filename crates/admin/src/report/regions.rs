@@ -30,8 +30,10 @@ pub struct RegionsFacts {
     pub unsigned: BTreeSet<RegionId>,
     /// The reason why the list cannot be stored.
     pub not_stored: Option<String>,
-    /// The reason why an entry from a peer was refused in the last ten minutes.
+    /// The reason why an entry from a peer was refused, while the peer still offers it.
     pub refused: Option<String>,
+    /// True if that peer is in another region, and the entry lacks signatures of our keys.
+    pub is_refusal_foreign: bool,
     /// The reason why the entry of the gateway's region does not fit its certificate.
     pub own_rejection: Option<String>,
     /// The regions whose callers are not vouched for because of their name, with the reason.
@@ -39,7 +41,7 @@ pub struct RegionsFacts {
     /// True if the gateway carries nothing because its own region has lapsed. `exclusion` does not
     /// have this reason, because commands of 0.2.0 could not read it.
     pub lapsed: bool,
-    /// The linked siblings that hold entries which this gateway cannot accept, with their regions.
+    /// The siblings that have sent entries which this gateway cannot accept, with their regions.
     pub disputes: BTreeMap<GatewayId, BTreeSet<RegionId>>,
     /// True if the gateway started without a stored list, and has not compared its list with a peer.
     pub uncompared: bool,
@@ -70,6 +72,8 @@ pub enum ListFault<'a> {
     NotStored(&'a str),
     /// An entry from a peer was refused, for this reason.
     Refused(&'a str),
+    /// Another region has an entry of a key that this gateway does not trust.
+    Foreign(&'a str),
     /// The callers of a region are not vouched for, for this reason.
     Unvouched(&'a RegionId, &'a str),
     /// This sibling holds entries of these regions that the gateway cannot accept.
@@ -91,7 +95,13 @@ impl RegionsFacts {
             (!self.conflicts.is_empty()).then_some(ListFault::Conflicts(&self.conflicts)),
             (!self.unsigned.is_empty()).then_some(ListFault::Unsigned(&self.unsigned)),
             self.not_stored.as_deref().map(ListFault::NotStored),
-            self.refused.as_deref().map(ListFault::Refused),
+            self.refused.as_deref().map(|reason| {
+                if self.is_refusal_foreign {
+                    ListFault::Foreign(reason)
+                } else {
+                    ListFault::Refused(reason)
+                }
+            }),
             self.uncompared.then_some(ListFault::Uncompared),
             (!self.misspelt.is_empty()).then_some(ListFault::Misspelt(&self.misspelt)),
             (!self.shared_names.is_empty()).then_some(ListFault::SharedNames(&self.shared_names)),

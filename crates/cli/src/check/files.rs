@@ -2,7 +2,7 @@
 
 use antiphon_admin::Fault;
 
-use super::{Advice, Check, Evidence, Outcome, Test};
+use super::{Advice, Check, Evidence, Outcome, Test, halts};
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -28,7 +28,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "RUNT-030",
         title: "Gateways agree on halts and the list of regions",
         meaning: "A gateway has lacked a halt, a lift or an entry of the list for a minute, although \
-                  a linked gateway has it, or it could not compare them with any other gateway. \
+                  a linked gateway has it, or it could not compare them with any other gateway. Or a \
+                  halt is in force at only some gateways, and no policy explains that. \
                   Requests that are stopped elsewhere may pass there, or the other way round.",
         next: Advice::run_and("antiphon halt list", " ", "at both gateways, and remove the cause"),
         test: Test::Running(agreed),
@@ -36,12 +37,16 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn agreed(evidence: &Evidence) -> Outcome {
-    let different =
-        evidence.findings(|fault| matches!(fault, Fault::Disagreement(_) | Fault::OutdatedHalt(_)));
+    let different = evidence.findings(|fault| {
+        matches!(fault, Fault::Disagreement(_) | Fault::OutdatedHalt(_) | Fault::OwnHaltUnproven(_))
+    });
     let alone = evidence.findings(|fault| matches!(fault, Fault::NotCompared));
     let hint = "shows any failed attempts; start another gateway, or correct [link] seeds";
     let alone = alone.map(|finding| finding.next(Advice::run_and("antiphon links", " ", hint)));
-    Outcome::of(different.chain(alone), evidence.gateways_asked())
+    Outcome::of(
+        different.chain(alone).chain(halts::differences(evidence)),
+        evidence.gateways_asked(),
+    )
 }
 
 fn applied(evidence: &Evidence) -> Outcome {

@@ -36,7 +36,7 @@ pub struct Checked {
     pub asked: BTreeMap<String, Option<String>>,
     /// The regions that are not reached.
     pub absent: Vec<crate::source::absence::AbsentRegion>,
-    /// The lines for people about those of them that no check reports.
+    /// The lines for people about those of them that no check reports, and other advice.
     pub notes: Vec<String>,
     /// Test results for each pair of regions.
     pub pairs: Vec<Pair>,

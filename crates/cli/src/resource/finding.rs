@@ -161,6 +161,12 @@ fn describe(fault: &Fault<'_>) -> String {
             antiphon_core::LIFT_KEPT.as_secs() / 86_400,
             super::halts::lift(view),
         ),
+        Fault::OwnHaltUnproven(view) => format!(
+            "does not apply {}, because only another region has it, without a valid signature: give \
+             it again, or run {}",
+            antiphon_admin::orders::name_halt(&view.region, &view.order),
+            super::halts::lift(view),
+        ),
         Fault::List(fault) => describe_list(fault),
         Fault::NotAudited { lasted, reason } => {
             format!("cannot write the audit log: {reason} (first failure {} ago)", span(lasted))
@@ -233,7 +239,8 @@ fn describe_list(fault: ListFault<'_>) -> String {
         ListFault::Disputed(sibling, regions) => format!(
             "cannot verify entries of {} that its sibling {sibling} holds, and refuses the requests \
              that they remove or revoke: give both the same [[regions.signers]] and a new export in \
-             [regions] list, and reload them",
+             [regions] list, and reload them; if the entries are forged, run antiphon gateway reload \
+             --end-disputes",
             human::list(regions)
         ),
         ListFault::Uncompared => {
@@ -261,7 +268,7 @@ fn describe_list(fault: ListFault<'_>) -> String {
         ListFault::NotStored(reason) => {
             format!("the list of regions is not stored, so a restart undoes its changes: {reason}")
         }
-        ListFault::Refused(reason) => format!("refused a change of the list of regions: {reason}"),
+        ListFault::Refused(reason) | ListFault::Foreign(reason) => format!("refused a change of the list of regions: {reason}"),
         ListFault::Unvouched(region, reason) => {
             format!("does not vouch for region {region}: {reason}")
         }

@@ -10,6 +10,7 @@ mod causes;
 mod closed;
 mod coverage;
 pub(crate) mod good;
+mod halts;
 mod preflight;
 mod quiet;
 mod shown;

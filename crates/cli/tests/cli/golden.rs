@@ -189,6 +189,8 @@ fn everybody() -> View {
     other.core.gateway = "us-1".parse().expect("a name");
     other.core.region = "us".parse().expect("a name");
     other.core.alarms.clear();
+    // The report is that of eu, which does not follow us. A gateway of us would.
+    other.core.orders.retain(|view| view.followed);
     let silent = Silent {
         away: false,
         gateway: "sa-1".parse().expect("a name"),

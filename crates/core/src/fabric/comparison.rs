@@ -135,6 +135,11 @@ impl<K: Clone + Ord> Comparison<K> {
         self.peer == PeerState::Offered && self.is_done()
     }
 
+    /// Returns true if the peer has entries that this gateway has refused.
+    pub(crate) fn has_refused(&self) -> bool {
+        self.lacking.values().any(|lack| lack.refusal.is_some())
+    }
+
     /// Sends a summary, so that the peer offers all its entries if they differ from ours.
     pub(crate) fn ask(&mut self) {
         self.is_summary_due = true;
@@ -171,6 +176,9 @@ impl<K: Clone + Ord> Comparison<K> {
                     // The peer's summary may still wait for its answer.
                     self.is_offer_due |= matches!(self.peer, PeerState::Summarised(_));
                     self.peer = PeerState::Offered;
+                    // The peer no longer has what it leaves out. A request is answered in any case.
+                    let has: BTreeSet<&K> = keys.iter().map(|(key, _)| key).collect();
+                    self.lacking.retain(|key, lack| lack.retry_at.is_none() || has.contains(key));
                 }
                 let room = OFFERED_MAX.saturating_sub(self.offered.len());
                 self.offered.extend(keys.into_iter().take(room));

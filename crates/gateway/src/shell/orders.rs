@@ -67,7 +67,13 @@ impl Shell {
         let lost = regions.into_iter().map(|view| view.region).filter(|it| !known.contains(it));
         let lost = lost.collect();
         let gateways = gateways.into_iter().map(|member| (member.gateway, member.region)).collect();
-        EffectsView { gateways, lost, away, ..EffectsView::default() }
+        EffectsView {
+            gateways,
+            lost,
+            away,
+            joined: self.core.joined_regions(),
+            ..EffectsView::default()
+        }
     }
 
     pub(super) fn restore_orders(&mut self) {

@@ -28,8 +28,18 @@ use crate::credentials::{
     notary::Notary,
 };
 
-/// Time for which a refused entry is reported.
-const REFUSAL_LASTS: Duration = Duration::from_secs(600);
+/// The least time between two warnings about refused entries in the log.
+const WARNING_PAUSE: Duration = Duration::from_secs(600);
+
+/// An entry from a peer that the list has refused.
+#[derive(Debug)]
+struct Refusal {
+    from: GatewayId,
+    reason: String,
+    /// True if the peer is in another region, and trusts a key that this gateway does not.
+    is_foreign: bool,
+    at: Duration,
+}
 
 /// The shell's part of the list. The core has the entries.
 #[derive(Debug)]
@@ -46,8 +56,8 @@ pub(crate) struct Regions {
     is_unconfirmed: bool,
     /// The entries that need no further line in the audit log; `None` until there is a first list.
     audited: Option<BTreeSet<Digest>>,
-    /// The reason why an entry from a peer was last refused, and when.
-    refused: Option<(String, Duration)>,
+    /// The latest refusal.
+    refused: Option<Refusal>,
 }
 
 impl Shell {
@@ -79,10 +89,14 @@ impl Shell {
         if matches!(refusal, EntryRefusal::NoSigner(_)) {
             return tracing::debug!(%from, %refusal, "ignored an entry for the list of regions");
         }
-        if self.recent_refusal().is_none() {
+        let at = self.clock.now().mono;
+        if self.list.refused.as_ref().is_none_or(|last| last.at + WARNING_PAUSE <= at) {
             tracing::warn!(%from, %refusal, "refused an entry for the list of regions");
         }
-        self.list.refused = Some((format!("{refusal}; {from} sent it"), self.clock.now().mono));
+        let is_foreign =
+            !self.core.is_sibling(from) && matches!(refusal, EntryRefusal::TooFewSignatures { .. });
+        let reason = format!("{refusal}; {from} sent it");
+        self.list.refused = Some(Refusal { from: from.clone(), reason, is_foreign, at });
     }
 
     /// Stores and applies the list, if it has changed.
@@ -194,9 +208,9 @@ impl Shell {
         }
     }
 
-    fn recent_refusal(&self) -> Option<&String> {
-        let (refusal, at) = self.list.refused.as_ref()?;
-        (self.clock.now().mono < *at + REFUSAL_LASTS).then_some(refusal)
+    /// Returns the latest refusal, unless its cause is gone.
+    fn current_refusal(&self) -> Option<&Refusal> {
+        self.list.refused.as_ref().filter(|refusal| self.core.refuses_entries_of(&refusal.from))
     }
 
     fn unix_time(&self) -> UnixTime {

@@ -1,6 +1,7 @@
 //! `antiphon halt` and `antiphon resume`: the emergency stop.
 
 mod others;
+mod reach;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -305,12 +306,17 @@ pub(super) async fn give(
         giver = Some(Target { gateway: known.gateway, region: known.region });
     }
     let confirming = async {
-        let giver = giver.filter(|_| !wait.is_zero() && !in_force.is_empty())?;
+        let giver = giver.clone().filter(|_| !wait.is_zero() && !in_force.is_empty())?;
         let awaited = Awaited { orders: in_force, goal: Goal::of(orders.first()?) };
         Some(confirmations::wait(&asked, giver, awaited, wait).await)
     };
-    let ((), confirmed) = tokio::join!(tell_doubts(asked.clone(), &orders), confirming);
-    confirmed.into_iter().flatten().for_each(message);
+    let reaching = async {
+        let halt = orders.first().filter(|order| order.is_stop && order.stop.is_halt())?;
+        Some(Box::pin(reach::notes(asked.clone(), giver.as_ref()?, &halt.stop)).await)
+    };
+    let ((), reach, confirmed) =
+        tokio::join!(tell_doubts(asked.clone(), &orders), reaching, confirming);
+    reach.into_iter().chain(confirmed).flatten().for_each(message);
     Ok(exit)
 }
 

@@ -232,9 +232,11 @@ fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
     let first = evidence.asked.first().map(|asked| &asked.report);
     let text = |of: fn(&antiphon_admin::Report) -> String| first.map(of);
     let core = evidence.with_absent.as_ref().or(first.map(|report| &report.core));
+    let mut notes = core.map(absence::lines).unwrap_or_default();
+    notes.extend(core.and_then(crate::check::halts::advice_for_hub));
     Checked {
         absent: core.map(absence::absent).unwrap_or_default(),
-        notes: core.map(absence::lines).unwrap_or_default(),
+        notes,
         at: first.map_or_else(unix, |report| report.at),
         fabric: text(|report| report.core.fabric.to_string()).unwrap_or_default(),
         region: text(|report| report.core.region.to_string()).unwrap_or_default(),

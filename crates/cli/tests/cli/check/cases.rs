@@ -258,7 +258,7 @@ fn callers(evidence: &mut Evidence) -> &mut antiphon_admin::CallerFacts {
 }
 
 /// Returns an order by an operator of region us.
-fn order(stop: Stop) -> OrderView {
+pub(super) fn order(stop: Stop) -> OrderView {
     let order = Order {
         stop,
         is_stop: true,
@@ -712,7 +712,10 @@ fn policy() -> Vec<(&'static str, Break)> {
         ("POLI-015", |evidence| {
             let collective = "mcollective".parse().unwrap();
             let order = order(Stop::Collective { collective });
-            first(evidence).core.orders.push(order);
+            evidence
+                .asked
+                .iter_mut()
+                .for_each(|asked| asked.report.core.orders.push(order.clone()));
             drop_now(first(evidence), DropReason::Halted, None, "mcollective.node.n1.example.net");
         }),
         ("POLI-015", |evidence| {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    Action, Disagreement, Gateway, LinkId, OrdersMessage,
+    Action, Disagreement, Gateway, GatewayId, LinkId, OrdersMessage,
     gateway::fabric::{
         comparisons::{Arrived, Comparisons, Holdings},
         peer::Peer,
@@ -77,6 +77,13 @@ impl Gateway {
     /// Returns what each peer has, and this gateway has lacked for a minute.
     pub(crate) fn disagreements(&self, now: Duration) -> Vec<Disagreement> {
         self.fabric.comparisons.disagreements(Holdings { now, ..self.holdings() })
+    }
+
+    /// Returns true if a linked peer has entries of the list that this gateway has refused.
+    #[must_use]
+    pub fn refuses_entries_of(&self, peer: &GatewayId) -> bool {
+        let link = self.peers.get(peer).and_then(Peer::link_id);
+        link.is_some_and(|link| self.fabric.comparisons.refuses_list(link))
     }
 
     fn holdings(&self) -> Holdings<'_> {

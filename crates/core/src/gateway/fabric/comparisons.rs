@@ -169,6 +169,11 @@ impl Comparisons {
         self.links.get(&link).is_some_and(|state| state.list.has_fetched_all())
     }
 
+    /// Returns true if the peer on a link has entries of the list that this gateway has refused.
+    pub(crate) fn refuses_list(&self, link: LinkId) -> bool {
+        self.links.get(&link).is_some_and(|state| state.list.has_refused())
+    }
+
     /// Returns true if this gateway has all orders and entries that a linked peer had for it.
     pub(crate) fn is_done(&self, peer: &Peer, ours: Holdings<'_>) -> bool {
         let state = peer.link().and_then(|link| self.links.get(&link.id));

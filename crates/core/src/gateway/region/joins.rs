@@ -113,6 +113,23 @@ impl<'a> NativeJoins<'a> {
 }
 
 impl Gateway {
+    /// Returns the pairs of regions whose brokers are joined, each in the order of their names.
+    #[must_use]
+    pub fn joined_regions(&self) -> Vec<(RegionId, RegionId)> {
+        let mut pairs = Vec::new();
+        for (_, region, topology) in self.adverts.database().topologies() {
+            pairs.extend(
+                topology
+                    .native
+                    .iter()
+                    .map(|other| (region.min(other).clone(), region.max(other).clone())),
+            );
+        }
+        pairs.sort();
+        pairs.dedup();
+        pairs
+    }
+
     /// Stops listening once every region on our broker should have been heard.
     pub(crate) fn update_listening(&mut self) {
         if !self.local.joins.is_listening() {

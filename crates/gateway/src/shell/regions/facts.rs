@@ -45,7 +45,8 @@ impl Shell {
             conflicts: with(|it| it.state == RegionState::Member && !it.conflicts.is_empty()),
             unsigned: with(|status| !status.unsigned.is_empty()),
             not_stored: self.list.stored.problem(),
-            refused: self.recent_refusal().cloned(),
+            refused: self.current_refusal().map(|refusal| refusal.reason.clone()),
+            is_refusal_foreign: self.current_refusal().is_some_and(|refusal| refusal.is_foreign),
             own_rejection: self.own_rejection(),
             unvouched: listed.filter_map(|(of, why)| Some((of.clone(), why.clone()?))).collect(),
         })

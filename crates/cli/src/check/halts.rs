@@ -1,0 +1,139 @@
+//! Compares the halts in force at all gateways, and advises hubs on whose halts to follow.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use antiphon_admin::{Report, orders::name_halt};
+use antiphon_core::{
+    OrderView, RegionId, Snapshot, Stop,
+    policy::{Follow, Halts},
+};
+
+use super::{Evidence, Finding};
+use crate::output::{human, summary::names};
+
+/// The time before and after a change in which gateways may differ, because orders take time to
+/// spread, and the reports are not of one moment.
+const SETTLING: Duration = Duration::from_secs(10);
+
+/// The orders about one subject at one gateway.
+struct Known<'a> {
+    report: &'a Report,
+    orders: Vec<&'a OrderView>,
+}
+
+/// Returns a problem for each halt whose subject is not halted at some gateways, unless their
+/// policies, or those of the halting gateways, explain that.
+pub(super) fn differences(evidence: &Evidence) -> Vec<Finding> {
+    let mut subjects: BTreeMap<&Stop, BTreeMap<usize, Vec<&OrderView>>> = BTreeMap::new();
+    for (index, report) in evidence.reports().enumerate() {
+        for view in report.core.orders.iter().filter(|view| view.order.stop.is_halt()) {
+            subjects.entry(&view.order.stop).or_default().entry(index).or_default().push(view);
+        }
+    }
+    let findings = subjects.into_values().flat_map(|mut by_report| {
+        let all = evidence.reports().enumerate().map(|(index, report)| Known {
+            report,
+            orders: by_report.remove(&index).unwrap_or_default(),
+        });
+        differences_of_subject(evidence, all.filter(Known::is_settled).collect())
+    });
+    findings.collect()
+}
+
+fn differences_of_subject(evidence: &Evidence, all: Vec<Known<'_>>) -> Vec<Finding> {
+    let (halted, free): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|known| known.orders.iter().any(|view| view.holds));
+    let mut reported = BTreeSet::new();
+    let mut findings = Vec::new();
+    for holder in &halted {
+        // An outdated halt has a finding of its own.
+        for halt in holder.orders.iter().filter(|view| view.holds && !view.is_outdated) {
+            if reported.contains(&halt.id()) {
+                continue;
+            }
+            let is_ignored = |lifting: &RegionId| {
+                *lifting != halt.region
+                    && (!holder.accepts_lifts_of(lifting) || evidence.is_spoke(lifting))
+            };
+            let lacking = free.iter().filter(|other| {
+                other.follows(&halt.region) && !other.lifting(halt).any(is_ignored)
+            });
+            if let Some(lacking) = names(lacking.map(|other| &other.report.core.gateway)) {
+                reported.insert(halt.id());
+                let name = name_halt(&halt.region, &halt.order);
+                let gateway = &holder.report.core.gateway;
+                let text = format!(
+                    "{name} is in force at {gateway}, but not at {lacking}, and no policy explains that"
+                );
+                findings.push(Finding::problem(text).next("compare their clocks; then give the halt again in its region, and lift it there if it is over"));
+            }
+        }
+    }
+    findings
+}
+
+impl Known<'_> {
+    fn is_settled(&self) -> bool {
+        let mut changes = self.orders.iter().flat_map(|view| [view.order.made, view.order.until]);
+        !self.report.core.is_uncompared
+            && changes.all(|time| time.abs_diff(self.report.at) > SETTLING)
+    }
+
+    /// Returns true if the gateway is meant to apply the halts of a region.
+    fn follows(&self, region: &RegionId) -> bool {
+        let Report { core, daemon, .. } = self.report;
+        let policy = &core.policy.policy;
+        *region == core.region
+            || (policy.follow_halts.includes(region)
+                && !policy.shut_out.contains(region)
+                && !core.spokes.separates(&core.region, region)
+                && !daemon.regions.as_ref().is_some_and(|list| list.removed.contains(region)))
+    }
+
+    fn accepts_lifts_of(&self, region: &RegionId) -> bool {
+        self.report.core.policy.policy.halts == Halts::Shared && self.follows(region)
+    }
+
+    /// Returns the regions whose lifts may have ended a halt at this gateway.
+    fn lifting(&self, halt: &OrderView) -> impl Iterator<Item = &RegionId> {
+        let copy = self.orders.iter().find(|view| view.id() == halt.id());
+        let is_lifting = move |view: &&&OrderView| match copy {
+            Some(OrderView { lifted_by: Some(lift), .. }) => lift.id.region == view.region,
+            // Gateways before 0.4.0 do not report the lift.
+            Some(copy) => copy.followed && view.followed && !view.order.is_stop,
+            None => false,
+        };
+        self.orders.iter().filter(is_lifting).map(|view| &view.region)
+    }
+}
+
+/// Returns a note if a hub follows the halts of all its sites, or not those of all data centres.
+#[must_use]
+pub fn advice_for_hub(core: &Snapshot) -> Option<String> {
+    if core.spokes.is_empty() || core.spokes.contains(&core.region) {
+        return None;
+    }
+    let policy = &core.policy.policy;
+    let centres = core.regions.iter().filter(|view| !view.spoke).map(|view| &view.region);
+    let centres = centres
+        .filter(|region| !core.spokes.contains(region) && !policy.shut_out.contains(*region));
+    match &policy.follow_halts {
+        Follow::Any => {
+            let quoted: Vec<_> = centres.map(|region| format!("\"{region}\"")).collect();
+            Some(format!(
+                "note: a halt at any site also stops the requests of this hub to all other sites; to \
+                 prevent that, set follow_halts = [{}] in the policy of each data centre",
+                quoted.join(", ")
+            ))
+        }
+        Follow::Regions(followed) => {
+            let ignored: Vec<_> = centres
+                .filter(|region| **region != core.region && !followed.contains(*region))
+                .collect();
+            (!ignored.is_empty()).then(|| format!("note: this hub does not follow the halts of {}: add each data centre to follow_halts", human::list(ignored)))
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Halts that are in force at only some gateways.
+
+use antiphon_admin::{Fault, Severity};
+use antiphon_core::{
+    Lift, OrderView, Snapshot, Stop,
+    policy::{Follow, Halts},
+};
+
+use super::*;
+
+fn halt_of_us() -> OrderView {
+    cases::order(Stop::Collective { collective: "mcollective".parse().unwrap() })
+}
+
+/// Returns true if the check reports a difference after each gateway was changed in this way.
+fn differs(change: impl Fn(&mut Snapshot)) -> bool {
+    let mut evidence = good::evidence();
+    evidence.asked.iter_mut().for_each(|asked| change(&mut asked.report.core));
+    failed(&check::run(&evidence)).contains("RUNT-030")
+}
+
+#[test]
+fn halt_that_a_region_does_not_apply_is_a_problem_unless_its_policy_ignores_it() {
+    for (followed, is_problem) in [("us", true), ("ap", false)] {
+        let found = differs(|core| {
+            let holds = core.region.as_str() != "eu";
+            core.orders.push(OrderView { holds, followed: holds, ..halt_of_us() });
+            if !holds {
+                core.policy.policy.follow_halts =
+                    Follow::Regions([followed.parse().unwrap()].into());
+            }
+        });
+        assert_eq!(found, is_problem, "eu follows {followed}");
+    }
+}
+
+#[test]
+fn lift_that_a_region_does_not_apply_is_a_problem_unless_its_halts_are_separate() {
+    let mut lift = OrderView { region: "ap".parse().unwrap(), holds: false, ..halt_of_us() };
+    lift.order.is_stop = false;
+    for (halts, is_problem) in [(Halts::Shared, true), (Halts::Separate, false)] {
+        let found = differs(|core| {
+            let mut halt = halt_of_us();
+            if core.region.as_str() == "eu" {
+                core.policy.policy.halts = halts;
+            } else {
+                halt.holds = false;
+                halt.lifted_by = Some(Box::new(Lift { id: lift.id(), by: String::new() }));
+            }
+            core.orders.extend([halt, lift.clone()]);
+        });
+        assert_eq!(found, is_problem, "{halts:?}");
+    }
+}
+
+#[test]
+fn own_halt_that_is_not_followed_is_a_problem_unless_its_supplier_is_shut_out() {
+    let mut evidence = good::evidence();
+    let report = cases::first(&mut evidence);
+    let region = report.core.region.clone();
+    let suppliers = vec!["us".parse().unwrap()];
+    report.core.orders.push(OrderView {
+        region,
+        suppliers,
+        followed: false,
+        holds: false,
+        ..halt_of_us()
+    });
+    let [fault] = report.faults().try_into().unwrap();
+    assert!(matches!(fault, Fault::OwnHaltUnproven(_)) && fault.severity() == Severity::Problem);
+    report.core.policy.policy.shut_out.insert("us".parse().unwrap());
+    assert_eq!(report.faults(), []);
+}
+
+#[test]
+fn hub_is_advised_to_follow_all_data_centres_and_no_site() {
+    let mut core = cases::first(&mut good::evidence()).core.clone();
+    let advice = check::halts::advice_for_hub;
+    assert_eq!(advice(&core), None);
+    core.spokes.regions.insert("ap".parse().unwrap());
+    assert!(advice(&core).unwrap().contains(r#"follow_halts = ["eu", "us"]"#));
+    core.policy.policy.follow_halts = Follow::Regions([].into());
+    assert!(advice(&core).unwrap().contains("does not follow the halts of us:"));
+    core.policy.policy.follow_halts = Follow::Regions(["us".parse().unwrap()].into());
+    assert_eq!(advice(&core), None);
+}
