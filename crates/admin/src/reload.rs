@@ -12,6 +12,8 @@ pub struct ReloadQuery {
     pub dry_run: bool,
     /// True if the file is applied even if the admission of the gateway's own region lapses.
     pub force: bool,
+    /// True if the gateway forgets the entries of its siblings that it still cannot verify.
+    pub end_disputes: bool,
     /// The operator or signal, for the audit log.
     pub by: String,
 }

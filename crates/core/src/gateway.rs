@@ -210,6 +210,10 @@ impl Gateway {
             }
             Event::Unverified { gateways } => self.adverts.on_unverified(gateways),
             Event::Disputed { gateways } => self.on_disputed(gateways),
+            Event::DisputesReplaced { entries } => {
+                self.rules.membership.replace_disputes(entries);
+                self.retry_disputed_entries();
+            }
             Event::Listed { entries, source } => self.on_entries_given(entries, source),
             Event::TrustChanged { is_revoked, vouch_for } => {
                 self.on_trust_changed(is_revoked, vouch_for);

@@ -91,6 +91,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Distrusted { gateways } => (72, gateways.len() as u64),
         Event::CredentialsChanged { is_renewed } => (85, u64::from(*is_renewed)),
         Event::Unverified { gateways } => (86, gateways.len() as u64),
+        Event::DisputesReplaced { entries } => (192, entries.len() as u64),
         Event::Disputed { gateways } => (187, gateways.len() as u64),
         Event::Listed { entries, .. } => (73, entries.len() as u64),
         Event::TrustChanged { is_revoked, .. } => (74, u64::from(*is_revoked)),

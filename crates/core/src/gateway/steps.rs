@@ -100,7 +100,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_links, Due(|it| it.peers.next_deadline())),
     // If a link has just been lost or measured, update routes and adverts at once.
     step(Gateway::follow_links, Event),
-    step(Gateway::review_disputes, Changed(|it| it.list_disputes().is_stale(&it.peers))),
+    step(Gateway::review_stale_disputes, Changed(|it| it.list_disputes().is_stale(&it.peers))),
     step(Gateway::note_ended_events, Changed(|it| it.traffic.account.has_ended_events())),
     step(Gateway::send_receipts, Due(|it| it.traffic.receipts.next_deadline())),
     step(Gateway::dial, When::Task(|it| &it.members.dialing)),

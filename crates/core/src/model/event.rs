@@ -22,7 +22,7 @@ use crate::{
         order::{OrderEntry, OrderGiven},
         policy::{CallerProof, Policy},
         question::QuestionKey,
-        regions::{SignedEntry, Source},
+        regions::{DisputedEntries, SignedEntry, Source},
     },
 };
 
@@ -209,6 +209,12 @@ pub enum Event {
     Disputed {
         /// The gateways.
         gateways: Vec<GatewayId>,
+    },
+    /// These entries replace all disputed ones: the stored ones at the start, or none if an operator
+    /// ends the disputes.
+    DisputesReplaced {
+        /// The entries, by sibling.
+        entries: DisputedEntries,
     },
     /// Entries for the list of regions, from the state directory or from an operator.
     Listed {

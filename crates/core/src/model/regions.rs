@@ -16,7 +16,7 @@ mod list;
 mod record;
 mod signers;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +28,10 @@ pub use self::{
     record::{RegionState, RegionStatus},
     signers::{ListSettings, Signers, Unlisted},
 };
-use crate::model::{comparison::ComparisonMessage, id::RegionId};
+use crate::model::{
+    comparison::ComparisonMessage,
+    id::{GatewayId, RegionId},
+};
 
 /// The version of the format of entries. An entry with another one is refused.
 pub const ENTRY_FORMAT: &str = "antiphon.region-entry.v1";
@@ -44,6 +47,9 @@ pub const ENTRIES_MAX: usize = 1024;
 /// A message by which two gateways compare their lists. All entries of a region travel together, so
 /// that an admission never arrives without the removals and revocations that restrict it.
 pub type ListMessage = ComparisonMessage<RegionId, Arc<SignedEntry>>;
+
+/// The removals and revocations that a gateway cannot verify, by the sibling that has sent them.
+pub type DisputedEntries = BTreeMap<GatewayId, Vec<Arc<SignedEntry>>>;
 
 /// The reason why a gateway carries nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

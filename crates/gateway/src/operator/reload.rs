@@ -102,6 +102,12 @@ impl Reloader {
         if let Some(new) = new {
             *source = Arc::new(new.config.policy.clone());
             self.apply(new, &mut outcome).await?;
+            if query.end_disputes {
+                let by = query.by.clone();
+                outcome
+                    .warnings
+                    .extend(self.shell.call(move |shell| shell.end_disputes(&by)).await?);
+            }
         }
         drop(source);
         if !outcome.accepted && self.config.policy.file.is_some() {

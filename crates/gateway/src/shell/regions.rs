@@ -1,5 +1,6 @@
 //! The list of regions in the daemon: stores it, derives trust from it, and answers commands.
 
+mod disputes;
 mod facts;
 mod file;
 mod trial;
@@ -47,6 +48,7 @@ pub(crate) struct Regions {
     /// The entries that were read at the start, until the core has them.
     restored: Option<Vec<Arc<SignedEntry>>>,
     stored: Stored<Option<Vec<SealedEntry>>>,
+    disputes: disputes::DisputeStorage,
     pub(crate) trust: ListedTrust,
     /// The digest of the list from which `trust` was derived; `None`: the core does not know it yet.
     applied: Option<u64>,
@@ -66,6 +68,7 @@ impl Shell {
             tracing::info!(entries = entries.len(), "read the stored list of regions");
             self.drive(Event::Listed { entries, source: Source::Stored });
         }
+        self.restore_disputes();
         self.list.is_stale = self.core.has_region_list();
         self.follow_list();
     }
@@ -106,6 +109,7 @@ impl Shell {
         }
         let list = self.core.region_list();
         self.list.stored.set(Some(list.entries().map(|it| it.sealed.clone()).collect()));
+        self.store_disputes();
         // A further signature changes nothing that is in force.
         if self.list.applied != Some(list.digest()) {
             self.derive_trust();

@@ -33,6 +33,9 @@ pub struct Args {
     /// Apply new signers even if the admission of the gateway's own region then lapses
     #[arg(long)]
     force: bool,
+    /// Forget the removals and revocations that a sibling has sent, and that the gateway cannot verify
+    #[arg(long, conflicts_with = "dry_run")]
+    end_disputes: bool,
     #[command(flatten)]
     admin: AdminArgs,
 }
@@ -44,7 +47,12 @@ pub async fn run(args: &Args) -> Result<Exit, Failure> {
     let mut targets = if args.whole_region { siblings(&report) } else { Vec::new() };
     // The connected gateway is the last, because its reload may end the operator's rights.
     targets.push(Target::of(&report.core));
-    let query = ReloadQuery { dry_run: args.dry_run, force: args.force, by: who() };
+    let query = ReloadQuery {
+        dry_run: args.dry_run,
+        force: args.force,
+        end_disputes: args.end_disputes,
+        by: who(),
+    };
     let mut exit = Exit::Good;
     for target in targets {
         exit = exit.max(match asked.ask(&target, &query, TIMEOUT).await? {

@@ -95,6 +95,7 @@ impl Gateway {
         let Config { regions, region_entries, .. } = &self.config;
         if *regions != before.regions || *region_entries != before.region_entries {
             self.rules.membership.configure(&self.config);
+            self.retry_disputed_entries();
             self.review_whole_list();
         }
         // The seeds may be new.
@@ -174,6 +175,21 @@ impl Gateway {
 
     pub(crate) fn on_disputed(&mut self, gateways: Vec<GatewayId>) {
         self.rules.membership.add_disputed(gateways, self.adverts.database());
+    }
+
+    /// Adds the disputed entries that today's keys have signed. Their sibling may be gone for good.
+    pub(crate) fn retry_disputed_entries(&mut self) {
+        let entries = self.list_disputes().stored().into_values().flatten().collect();
+        self.merge_entries(entries, Source::Untrusted, None);
+        self.review_disputes();
+    }
+
+    /// Reviews the disputes if a sibling has left. They can last for weeks, so other events must not
+    /// pay for them.
+    pub(crate) fn review_stale_disputes(&mut self) {
+        if self.list_disputes().is_stale(&self.peers) {
+            self.review_disputes();
+        }
     }
 
     pub(crate) fn review_disputes(&mut self) {

@@ -12,7 +12,7 @@ use crate::{
     Action, Config, Endpoint, GatewayId, Hello, RegionId,
     fabric::database::Database,
     gateway::{fabric::peers::Peers, rules::disputes::Disputes},
-    regions::{Exclusion, Merged, RegionList, SignedEntry, Source},
+    regions::{DisputedEntries, Exclusion, Merged, RegionList, SignedEntry, Source},
 };
 
 /// The list of regions, and what follows from it. The list limits all collections.
@@ -113,6 +113,11 @@ impl Membership {
     /// Adds gateways whose certificates the disputed entries revoke.
     pub(crate) fn add_disputed(&mut self, gateways: Vec<GatewayId>, database: &Database) {
         self.disputes.add_gateways(gateways, database);
+    }
+
+    /// Replaces the disputed entries. [`Self::review_disputes`] has to follow.
+    pub(crate) fn replace_disputes(&mut self, entries: DisputedEntries) {
+        self.disputes.replace(entries);
     }
 
     /// Forgets the disputes that are over.

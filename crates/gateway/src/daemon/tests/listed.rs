@@ -237,6 +237,16 @@ async fn gateway_refuses_a_certificate_that_only_its_sibling_knows_as_revoked() 
     };
     listed.until("us-1", "is refused", |report| report.core.tallies.iter().any(refused)).await;
     listed.until_linked("eu-2", &["eu-1", "us-1"]).await;
+
+    listed.until("eu-2", "has stored it", |_| listed.path("eu-2", ".disputes").exists()).await;
+    listed.stop("eu-1").await;
+    listed.stop("eu-2").await;
+    listed.launch(&["eu-2"]).await;
+    assert!(listed.fabric.report("eu-2").await.faults().iter().any(disputes));
+    let query = ReloadQuery { end_disputes: true, ..ReloadQuery::default() };
+    let ended = listed.fabric.gateways["eu-2"].reloads().reload(query).await.unwrap();
+    assert!(ended.warnings.concat().contains("no longer applies the revocation of region us"));
+    assert!(!listed.fabric.report("eu-2").await.faults().iter().any(disputes));
 }
 
 #[tokio::test]

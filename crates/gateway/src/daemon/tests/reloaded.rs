@@ -39,7 +39,7 @@ impl Fabric {
     }
 
     async fn reload(&self, dry_run: bool) -> ReloadOutcome {
-        let query = ReloadQuery { dry_run, force: false, by: "ops".to_owned() };
+        let query = ReloadQuery { dry_run, by: "ops".to_owned(), ..ReloadQuery::default() };
         self.gateways["eu-1"].reloads().reload(query).await.unwrap()
     }
 

@@ -44,7 +44,7 @@ impl Shell {
             outdated_file: self.outdated_file(),
             conflicts: with(|it| it.state == RegionState::Member && !it.conflicts.is_empty()),
             unsigned: with(|status| !status.unsigned.is_empty()),
-            not_stored: self.list.stored.problem(),
+            not_stored: self.list.stored.problem().or_else(|| self.list.disputes.stored.problem()),
             refused: self.current_refusal().map(|refusal| refusal.reason.clone()),
             is_refusal_foreign: self.current_refusal().is_some_and(|refusal| refusal.is_foreign),
             own_rejection: self.own_rejection(),

@@ -7,7 +7,7 @@ use std::{
 
 use antiphon_admin::regions::{SealedEntry, open};
 
-use super::Regions;
+use super::{Regions, disputes::DisputeStorage};
 use crate::{
     config::Config,
     credentials::listed::ListedTrust,
@@ -25,8 +25,8 @@ const FORMAT: &str = "antiphon.regions-file.v1";
     path.display()
 )]
 pub struct RegionsFileError {
-    path: PathBuf,
-    reason: String,
+    pub(super) path: PathBuf,
+    pub(super) reason: String,
 }
 
 impl Regions {
@@ -59,7 +59,9 @@ impl Regions {
         let mut trust = ListedTrust::default();
         trust.update(&config.region_list(restored.iter().flatten().cloned()), config);
         let (stored, writing) = Stored::new(file, sealed);
+        let (disputes, writing_disputes) = DisputeStorage::open(folder, config)?;
         let regions = Self {
+            disputes,
             is_unconfirmed: restored.is_none() && config.regions.is_some(),
             audited: restored.as_ref().map(|all| all.iter().map(|signed| signed.id).collect()),
             restored,
@@ -68,6 +70,9 @@ impl Regions {
             applied: None,
             is_stale: false,
             refused: None,
+        };
+        let writing = async {
+            tokio::join!(writing, writing_disputes);
         };
         Ok((regions, writing))
     }

@@ -31,7 +31,7 @@ fn restrictions() -> [SignedEntry; 2] {
 }
 
 #[test]
-fn unverifiable_restriction_of_a_sibling_stops_requests_until_the_sibling_is_gone() {
+fn unverifiable_restriction_of_a_sibling_stops_requests_until_the_dispute_is_ended() {
     for entry in restrictions() {
         let mut bench = with_sibling();
         let actions = sibling_sends(&mut bench, &[&entry]);
@@ -41,7 +41,19 @@ fn unverifiable_restriction_of_a_sibling_stops_requests_until_the_sibling_is_gon
         assert_eq!(bench.gateway.list_disputes().regions().count(), 1);
 
         bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message: Control::Goodbye }));
-        assert_eq!(request(&mut bench, 1), []);
+        assert_eq!(request(&mut bench, 1), [DropReason::ShutOut]);
+
+        let mut restarted = with_sibling();
+        restarted
+            .handle(Event::DisputesReplaced { entries: bench.gateway.list_disputes().stored() });
+        // The sibling was rebuilt from an old file too.
+        sibling_sends(
+            &mut restarted,
+            &[&draft(&empty(), "us", Change::Add(described("ca")), ALICE)],
+        );
+        assert_eq!(request(&mut restarted, 0), [DropReason::ShutOut]);
+        restarted.handle(Event::DisputesReplaced { entries: [].into() });
+        assert_eq!(request(&mut restarted, 1), []);
     }
 }
 
@@ -63,7 +75,7 @@ fn restriction_with_an_invented_key_from_another_region_stops_nothing() {
 }
 
 #[test]
-fn gateway_whose_certificate_only_a_sibling_revokes_is_refused_until_the_sibling_is_gone() {
+fn gateway_whose_certificate_only_a_sibling_revokes_is_refused_until_the_dispute_is_ended() {
     let mut bench = with_sibling();
     let revoked = Revoked { hosts: ["gw.example.net".to_owned()].into(), ..Revoked::default() };
     sibling_sends(&mut bench, &[&draft(&empty(), "us", Change::Revoke(revoked), STRANGER)]);
@@ -71,7 +83,21 @@ fn gateway_whose_certificate_only_a_sibling_revokes_is_refused_until_the_sibling
     bench.handle(Event::Disputed { gateways: vec!["us-1".parse().unwrap()] });
     assert_eq!(request(&mut bench, 1), [DropReason::ShutOut]);
     bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message: Control::Goodbye }));
-    assert!(!request(&mut bench, 2).contains(&DropReason::ShutOut));
+    assert_eq!(request(&mut bench, 2), [DropReason::ShutOut]);
+    bench.handle(Event::DisputesReplaced { entries: [].into() });
+    assert!(!request(&mut bench, 3).contains(&DropReason::ShutOut));
+}
+
+#[test]
+fn disputed_entry_joins_the_list_when_its_key_is_trusted() {
+    let mut bench = with_sibling();
+    sibling_sends(&mut bench, &[&draft(&empty(), "ap", Change::Remove, STRANGER)]);
+    bench.handle(Event::Link(LinkFact::FromPeer { link: SIBLING, message: Control::Goodbye }));
+    let mut config = using_list();
+    config.regions.as_mut().unwrap().signers = signers(&[ALICE, STRANGER], 1);
+    bench.handle(Event::Reconfigured { config: Box::new(config) });
+    assert!(bench.gateway.removed_regions().contains(&region("ap")));
+    assert_eq!(bench.gateway.list_disputes().regions().count(), 0);
 }
 
 #[test]
