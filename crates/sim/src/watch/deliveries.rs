@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use antiphon_core::{Incarnation, RegionId, RegionUnits, RequestView, RequestsQuery, Snapshot};
 use antiphon_wire::Identity;
 
-use super::{Invariant, Recipients, SentRequest, Watch, halts};
+use super::{Invariant, Recipients, SentRequest, Watch};
 use crate::{
     message::id_of,
     world::{Slot, World},
@@ -33,15 +33,6 @@ pub(crate) struct Deliveries {
     /// Since when each process has known that a region has nodes for it. Before that, its records
     /// cannot name the region.
     known: BTreeMap<(Slot, RegionId), (Incarnation, Duration)>,
-    /// The first and the last inspection at which each host, of any release, halted the simulated clients.
-    halted: BTreeMap<Slot, (Duration, Duration)>,
-}
-
-impl Deliveries {
-    /// Returns true if a host has halted the simulated clients within [`AGE`] of a moment.
-    fn was_halted(&self, slot: Slot, at: Duration) -> bool {
-        self.halted.get(&slot).is_some_and(|(from, to)| *from <= at + AGE && at <= *to + AGE)
-    }
 }
 
 impl Watch {
@@ -60,11 +51,8 @@ impl Watch {
         self.deliveries.clusters.insert(region.clone(), from);
     }
 
-    /// Notes which regions a gateway knows, and whether it halts the simulated clients.
+    /// Notes which regions a gateway knows.
     fn note_view(&mut self, at: Duration, slot: Slot, view: &Snapshot) {
-        if halts::holding(view).any(|it| halts::stops_clients(&it.order)) {
-            self.deliveries.halted.entry(slot).or_insert((at, at)).1 = at;
-        }
         let known = &mut self.deliveries.known;
         known.retain(|(of, _), (incarnation, _)| *of != slot || *incarnation == view.incarnation);
         for region in &view.regions {
@@ -145,8 +133,6 @@ impl World {
                 let known = watch.deliveries.known.get(&(*slot, (*region).clone()));
                 known.is_some_and(|(_, since)| *since <= asked.at)
                     && !has_reason(record, region, &asked.whom)
-                    // A halt keeps a request from following a node that was believed to be local.
-                    && (record.local.is_empty() || !watch.deliveries.was_halted(*slot, asked.at))
             })
         };
         let (node, region) = unreached.iter().find(is_unexplained)?;

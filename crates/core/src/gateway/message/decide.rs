@@ -67,7 +67,8 @@ pub(crate) struct OperatorIntent<'a> {
 pub(crate) struct Decision {
     /// The reason why the request goes to no region at all, if the request itself is rejected.
     pub(crate) rejected: Option<Rejection>,
-    /// Every region that was considered, sorted by name; empty if the request itself is rejected.
+    /// Every region that was considered, sorted by name; empty if the request itself is rejected,
+    /// unless a halt meets a request for a node of its own region.
     pub(crate) candidates: Vec<Candidate>,
     /// True if no other region gets the request, and its only node is in its own region.
     pub(crate) is_for_own_node: bool,
@@ -148,7 +149,16 @@ impl Gateway {
         let mut candidates = self.holders(asked);
         if let Err(rejection) = self.rules.check_departure(asked) {
             let is_for_own_node = self.is_for_own_node(asked, &candidates);
-            return Decision { is_for_own_node, ..Decision::reject(rejection) };
+            if is_for_own_node && matches!(rejection, Rejection::Halted { .. }) {
+                // The request counts as local. If its node has moved, only these verdicts show why
+                // the request did not follow it.
+                for candidate in candidates.iter_mut().filter(|candidate| candidate.is_accepted()) {
+                    candidate.verdict = Verdict::Rejected(rejection.clone());
+                }
+            } else {
+                candidates.clear();
+            }
+            return Decision { is_for_own_node, candidates, ..Decision::reject(rejection) };
         }
         for candidate in &mut candidates {
             if candidate.is_accepted()

@@ -225,6 +225,7 @@ fn a_halt_is_recorded_if_the_filter_of_a_sibling_matched_by_chance() {
     add_reader(&mut bench);
     halt(&mut bench);
     assert_eq!(dropped(&request(&mut bench)), []);
+    assert_eq!(record(&bench).kept_from[0].why, "halted", "also while it counts as local");
     assert_eq!(dropped(&answer_lookup(&mut bench, false)), [DropReason::Halted]);
     assert_eq!(record(&bench).refused[0].reason, DropReason::Halted);
 }
