@@ -219,6 +219,7 @@ fn perform(world: &mut World, act: &Act) {
         Act::Shape(pairs, spec) => shape(world, pairs, spec),
         Act::End(slots, ending) => slots.iter().for_each(|slot| world.kill(*slot, *ending)),
         Act::Start(slots) => slots.iter().for_each(|slot| world.start(*slot)),
+        Act::Renew(slots, left) => slots.iter().for_each(|slot| world.renew(*slot, *left)),
         Act::BackUp(slots) => slots.iter().for_each(|slot| world.back_up(*slot)),
         Act::Restore(slots) => slots.iter().for_each(|slot| world.restore(*slot)),
         Act::Pause(slots, true) => slots.iter().for_each(|slot| world.pause(*slot)),

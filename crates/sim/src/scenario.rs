@@ -325,6 +325,8 @@ pub struct StepSpec {
     pub halt: Option<OrderSpec>,
     /// Requests that an operator no longer halts.
     pub resume: Option<OrderSpec>,
+    /// Regions or gateways that get new certificates. The old ones expire after `for`, or at once.
+    pub renew: Option<Vec<String>>,
     /// Regions or gateways whose stored halts are copied.
     pub back_up: Option<Vec<String>>,
     /// Regions or gateways that are killed, and get the last copy of their stored halts, or none.

@@ -3,6 +3,7 @@
 mod bad_node;
 mod brokers;
 mod bytes;
+mod certificates;
 mod deliveries;
 mod dials;
 mod folded_pings;
@@ -58,6 +59,7 @@ pub struct Slot(pub usize);
 pub struct World {
     now: Duration,
     seed: u64,
+    replaced: certificates::Replaced,
     make: Make,
     queue: EventQueue<QueuedEvent>,
     processes: Vec<Process>,
@@ -132,6 +134,7 @@ impl World {
         Self {
             now: Duration::ZERO,
             seed,
+            replaced: certificates::Replaced::new(),
             make,
             queue: EventQueue::default(),
             processes: Vec::new(),
@@ -333,22 +336,28 @@ impl World {
     /// Passes an event to a machine, and executes the actions that the machine returns.
     fn handle(&mut self, slot: Slot, mut event: Event) {
         self.filter_by_list(slot, &mut event);
+        self.verify_orders(&mut event);
         self.catch_up(slot);
         self.trace.event(self.now, slot, &event);
         self.handled += 1;
         let now = self.now;
         if let Event::PolicyApplied { policy } = &event {
             self.watch.policy_applied(now, slot, (**policy).clone());
+            self.watch.halts.note_policy(slot, policy);
             self.watch.routes.change(now);
         }
         if let Event::Ordered { order } = &event {
-            self.expect_halt(slot, order);
+            self.expect_order(slot, order);
         }
         let process = self.process_mut(slot);
         let clocks = process.clocks(now);
         let generation = process.generation;
         let Some(machine) = &mut process.machine else { return };
+        let reviews = machine.gateway().map(Gateway::order_reviews);
         let actions = machine.handle(event, clocks);
+        if machine.gateway().map(Gateway::order_reviews) != reviews {
+            self.renew_signatures(slot);
+        }
         for action in actions {
             self.trace.action(&action);
             if self.process(slot).generation != generation {

@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use antiphon_core::policy::{Effect, Pattern, Policy, Rate, RateLimits, Rule, Rules};
+use antiphon_core::policy::{
+    Effect, Follow, Halts, Pattern, Policy, Rate, RateLimits, Rule, Rules,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -17,6 +19,11 @@ use super::{
 pub struct PolicySpec {
     /// Regions or gateways.
     pub of: Vec<String>,
+    /// The other regions whose halts apply. Default: all.
+    pub follow_halts: Option<Vec<String>>,
+    /// The way in which the halts of several regions work together.
+    #[serde(skip_serializing_if = "is_default")]
+    pub halts: Halts,
     /// The effects for requests that match no rule.
     #[serde(skip_serializing_if = "is_default")]
     pub default: DefaultSpec,
@@ -89,7 +96,17 @@ impl PolicySpec {
             Ok::<_, Fault>(Rules { rules, otherwise })
         };
         let LimitsSpec { caller, region } = self.limits;
+        let follow_halts = match &self.follow_halts {
+            None => Follow::Any,
+            Some(all) => {
+                let regions =
+                    all.iter().map(|name| names.region(name, "policy.follow_halts", span));
+                Follow::Regions(regions.collect::<Result<_, _>>()?)
+            }
+        };
         Ok(Policy {
+            follow_halts,
+            halts: self.halts,
             export: rules("export", &self.export, self.default.export)?,
             accept: rules("accept", &self.accept, self.default.accept)?,
             transit: rules("transit", &self.transit, self.default.transit)?,

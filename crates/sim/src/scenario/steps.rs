@@ -39,6 +39,8 @@ pub enum Act {
     End(Vec<Slot>, Ending),
     /// The start of processes.
     Start(Vec<Slot>),
+    /// New certificates. The old ones expire after this time.
+    Renew(Vec<Slot>, Duration),
     /// A copy of the stored halts of gateways.
     BackUp(Vec<Slot>),
     /// The end of processes, whose stored halts are replaced with their last copy.
@@ -201,6 +203,10 @@ impl Reader<'_> {
         }
         if let Some(names) = &step.start {
             found.push(self.once("start", Act::Start(self.slots("start", names)?))?);
+        }
+        if let Some(names) = &step.renew {
+            let left = step.lasts.map_or(Duration::ZERO, |span| span.0);
+            found.push(vec![(step.at.0, Act::Renew(self.slots("renew", names)?, left))]);
         }
         if let Some(names) = &step.back_up {
             found.push(self.once("back_up", Act::BackUp(self.slots("back_up", names)?))?);

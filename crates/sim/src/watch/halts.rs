@@ -1,12 +1,19 @@
-//! The checks of halts and their lifts. All simulated gateways follow all regions.
+//! The checks of halts and their lifts.
 
-use std::{collections::BTreeMap, time::Duration};
+mod model;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use antiphon_core::{
-    Action, Gateway, Order, OrderEffect, OrderEntry, OrderGiven, OrderView, Snapshot, Stop,
+    Action, Gateway, Order, OrderEffect, OrderEntry, OrderGiven, OrderId, OrderView, Snapshot,
+    Stop, policy::Policy,
 };
 use antiphon_wire::Subject;
 
+use self::model::{Command, Observer};
 use super::{Invariant, Watch};
 use crate::{
     message::CALLER,
@@ -20,11 +27,15 @@ const COMPARED_AFTER: Duration = Duration::from_secs(20);
 #[derive(Debug, Default)]
 pub(crate) struct Halts {
     /// The halts and lifts that gateways have signed, in order.
-    given: Vec<OrderEntry>,
+    given: Vec<Command>,
     /// The state of each order at each host since its files were replaced, by position in `given`.
     seen: BTreeMap<(Slot, usize), Seen>,
     /// The halt that each host has accepted, and has not signed yet.
     unsigned: BTreeMap<Slot, Stop>,
+    /// The commands that the latest order should end, until it is signed.
+    ending: BTreeSet<OrderId>,
+    /// The hosts that have had their own policy for halts. Only the model covers them.
+    selective: BTreeSet<Slot>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,15 +50,29 @@ impl Halts {
         self.seen.retain(|(host, _), _| *host != slot);
     }
 
+    pub(crate) fn note_policy(&mut self, slot: Slot, policy: &Policy) {
+        let usual = Policy::default();
+        if policy.follow_halts != usual.follow_halts || policy.halts != usual.halts {
+            self.selective.insert(slot);
+        }
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &OrderEntry> {
+        self.given.iter().map(|command| &command.entry)
+    }
+
     /// Returns true if no operator has given an order that could end the one at this position.
     fn is_unchallenged(&self, position: usize, halt: &OrderEntry) -> bool {
-        self.given.iter().skip(position + 1).all(|later| later.order.stop != halt.order.stop)
+        self.given.iter().skip(position + 1).all(|later| later.entry.order.stop != halt.order.stop)
     }
 }
 
 impl World {
-    /// Notes a halt that a gateway is about to accept.
-    pub(crate) fn expect_halt(&mut self, slot: Slot, given: &OrderGiven) {
+    /// Notes an order that a gateway is about to accept.
+    pub(crate) fn expect_order(&mut self, slot: Slot, given: &OrderGiven) {
+        let observer = self.observer(slot, &given.stop, &self.stored_orders(slot));
+        self.watch_mut().halts.ending =
+            observer.map(|observer| observer.ended_by(given)).unwrap_or_default();
         let accepts = self.honest_gateway(slot).is_some_and(|it| it.may_order(given).is_ok());
         if accepts && given.is_stop && given.stop.is_halt() {
             self.watch_mut().halts.unsigned.insert(slot, given.stop.clone());
@@ -58,7 +83,8 @@ impl World {
     pub(crate) fn inspect_halts_in(&mut self, slot: Slot, action: &Action) {
         if let Action::SignOrder { entry } = action {
             self.watch_mut().halts.unsigned.remove(&slot);
-            self.watch_mut().halts.given.push((**entry).clone());
+            let ends = std::mem::take(&mut self.watch_mut().halts.ending);
+            self.watch_mut().halts.given.push(Command { entry: (**entry).clone(), ends });
             let effect = self.effect(slot, entry).filter(|_| entry.order.is_stop);
             if effect.is_some_and(|effect| effect != OrderEffect::InForce) {
                 self.violate_halts(
@@ -67,8 +93,10 @@ impl World {
                 );
             }
         } else if let Action::Publish { subject, .. } = action {
-            let mut halts = self.watch().halts.given.iter().filter(|it| stops_clients(&it.order));
-            if halts.any(|halt| self.effect(slot, halt) == Some(OrderEffect::InForce))
+            let is_in_force = |halt: &OrderEntry| {
+                stops_clients(&halt.order) && self.effect(slot, halt) == Some(OrderEffect::InForce)
+            };
+            if self.watch().halts.entries().any(is_in_force)
                 && matches!(
                     Subject::parse(subject),
                     Ok(Subject::Node { .. } | Subject::Broadcast { .. })
@@ -84,7 +112,7 @@ impl World {
         for (slot, stop) in std::mem::take(&mut self.watch_mut().halts.unsigned) {
             self.violate_halts(slot, &format!("has accepted a halt of {stop} without an effect"));
         }
-        let given = self.watch().halts.given.clone();
+        let given: Vec<_> = self.watch().halts.entries().cloned().collect();
         for (position, halt) in given.iter().enumerate().filter(|(_, it)| it.order.is_stop) {
             for slot in self.slots() {
                 self.inspect_halt(slot, position, halt);
@@ -94,13 +122,13 @@ impl World {
 
     fn inspect_halt(&mut self, slot: Slot, position: usize, halt: &OrderEntry) {
         let Some(effect) = self.effect(slot, halt) else { return };
-        if !halt.order.is_forever() {
+        if !halt.order.is_forever() || self.watch().halts.selective.contains(&slot) {
             return;
         }
         // A gateway that has just started carries no requests, and does not know the sites yet.
         let has_compared = self.honest_gateway(slot).is_some_and(Gateway::has_compared_list);
         let Watch { halts, spokes, .. } = self.watch_mut();
-        let is_lifted_by_site = halts.given.iter().any(|it| {
+        let is_lifted_by_site = halts.entries().any(|it| {
             !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
         });
         let seen = halts.seen.get(&(slot, position)).copied();
@@ -129,7 +157,11 @@ impl World {
                 ours.links.iter().filter(|it| it.state.is_up() && it.since > COMPARED_AFTER);
             let peers =
                 links.filter_map(|link| views.iter().find(|it| it.1.gateway == link.gateway));
-            for (_, theirs) in peers {
+            self.compare_with_model(*slot, ours, peers.clone().map(|(peer, _)| *peer));
+            for (peer, theirs) in peers {
+                if [slot, peer].iter().any(|end| self.watch().halts.selective.contains(end)) {
+                    continue;
+                }
                 // The halts of a spoke do not reach the other spokes, and its lifts count only there.
                 let is_lifted = |stop: &Stop| {
                     let mut own = ours.orders.iter().filter(|it| it.region == ours.region);
@@ -157,6 +189,49 @@ impl World {
         }
     }
 
+    /// Checks that a gateway applies what follows from the commands that it or its peers have.
+    fn compare_with_model(
+        &mut self,
+        slot: Slot,
+        view: &Snapshot,
+        peers: impl Iterator<Item = Slot>,
+    ) {
+        let mut known: Vec<_> = peers.flat_map(|peer| self.stored_orders(peer)).collect();
+        known.retain(|entry| !self.watch().spokes.separates(&view.region, &entry.region));
+        known.extend(self.stored_orders(slot));
+        let subjects: BTreeSet<_> = known.iter().map(|entry| &entry.order.stop).collect();
+        for stop in subjects.into_iter().filter(|stop| stop.is_halt()) {
+            let Some(observer) = self.observer(slot, stop, &known) else { continue };
+            let lasting =
+                holding(view).filter(|halt| halt.order.stop == *stop && halt.order.is_forever());
+            let found: BTreeSet<_> = lasting.map(OrderView::id).collect();
+            let expected = observer.in_force();
+            if found != expected && !observer.is_undecided() {
+                self.violate_halts(
+                    slot,
+                    &format!("halts {stop} for {found:?}, but the model expects {expected:?}"),
+                );
+            }
+        }
+    }
+
+    fn observer(&self, slot: Slot, stop: &Stop, known: &[OrderEntry]) -> Option<Observer<'_>> {
+        let is_heard = |Command { entry, .. }: &&Command| {
+            entry.order.stop == *stop
+                && known.iter().any(|held| held.region == entry.region && held.order == entry.order)
+        };
+        Some(Observer {
+            region: &self.config(slot).region,
+            policy: self.gateway(slot)?.0.policy(),
+            sites: &self.watch().spokes,
+            heard: self.watch().halts.given.iter().filter(is_heard).collect(),
+        })
+    }
+
+    fn stored_orders(&self, slot: Slot) -> Vec<OrderEntry> {
+        self.gateway(slot).map(|(gateway, _)| gateway.stored_orders()).unwrap_or_default()
+    }
+
     /// Returns the gateway of a host, if it is honest.
     fn honest_gateway(&self, slot: Slot) -> Option<&Gateway> {
         let config = self.config(slot);
@@ -176,10 +251,10 @@ impl World {
     }
 }
 
-pub(super) fn stops_clients(order: &Order) -> bool {
+fn stops_clients(order: &Order) -> bool {
     order.is_stop && matches!(&order.stop, Stop::Caller { caller } if caller.matches(CALLER))
 }
 
-pub(super) fn holding(view: &Snapshot) -> impl Iterator<Item = &OrderView> {
+fn holding(view: &Snapshot) -> impl Iterator<Item = &OrderView> {
     view.orders.iter().filter(|view| view.holds && view.order.stop.is_halt())
 }

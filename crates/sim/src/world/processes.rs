@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderEntry, OrderGiven, RegionId, Spokes,
-    TicketId,
+    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderGiven, RegionId, Spokes, TicketId,
     policy::{CallerProof, Policy},
 };
 use bytes::Bytes;
@@ -13,7 +12,7 @@ use super::{Gossip, QueuedEvent, Slot, World, small_filters};
 use crate::process::{Generation, Leaving, Skew};
 
 /// The time that a gateway needs to sign an advert.
-const SIGNING: Duration = Duration::from_micros(300);
+pub(super) const SIGNING: Duration = Duration::from_micros(300);
 /// The time that a gateway needs to verify the signature and the certificate of a request.
 const VERIFYING: Duration = Duration::from_micros(400);
 
@@ -279,11 +278,6 @@ impl World {
         let proved = vouch_for.is_none() || signed.is_some();
         let proof = if proved { CallerProof::Verified } else { CallerProof::Refused };
         self.schedule(slot, VERIFYING, Event::Verified { ticket, proof, signed });
-    }
-
-    pub(super) fn sign_order(&mut self, slot: Slot, mut entry: Box<OrderEntry>) {
-        entry.signer = Some(self.config(slot).gateway.clone());
-        self.schedule(slot, SIGNING, Event::OrderSigned { entry });
     }
 
     pub(super) fn sign(&mut self, slot: Slot, mut draft: AdvertDraft) {

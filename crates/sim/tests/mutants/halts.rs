@@ -6,7 +6,7 @@ use antiphon_core::{
     Action, Config, Control, Event, Gateway, LinkFact, LinkId, Now, OrderEntry, OrdersMessage,
     RegionId, Snapshot,
 };
-use antiphon_sim::{Machine, Make, gateway, run, swarm};
+use antiphon_sim::{Machine, Make, Scenario, gateway, run, swarm};
 
 /// The number of seeds within which each defect must be detected.
 const SEEDS: u64 = 100;
@@ -21,6 +21,10 @@ enum Defect {
     OverwritesLifts,
     /// A new order is dated after all known ones, and is then dropped as too far ahead.
     DropsItsOwnHalt,
+    /// Orders keep their first signature.
+    SignsOnce,
+    /// A lift also ends the halts that its region does not follow.
+    LiftsWhatItIgnores,
 }
 
 #[derive(Debug)]
@@ -43,6 +47,7 @@ impl Mutant {
             (Event::LinkUp { link, peer, .. }, _) => {
                 drop(self.peers.insert(*link, peer.region.clone()))
             }
+            (Event::OrdersRenewed { .. }, Defect::SignsOnce) => return false,
             (Event::OrdersRestored { orders }, Defect::OverwritesLifts) => overwrite(orders),
             (Event::Ordered { order }, Defect::DropsItsOwnHalt) => {
                 let ahead = now.unix + Duration::from_secs(3600);
@@ -62,7 +67,10 @@ impl Mutant {
                 Defect::AsksOnlyTheOrigin => {
                     entries.retain(|entry| Some(&entry.region) == self.peers.get(link));
                 }
-                Defect::OverwritesLifts | Defect::DropsItsOwnHalt => {}
+                Defect::OverwritesLifts
+                | Defect::DropsItsOwnHalt
+                | Defect::SignsOnce
+                | Defect::LiftsWhatItIgnores => {}
             },
             _ => {}
         }
@@ -80,6 +88,13 @@ fn overwrite(orders: &mut Vec<OrderEntry>) {
 
 impl Machine for Mutant {
     fn handle(&mut self, mut event: Event, now: Now) -> Vec<Action> {
+        if self.defect == Defect::LiftsWhatItIgnores && matches!(event, Event::Ordered { .. }) {
+            let follow_all = Event::PolicyApplied { policy: Box::default() };
+            let restore = Event::PolicyApplied { policy: Box::new(self.machine.policy().clone()) };
+            return [follow_all, event, restore]
+                .map(|event| self.machine.handle(event, now))
+                .concat();
+        }
         if self.twist(&mut event, now) { self.machine.handle(event, now) } else { Vec::new() }
     }
 
@@ -124,5 +139,24 @@ fn every_planted_defect_of_halts_is_caught() {
             (1..=SEEDS).find(reveals).unwrap_or_else(|| panic!("{defect:?} is not detected"));
         println!("{defect:?}: seed {seed} violates halts");
         assert_eq!(violations(seed, gateway).first(), None, "seed {seed} without the defect");
+    }
+}
+
+#[test]
+fn model_finds_halts_that_end_or_return_wrongly() {
+    for (defect, make, name) in defects! {
+        SignsOnce, "halt-outlives-certificate";
+        SignsOnce, "lift-outlives-certificate";
+        LiftsWhatItIgnores, "lift-of-own-halt";
+    } {
+        let file = format!("{}/../../simulations/{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(file).unwrap();
+        let plan = Scenario::parse(name, &text).unwrap().plan(name, &text).unwrap();
+        let found = run(&plan, 1, make).violations;
+        assert!(
+            found.iter().any(|violation| violation.to_string().contains("the model expects")),
+            "{defect:?} in {name}: {found:?}"
+        );
+        assert_eq!(run(&plan, 1, gateway).violations, [], "{name} without the defect");
     }
 }
