@@ -13,7 +13,12 @@ pub(super) async fn at(fabric: &Fabric, gateway: &str, command: &str) -> String 
     exiting_with(0, fabric, gateway, command).await
 }
 
-async fn exiting_with(code: i32, fabric: &Fabric, gateway: &str, command: &str) -> String {
+pub(super) async fn exiting_with(
+    code: i32,
+    fabric: &Fabric,
+    gateway: &str,
+    command: &str,
+) -> String {
     let admin = fabric.lab.gateway(gateway).unwrap().admin();
     let words: Vec<_> = command.split(' ').chain(["--admin", &admin]).collect();
     let output = run(&words).await;
@@ -157,4 +162,41 @@ mod smoke {
             until_halted(&fabric, &GATEWAYS, &["lost", "new"]).await;
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn routine_commands_name_the_emergency_halt_that_they_touch() {
+    const INCIDENT: &str = "the halt of caller choria=a by region eu (incident; forever)";
+    let fabric =
+        Fabric::up(|options| (options.regions, options.gateways, options.nodes) = (2, 1, 1)).await;
+    let prints = async |gateway: &str, command: &str, expected: &[&str]| {
+        let text = at(&fabric, gateway, &format!("{command} --caller choria=a --wait 30s")).await;
+        assert!(expected.iter().all(|part| text.contains(part)), "{command}: {text}");
+    };
+    let incident = "halt --forever --reason incident";
+    prints("eu-1", incident, &["enter or leave eu, us"]).await;
+    prints("us-1", "halt --for 1h", &[INCIDENT, "resume --own"]).await;
+    until_halted(&fabric, &GATEWAYS, &["a", "a"]).await;
+    prints("us-1", "resume --own", &[&format!("still in force: {INCIDENT}"), "2 of 2"]).await;
+    prints("eu-1", "halt --for 1h --no-shorten", &[&format!("in force: {INCIDENT}")]).await;
+    prints("eu-1", "halt --for 1h", &[&format!("shortens {INCIDENT}"), "halt --forever"]).await;
+    prints("eu-1", incident, &[]).await;
+    prints("us-1", "resume", &[&format!("lifted {INCIDENT}")]).await;
+    let list = at(&fabric, "eu-1", "halt list --lifted").await;
+    assert!(list.contains("incident") && list.contains("LIFTED IN"), "{list}");
+
+    let policy = fabric.folder().join("separate.toml");
+    fs::write(&policy, "halts = 'separate'\n").unwrap();
+    for command in ["policy apply --dry-run", "policy apply"] {
+        let text = at(&fabric, "us-1", &format!("{command} {}", policy.display())).await;
+        assert!(
+            text.contains(&format!("{INCIDENT} returns")) && !text.contains("nothing changes"),
+            "{text}"
+        );
+    }
+    at(&fabric, "us-1", "halt --caller choria=b --wait 0s").await;
+    exiting_with(2, &fabric, "us-1", "resume --all").await;
+    until_halted(&fabric, &["us-1"], &["a"]).await;
+    prints("eu-1", "resume", &[&format!("lifted {INCIDENT}")]).await;
+    until_halted(&fabric, &GATEWAYS, &[]).await;
 }

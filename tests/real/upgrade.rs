@@ -2,11 +2,11 @@
 
 use std::{env, fs, path::PathBuf, time::Duration};
 
-use antiphon_lab::wait;
+use antiphon_lab::{pki::Profile, wait};
 use antiphon_tests::{Fabric, Load, program, run};
 
 use crate::real::{
-    lasting_halts::{at, until_halted},
+    lasting_halts::{at, exiting_with, until_halted},
     rolling::RATE,
 };
 
@@ -56,6 +56,59 @@ async fn an_upgrade_and_the_way_back_lose_and_double_nothing() {
         answered.is_whole(&fabric).await;
     }
     fabric.conserved().await;
+}
+
+/// A gateway of 0.3.0 does not know that orders are signed again, and computes other checksums then.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
+async fn a_renewal_beside_the_previous_release_spreads_and_is_no_disagreement() {
+    /// The time after which gateways report a difference, and a little more.
+    const REPORTED: Duration = Duration::from_secs(65);
+    const BOTH: [&str; 2] = ["eu-1", "us-1"];
+    let previous = program_in(PREVIOUS);
+    let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (2, 1)).await;
+    for gateway in BOTH {
+        fabric.restart_as(gateway, &previous).await;
+    }
+    fabric.whole().await;
+    at(&fabric, "us-1", "halt --caller choria=lifted --forever --wait 30s").await;
+    at(&fabric, "eu-1", "resume --caller choria=lifted --wait 30s").await;
+    at(&fabric, "eu-1", "halt --caller choria=always --forever --wait 30s").await;
+    let refused = exiting_with(2, &fabric, "us-1", "resume --own --caller choria=always").await;
+    assert!(refused.contains("need a gateway of 0.4.0"), "{refused}");
+
+    fabric.restart("eu-1").await;
+    for _ in 0..2 {
+        let before = signatures_of_eu(&fabric, "us-1");
+        fabric.lab.pki().issue(&[Profile::gateway("lab", "eu", "eu-1")], &|_| {}).unwrap();
+        let replaced = wait::until(PATIENCE, async || {
+            let now = signatures_of_eu(&fabric, "us-1");
+            (now.len() == 2 && now.iter().all(|new| !before.contains(new))).then_some(())
+        });
+        assert!(replaced.await.is_some(), "us-1 keeps the old signatures");
+    }
+    let alarms =
+        async |region| fabric.metric(region, "antiphon_alarms", &["kind=\"disagreement\""]).await;
+    let raised =
+        wait::until(REPORTED, async || (alarms("eu").await + alarms("us").await > 0).then_some(()));
+    assert_eq!(raised.await, None);
+
+    fabric.restart_as("eu-1", &previous).await;
+    fabric.restart("us-1").await;
+    until_halted(&fabric, &BOTH, &["always"]).await;
+}
+
+/// Returns the signed bytes that a gateway has stored for the orders of `eu`.
+fn signatures_of_eu(fabric: &Fabric, gateway: &str) -> Vec<serde_json::Value> {
+    let config = fabric.lab.gateway(gateway).unwrap().config();
+    let text = fs::read_to_string(config.with_file_name(format!("{gateway}.orders"))).unwrap();
+    let orders: Vec<serde_json::Value> =
+        serde_json::from_str(text.lines().nth(1).unwrap()).unwrap();
+    orders
+        .iter()
+        .filter(|entry| entry["region"] == "eu")
+        .map(|entry| entry["sealed"].clone())
+        .collect()
 }
 
 /// `ap-1` dials `eu-1`, and its adverts also arrive there through `us-1`, which links with both.

@@ -189,3 +189,67 @@ async fn ten_sealed_minutes_leave_the_old_certificate_in_force() {
     answered.is_whole(&fabric).await;
     fabric.conserved().await;
 }
+
+/// Runs a command at a gateway, and returns its standard output.
+async fn command(fabric: &Fabric, gateway: &str, words: &str) -> Vec<u8> {
+    let admin = fabric.lab.gateway(gateway).unwrap().admin();
+    let output = run(&words.split(' ').chain(["--admin", &admin]).collect::<Vec<_>>()).await;
+    assert!(output.status.success(), "{words}: {output:?}");
+    output.stdout
+}
+
+/// With separate teams, a gateway takes its own orders from another region only with a valid signature.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes eight minutes: make soak-vault"]
+async fn halt_and_lift_survive_ten_renewals_and_the_loss_of_each_state() {
+    const GATEWAYS: [&str; 2] = ["eu-1", "us-1"];
+    let vault = Vault::up().await;
+    let mut fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.gateway_settings = settings(&vault, "60s");
+    })
+    .await;
+    let config =
+        |fabric: &Fabric, name: &str| fabric.lab.gateway(name).unwrap().config().to_owned();
+    let orders =
+        |fabric: &Fabric, name: &str| config(fabric, name).with_file_name(format!("{name}.orders"));
+    let mut backups = Vec::new();
+    for name in GATEWAYS {
+        command(&fabric, name, &format!("halt --caller choria=lifted-{name} --forever")).await;
+        backups.push(fs::read(orders(&fabric, name)).unwrap());
+        command(&fabric, name, &format!("resume --caller choria=lifted-{name}")).await;
+        command(&fabric, name, &format!("halt --caller choria={name} --forever")).await;
+    }
+    until(&fabric, "renewed", 2 * RENEWED, |status| {
+        status["enrolment"]["renewals"].as_u64() > Some(10)
+    })
+    .await;
+
+    for (name, backup) in GATEWAYS.into_iter().zip(backups) {
+        let text = fs::read_to_string(config(&fabric, name)).unwrap();
+        fs::write(config(&fabric, name), format!("separate_teams = true\n{text}")).unwrap();
+        for state in [None, Some(backup)] {
+            let file = orders(&fabric, name);
+            let gateway = fabric.lab.gateway_mut(name).unwrap();
+            gateway.process_mut().kill();
+            state.map_or_else(|| fs::remove_file(&file), |old| fs::write(&file, old)).unwrap();
+            gateway.start().await.unwrap();
+            let halted = async || {
+                let list: serde_json::Value =
+                    serde_json::from_slice(&command(&fabric, name, "halt list -o json").await)
+                        .unwrap();
+                let in_force = list["halts"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .filter(|halt| halt["state"] == "in force");
+                in_force.map(|halt| halt["caller"].clone()).collect::<Vec<_>>()
+            };
+            let learnt = wait::until(RECOVERED, async || {
+                (halted().await == [format!("choria={name}")]).then_some(())
+            });
+            assert!(learnt.await.is_some(), "{name} halts {:?}", halted().await);
+        }
+    }
+}
