@@ -19,6 +19,8 @@ pub(crate) struct SteadyClock {
     ahead_since: Option<Duration>,
     /// The last time that a gateway of another region has reported.
     witnessed: Option<Now>,
+    /// The latest time of another region that a third gateway has relayed.
+    relayed: Option<Now>,
 }
 
 impl SteadyClock {
@@ -28,11 +30,21 @@ impl SteadyClock {
         self.witnessed = Some(Now { mono, unix });
     }
 
+    /// Notes a time of another region that may be several minutes old.
+    pub(crate) fn witness_relayed(&mut self, unix: Duration, mono: Duration) {
+        let reported = Now { mono, unix };
+        if self.relayed.is_none_or(|known| known.unix < reported.date_of(known)) {
+            self.relayed = Some(reported);
+        }
+    }
+
     /// Takes a reading. Returns the time since 1970-01-01 UTC, and true if that time has jumped.
     pub(crate) fn read(&mut self, now: Now) -> (Duration, bool) {
         let expected = |then: Now| then.unix.saturating_add(now.mono.saturating_sub(then.mono));
-        let is_confirmed =
-            self.witnessed.is_some_and(|then| expected(then).abs_diff(now.unix) <= 2 * STEP_MAX);
+        let is_confirmed = [self.witnessed, self.relayed]
+            .into_iter()
+            .flatten()
+            .any(|then| expected(then).abs_diff(now.unix) <= 2 * STEP_MAX);
         let expected = self.trusted.map_or(now.unix, expected);
         if now.unix > expected.saturating_add(STEP_MAX)
             && !is_confirmed

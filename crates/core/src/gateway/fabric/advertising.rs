@@ -56,10 +56,14 @@ impl Gateway {
             }
             if let AdvertDraft { made: Some(made), content: AdvertContent::Topology(_), .. } =
                 &advert.draft
-                && advert.draft.gateway == gateway
                 && advert.draft.region != self.me.region
             {
-                self.rules.orders.witness(*made, self.now.mono);
+                if advert.draft.gateway == gateway {
+                    self.rules.orders.witness(*made, self.now.mono);
+                } else {
+                    // A gateway of a site may get the hub's topology only from its sibling.
+                    self.rules.orders.witness_relayed(*made, self.now.mono);
+                }
             }
             if is_too_far_ahead(stamp, self.now) {
                 self.drop_misdated(&advert, Duration::from_micros(stamp.incarnation.0));

@@ -102,6 +102,11 @@ impl OrderState {
         self.clock.witness(made, now);
     }
 
+    /// Notes the date of another region's advert that a third gateway has passed on.
+    pub(crate) fn witness_relayed(&mut self, made: Duration, now: Duration) {
+        self.clock.witness_relayed(made, now);
+    }
+
     pub(crate) fn is_stale(&self) -> bool {
         self.stale
     }
