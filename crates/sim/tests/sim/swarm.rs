@@ -93,3 +93,19 @@ fn a_minimised_scenario_still_has_clients() {
     let smallest = swarm::minimise(&scenario, 1, gateway);
     assert_eq!(smallest.regions.len(), 1);
 }
+#[test]
+#[ignore = "writes files"]
+fn dump() {
+    fs_dump();
+}
+fn fs_dump() {
+    for (seed, why) in FOUND.into_iter().chain([(
+        2600409,
+        "a gateway reported a disagreement about a halt that had since expired at its peer too",
+    )]) {
+        let mut s = swarm::scenario(seed, &swarm::Shape::default());
+        s.about = format!("{}{}.", why[..1].to_uppercase(), &why[1..]);
+        assert_eq!(Scenario::parse("x", &s.to_toml()).unwrap().to_toml(), s.to_toml());
+        std::fs::write(format!("/tmp/halts/found/{seed}.toml"), s.to_toml()).unwrap();
+    }
+}
