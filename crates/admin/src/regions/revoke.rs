@@ -110,7 +110,7 @@ impl Revocable {
 
 /// Returns a revocation in the form in which certificates are checked against it.
 pub fn denied(revoked: &Revoked) -> Denied {
-    let Revoked { gateways, hosts, keys, serials, note: _ } = revoked;
+    let Revoked { gateways, hosts, keys, serials, merges: _, note: _ } = revoked;
     Denied {
         gateways: gateways.iter().map(ToString::to_string).collect(),
         hosts: hosts.iter().map(|host| host.to_ascii_lowercase()).collect(),

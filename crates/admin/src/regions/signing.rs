@@ -43,6 +43,8 @@ pub fn open(sealed: SealedEntry) -> Result<SignedEntry, ListError> {
     at_most("signatures of an entry", sealed.signatures.len(), SIGNATURES_MAX)?;
     let entry: Entry = parse(&sealed.text, ENTRY_FORMAT, "an entry of the list of regions")?;
     at_most("replaced or lifted entries", entry.replaces.len().max(entry.lifts.len()), NAMED_MAX)?;
+    let merges = entry.content.revoked().map_or(0, |revoked| revoked.merges.len());
+    at_most("merged entries", merges, NAMED_MAX)?;
     let mut hosts = entry.content.revoked().into_iter().flat_map(|revoked| &revoked.hosts);
     hosts.try_for_each(|host| check_host(host, b"-._"))?;
     entry.content.description().map_or(Ok(()), check_names)?;

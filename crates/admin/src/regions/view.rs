@@ -39,6 +39,8 @@ pub struct RegionsView {
     pub held: BTreeMap<Digest, BTreeSet<OperatorKey>>,
     /// The admissions that these entries replace. Only if the query names a region.
     pub replaced: BTreeSet<Digest>,
+    /// True if mergers make room in this gateway's list. They do not at 0.3.0.
+    pub can_merge: bool,
     /// The entries, if the query asks for them.
     pub entries: Vec<SealedEntry>,
 }
@@ -56,6 +58,9 @@ pub struct Submitted {
     /// The gateways whose certificates would no longer be trusted, although the entries neither
     /// remove nor revoke them, with the reason. Only if the entries are tried. Release 0.2.0 does not know.
     pub distrusted: Option<BTreeMap<GatewayId, String>>,
+    /// The gateways whose certificates the entries would revoke. Only if the entries are tried.
+    /// Release 0.3.0 does not know.
+    pub revoked: Option<BTreeSet<GatewayId>>,
 }
 
 impl RegionsView {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::{
     GatewayId, RegionId,
-    regions::{Exclusion, Signers},
+    regions::{Exclusion, Room, Signers},
 };
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +28,8 @@ pub struct RegionsFacts {
     pub conflicts: BTreeSet<RegionId>,
     /// The regions with entries that too few of today's keys have signed.
     pub unsigned: BTreeSet<RegionId>,
+    /// The regions whose revocations use much of their room; `None` from gateways of 0.3.0.
+    pub crowded: Option<BTreeMap<RegionId, Room>>,
     /// The reason why the list cannot be stored.
     pub not_stored: Option<String>,
     /// The reason why an entry from a peer was refused, while the peer still offers it.

@@ -96,7 +96,7 @@ const EXAMPLES: &[Example] = &[
     ("antiphon region update ap --ca both.pem", "the old CA and a new one"),
     ("antiphon region update ap --certificate ap-3.pem", "one more gateway"),
     ("antiphon region revoke ap --gateway ap-2", "a stolen gateway"),
-    ("antiphon region revoke ap --crl crl.pem", "all that its CA has revoked"),
+    ("antiphon region revoke ap --crl ca_crl.pem", "all that its CA has revoked"),
     ("antiphon region reinstate ap 4fd2a1c0", "undoes a revocation"),
     ("antiphon region remove ap", ""),
     ("antiphon region remove ap --save change.regions", "for a second signature"),

@@ -4,6 +4,7 @@ mod apply;
 mod change;
 mod confirmations;
 mod convert;
+mod crl;
 mod describe;
 pub(super) mod files;
 mod forget;

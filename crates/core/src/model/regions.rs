@@ -8,12 +8,15 @@
 //! - An admission widens trust. It counts only while enough of the configured keys have signed it.
 //! - Removals and revocations narrow trust. Once accepted, they stay, whatever happens to their
 //!   keys. Only the admission in force can lift them, by name.
+//! - A revocation can merge earlier ones, which then take no room. It must contain all that they do.
 
 mod draft;
 mod entry;
 mod hex;
 mod list;
+mod merging;
 mod record;
+mod room;
 mod signers;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -26,6 +29,7 @@ pub use self::{
     hex::{Digest, HexError, OperatorKey, Signature},
     list::{EntryRefusal, Merged, RegionList, Source},
     record::{RegionState, RegionStatus},
+    room::Room,
     signers::{ListSettings, Signers, Unlisted},
 };
 use crate::model::{
@@ -39,7 +43,7 @@ pub const ENTRY_FORMAT: &str = "antiphon.region-entry.v1";
 pub const ENTRY_BYTES_MAX: usize = 96 << 10;
 /// Limit on the signatures of an entry.
 pub const SIGNATURES_MAX: usize = 16;
-/// Limit on the entries that an entry replaces, and on those that it lifts.
+/// Limit on the entries that an entry replaces, on those that it lifts, and on those that it merges.
 pub const NAMED_MAX: usize = 256;
 /// Limit on the entries in one message.
 pub const ENTRIES_MAX: usize = 1024;

@@ -30,8 +30,19 @@ pub struct Revocation {
     pub issuer: String,
     /// The number of revoked certificates.
     pub revoked: usize,
+    /// The time at which the CA made it.
+    pub this_update: UnixTime,
     /// The time at which the CA promised a newer list, if it did.
     pub next_update: Option<UnixTime>,
+}
+
+impl Revocation {
+    /// Describes the lists in a text (PEM or DER), without verifying them. Returns none if the text
+    /// cannot be read.
+    #[must_use]
+    pub fn all_in(text: &[u8]) -> Vec<Self> {
+        read(text, &[]).into_iter().flatten().map(|list| list.facts).collect()
+    }
 }
 
 /// A list of revoked certificates.
@@ -40,8 +51,6 @@ pub(super) struct RevocationList {
     list: Arc<CertRevocationList<'static>>,
     der: CertificateRevocationListDer<'static>,
     facts: Revocation,
-    /// The first second in which it is valid.
-    this_update: UnixTime,
     /// Its number, which grows with each list of a CA.
     number: BigUint,
     /// The CA of the bundle that signed it; `None` if it is from a CA below these, or forged.
@@ -80,8 +89,8 @@ impl RevocationLists {
     /// Returns the lists in the order in which they count at `now`. One that is not valid yet only
     /// counts if its CA has no other.
     fn at(&self, now: UnixTime) -> impl Iterator<Item = &RevocationList> {
-        let valid = self.0.iter().filter(move |list| list.this_update <= now);
-        valid.chain(self.0.iter().filter(move |list| list.this_update > now))
+        let valid = self.0.iter().filter(move |list| list.facts.this_update <= now);
+        valid.chain(self.0.iter().filter(move |list| list.facts.this_update > now))
     }
 
     /// Returns the lists for certificates below these CAs, without those of other CAs that have the
@@ -116,7 +125,8 @@ impl RevocationLists {
     pub(super) fn contain(&self, signer: Fingerprint, serial: &[u8]) -> bool {
         let now = UnixTime::now();
         let of_signer = self.0.iter().filter(|list| list.signer == Some(signer));
-        let (valid, early): (Vec<_>, Vec<_>) = of_signer.partition(|list| list.this_update <= now);
+        let (valid, early): (Vec<_>, Vec<_>) =
+            of_signer.partition(|list| list.facts.this_update <= now);
         let mut lists = newest(valid.into_iter()).chain(early);
         lists.any(|list| matches!(list.list.find_serial(serial), Ok(Some(_))))
     }
@@ -198,19 +208,19 @@ impl RevocationList {
         let facts = Revocation {
             issuer: read.issuer().to_string(),
             revoked: read.iter_revoked_certificates().count(),
+            this_update: unix_time(read.last_update()),
             next_update: read.next_update().map(unix_time),
         };
         let (message, signature) = (read.tbs_cert_list.as_ref(), &read.signature_value.data);
         let mut namesakes = cas.iter().filter(|ca| ca.subject.as_ref() == list.issuer());
         let signer = namesakes.find(|ca| has_signed(ca, message, signature)).map(fingerprint);
-        let this_update = unix_time(read.last_update());
         let number = read.crl_number().cloned().unwrap_or_default();
-        Ok(Self { list: Arc::new(list), der, facts, this_update, number, signer })
+        Ok(Self { list: Arc::new(list), der, facts, number, signer })
     }
 
     /// Returns `Less` if this list counts before the other one.
     fn compare(&self, other: &Self) -> Ordering {
-        let age = |list: &Self| (list.signer.is_none(), Reverse(list.this_update));
+        let age = |list: &Self| (list.signer.is_none(), Reverse(list.facts.this_update));
         age(self).cmp(&age(other)).then_with(|| other.number.cmp(&self.number))
     }
 

@@ -14,7 +14,7 @@ use antiphon_client::away_line;
 use antiphon_core::{GatewayId, OrderView, RegionId, Snapshot};
 use anyhow::anyhow;
 
-use super::{confirmations, files, source};
+use super::{confirmations, crl, files, source};
 use crate::{
     Exit, Failure,
     command::runtime,
@@ -39,7 +39,7 @@ pub(super) struct SubmitArgs {
     /// The longest time to wait for other gateways
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     wait: Duration,
-    /// Apply an admission even if it locks out a running gateway, or a site that is away
+    /// Apply a change even if it locks out a running gateway, or a site that is away
     #[arg(long)]
     force: bool,
 }
@@ -81,11 +81,23 @@ impl SubmitArgs {
                 }
                 require_way_back(&report.core, &before, &planned)?;
             }
+            let has_crl = crl::is_among(&change.entries, &before);
+            let mut revoked = None;
+            if has_crl {
+                revoked = asked.submit_regions(change, Purpose::Try).await?.revoked;
+            }
+            if let Some(revoked) = &mut revoked {
+                revoked.retain(|gateway| is_running(&report.core, gateway));
+                if !self.force {
+                    crl::require_bystander(&report.core, revoked)?;
+                }
+            }
             let submitted = asked.submit_regions(change, Purpose::Apply).await?;
             if !submitted.refused.is_empty() {
-                let reasons = submitted.refused.join("; ");
-                let reasons = clean_line(&reasons);
-                return Err(Failure::usage(anyhow!("{gateway} has changed nothing: {reasons}")));
+                return Err(refusal(&report, change, submitted.refused));
+            }
+            if has_crl {
+                crl::show_revoked(&report.core, revoked.as_ref());
             }
             for warning in &submitted.warnings {
                 message(format_args!("{gateway}: {} (warning)", clean_line(warning)));
@@ -100,9 +112,10 @@ impl SubmitArgs {
                     || (report.core.is_uncompared && regions.len() > 1);
             let before = if is_repaired { &after } else { &before };
             let targets = confirmations::targets(&report, before, &after, &loaded.refused);
-            let entries = in_force(&after, regions);
+            let expected =
+                confirmations::Expected { entries: in_force(&after, regions), list: after };
             let confirmed =
-                confirmations::wait(&asked, &report.core, targets, entries, self.wait).await?;
+                confirmations::wait(&asked, &report.core, targets, expected, self.wait).await?;
             if !change.entries.iter().all(SignedEntry::is_admission) {
                 show_outdated_file(&asked.report().await?);
             }
@@ -111,16 +124,29 @@ impl SubmitArgs {
     }
 }
 
+/// Returns the error for a change that the connected gateway has refused.
+fn refusal(report: &Report, change: &ListFile, mut reasons: Vec<String>) -> Failure {
+    reasons.dedup();
+    let can_merge = report.daemon.regions.as_ref().is_none_or(|list| list.crowded.is_some());
+    if !can_merge && change.entries.iter().any(SignedEntry::is_merger) {
+        reasons
+            .push("0.3.0 cannot merge revocations: upgrade it, or ask a newer gateway".to_owned());
+    }
+    let reasons = reasons.join("; ");
+    Failure::usage(anyhow!("{} has changed nothing: {}", report.core.gateway, clean_line(&reasons)))
+}
+
+fn is_running(core: &Snapshot, gateway: &GatewayId) -> bool {
+    *gateway == core.gateway
+        || core.gateways.iter().any(|member| member.gateway == *gateway && member.route.is_some())
+}
+
 /// Fails if a change would distrust a gateway that is running.
 fn require_trusted(
     core: &Snapshot,
     distrusted: &BTreeMap<GatewayId, String>,
 ) -> Result<(), Failure> {
-    let is_running = |gateway: &GatewayId| {
-        *gateway == core.gateway
-            || core.gateways.iter().any(|it| it.gateway == *gateway && it.route.is_some())
-    };
-    let cut_off = distrusted.iter().filter(|(gateway, _)| is_running(gateway));
+    let cut_off = distrusted.iter().filter(|(gateway, _)| is_running(core, gateway));
     let Some((_, reason)) = cut_off.clone().next() else { return Ok(()) };
     Err(Failure::usage(anyhow!(
         "nothing has changed, because this would cut off {} ({}): first renew the certificates, as in \

@@ -26,6 +26,12 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
+/// The entries that gateways have to confirm, and the list that contains them.
+pub(super) struct Expected {
+    pub(super) entries: Vec<SignedEntry>,
+    pub(super) list: RegionList,
+}
+
 /// The state of a change at one gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Progress {
@@ -77,11 +83,12 @@ pub(super) async fn wait(
     asked: &AdminConnection,
     core: &Snapshot,
     mut waiting: Vec<Target>,
-    entries: Vec<SignedEntry>,
+    expected: Expected,
     limit: Duration,
 ) -> Result<Exit, Failure> {
-    let (begun, entries) = (Instant::now(), Arc::new(entries));
-    let regions: BTreeSet<_> = entries.iter().map(|signed| &signed.entry.region).collect();
+    let begun = Instant::now();
+    let expected = Arc::new(expected);
+    let regions: BTreeSet<_> = expected.entries.iter().map(|signed| &signed.entry.region).collect();
     let region = regions.first().filter(|_| regions.len() == 1).map(|region| (*region).clone());
     let away = core.away();
     let is_off =
@@ -94,10 +101,10 @@ pub(super) async fn wait(
             let timeout =
                 patience::with_travel(TIMEOUT, patience::first_hop(core, &target.gateway));
             let query = RegionsQuery { region: region.clone(), entries: false };
-            let entries = Arc::clone(&entries);
+            let expected = Arc::clone(&expected);
             async move {
                 let answer = asked.ask(&target, &query, timeout).await?;
-                Ok(answer.map(|answer| (target.gateway, progress(&answer.content, &entries))))
+                Ok(answer.map(|answer| (target.gateway, progress(&answer.content, &expected))))
             }
         })
         .await?;
@@ -115,7 +122,7 @@ pub(super) async fn wait(
     }
 }
 
-fn progress(view: &RegionsView, entries: &[SignedEntry]) -> Progress {
+fn progress(view: &RegionsView, Expected { entries, list }: &Expected) -> Progress {
     let Some(settings) = &view.settings else {
         return Progress::Refuses("it uses no list: add [regions] to its file".to_owned());
     };
@@ -134,8 +141,23 @@ fn progress(view: &RegionsView, entries: &[SignedEntry]) -> Progress {
     if missing.peek().is_none() {
         return Progress::Confirmed;
     }
+    let has_no_room = |signed: &SignedEntry| {
+        let status = view.regions.iter().find(|status| status.region == signed.entry.region);
+        status.is_some_and(|status| {
+            let mut counting = status.revocations.clone();
+            counting.retain(|id| !status.unsigned.contains(id));
+            !view.held.contains_key(&signed.id) && list.exceeds_unmerged(signed, &counting)
+        })
+    };
+    // An entry that still fits, such as the revocation of a gateway, is waited for first.
+    let is_full = !view.can_merge && missing.clone().all(has_no_room);
     match missing.find_map(|signed| keys::refusal(&settings.signers, signed)) {
         Some(reason) => Progress::Refuses(format!("in its file, {reason}")),
+        None if is_full => Progress::Refuses(
+            "its list has no room, so it still accepts the certificates that were revoked last: \
+             upgrade it, because 0.3.0 cannot merge revocations"
+                .to_owned(),
+        ),
         None if view.stored => Progress::Pending("the change has not reached it".to_owned()),
         None => Progress::Pending("it has not stored its list: see its antiphon status".to_owned()),
     }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use antiphon_admin::regions::{
-    Change, Description, Digest, RegionList, Revocable, Revoked, SignedEntry,
+    Change, Description, Digest, RegionList, Revocable, Revoked, Room, SignedEntry,
 };
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_errors::with_sources;
@@ -11,6 +11,7 @@ use anyhow::anyhow;
 
 use super::{
     change::{ChangeArgs, advise_unlisted, described, draft, require_gateway},
+    crl,
     files::{self, invalid},
     known::Purpose,
     neighbours,
@@ -51,7 +52,8 @@ pub struct Args {
     /// Revoke the keys of the certificates of gateways or callers in this file (PEM); may be repeated
     #[arg(long, value_name = "FILE", group = "what")]
     certificate: Vec<PathBuf>,
-    /// Revoke the certificates in this revocation list of the region's CA
+    /// Revoke the certificates in this revocation list of the region's CA; for Puppet, the file that
+    /// `puppet config print cacrl` names on the CA's machine
     #[arg(long, value_name = "FILE", group = "what")]
     crl: Option<PathBuf>,
     /// Also revoke the certificates for all other regions that trust their CA
@@ -131,10 +133,16 @@ impl Args {
         }
         let mut entries = Vec::new();
         for (region, new) in all {
-            results.push(format!("{region}: {}", summary(&new)));
-            for revoked in new {
-                entries.push(draft(list, region, Change::Revoke(self.with_reason(revoked)))?);
+            if certificates.is_empty() && self.gateways.is_empty() {
+                results.push(format!("{region}: 0 certificates newly revoked: the CRL is empty"));
+                continue;
             }
+            results.push(format!("{region}: {}", summary(&new)));
+            let changes = new.into_iter().map(|revoked| Change::Revoke(self.with_reason(revoked)));
+            let new =
+                changes.map(|change| draft(list, region, change)).collect::<Result<Vec<_>, _>>()?;
+            let mergers = make_room(list, region, &new, results)?;
+            entries.extend(new.into_iter().chain(mergers));
         }
         results.extend((!open.is_empty()).then(|| {
             format!(
@@ -184,11 +192,13 @@ impl Args {
             }
         }
         if let Some(file) = &self.crl {
-            let found = Revocable::listed(&files::read(file)?, of).map_err(|error| {
+            let text = files::read(file)?;
+            let found = Revocable::listed(&text, of).map_err(|error| {
                 let advice = "If that CA is below the region's, name a gateway's certificate with its \
                               chain in antiphon region update --certificate";
                 invalid(file, format_args!("{}. {advice}", clean_line(&with_sources(&error))))
             })?;
+            crl::show(file, &text);
             found.iter().try_for_each(|listed| require_effect(listed, region, of))?;
             all.extend(found);
         }
@@ -200,6 +210,31 @@ impl Args {
         let note = parts.cloned().collect::<Vec<_>>().join(": ");
         Revoked { note: note.chars().take(NOTE_MAX).collect(), ..revoked }
     }
+}
+
+/// Returns the mergers that the new revocations of a region need, and adds lines about its room to
+/// `results`.
+fn make_room(
+    list: &RegionList,
+    region: &RegionId,
+    new: &[SignedEntry],
+    results: &mut Vec<String>,
+) -> Result<Vec<SignedEntry>, Failure> {
+    let mergers = list.mergers_for(region, new);
+    let merged: usize = mergers.iter().map(|merger| merger.merges.len()).sum();
+    if merged > 0 {
+        results.push(format!(
+            "{region}: {merged} earlier revocations are merged to make room, and stay in force"
+        ));
+    }
+    let lasting = list.room(region).merged;
+    if lasting >= Room::SHORT {
+        results.push(format!(
+            "{region}: revocations use {lasting} % of their room even when merged: see \
+             docs/regions.md#room-for-revocations (warning)"
+        ));
+    }
+    mergers.into_iter().map(|merger| draft(list, region, Change::Revoke(merger))).collect()
 }
 
 /// Returns the revocations for those certificates that are not `known` to be revoked, each once.

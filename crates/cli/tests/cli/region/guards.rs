@@ -194,6 +194,26 @@ fn revoke_fails_for_what_it_would_skip_or_what_has_no_effect() {
 }
 
 #[test]
+fn crl_is_shown_with_date_and_size_and_a_stale_one_reinstates_nothing() {
+    let desk = Desk::with_list();
+    let ca = Authority::new("Puppet CA");
+    desk.add("a", &ca.pem(), &ca);
+    let revoke = |year, serials: &[u64]| {
+        desk.write("crl.pem", &ca.crl_between(year, 4000, serials));
+        desk.messages(&format!("region revoke a --crl crl.pem {ALICE}"))
+    };
+
+    let shown = revoke(2020, &[7, 8]);
+    assert!(shown.contains("made 2020-01-01T00:00:00Z, lists 2 certificates"), "{shown}");
+
+    let before = desk.read("acme.regions");
+    assert!(revoke(2019, &[7]).contains("the list contains all of them already"));
+    let empty = revoke(2018, &[]);
+    assert!(empty.contains("the CRL is empty") && empty.contains("config print cacrl"), "{empty}");
+    assert_eq!(desk.read("acme.regions"), before);
+}
+
+#[test]
 fn second_signer_sees_the_difference_and_refuses_a_revocation_that_does_more() {
     let desk = Desk::new();
     let init = "region init eu.request us.request --key alice.key --key bob.key --required 2";

@@ -96,6 +96,9 @@ pub struct Revoked {
     /// Serial numbers in hexadecimal, by the digest of the subject and key of their CA.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub serials: BTreeMap<Digest, BTreeSet<String>>,
+    /// The earlier revocations that this one takes the place of. Gateways of 0.3.0 keep them too.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub merges: BTreeSet<Digest>,
     /// The names of the certificates and the reason, for people. No rule depends on it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub note: String,
@@ -176,6 +179,16 @@ impl Revoked {
             && self.serials.values().all(BTreeSet::is_empty)
     }
 
+    /// Returns true if this revokes all that another revocation does.
+    fn contains(&self, other: &Self) -> bool {
+        self.gateways.is_superset(&other.gateways)
+            && self.hosts.is_superset(&other.hosts)
+            && self.keys.is_superset(&other.keys)
+            && other.serials.iter().all(|(ca, theirs)| {
+                self.serials.get(ca).is_some_and(|ours| ours.is_superset(theirs))
+            })
+    }
+
     /// Adds all that another revocation contains.
     pub fn extend(&mut self, other: &Self) {
         self.gateways.extend(other.gateways.iter().cloned());
@@ -199,6 +212,23 @@ impl SignedEntry {
     #[must_use]
     pub fn replaced(&self) -> &[Digest] {
         if self.is_revocation() { &[] } else { &self.entry.replaces }
+    }
+
+    /// Returns true for a revocation that merges earlier ones.
+    #[must_use]
+    pub fn is_merger(&self) -> bool {
+        self.entry.content.revoked().is_some_and(|revoked| !revoked.merges.is_empty())
+    }
+
+    /// Returns true if this revocation takes the place of another one. Naming it is not enough, so
+    /// that no merger reinstates a certificate.
+    #[must_use]
+    pub fn absorbs(&self, old: &Self) -> bool {
+        let both = self.entry.content.revoked().zip(old.entry.content.revoked());
+        // A merger always stays, because it keeps the entries that it names from returning.
+        both.is_some_and(|(ours, theirs)| {
+            ours.merges.contains(&old.id) && !old.is_merger() && ours.contains(theirs)
+        })
     }
 
     /// Returns true for a removal.

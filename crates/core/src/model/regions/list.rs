@@ -10,23 +10,14 @@ use serde::{Deserialize, Serialize};
 use super::{
     Content, Description, Digest, RegionState, RegionStatus, Revoked, SignedEntry, Signers,
     record::{Reading, Record},
-    signers::{have_signed, missing},
+    room::weight,
+    signers::missing,
 };
 use crate::model::{hash::fnv1a_of, id::RegionId};
 
-/// Limit on all entries, in bytes.
-const LIST_BYTES_MAX: usize = 32 << 20;
-/// Limit on the revocations of one region, in bytes.
-const REVOKED_BYTES_MAX: usize = 1 << 20;
-/// Further room for revocations of gateways, so that those of users cannot use it up.
-const GATEWAY_RESERVE: usize = 256 << 10;
-/// The least size with which an entry counts towards these limits, so that they limit the number of
-/// entries too.
-const WEIGHT_MIN: usize = 2 << 10;
-
 /// The list of regions, as one gateway or operator knows it.
 ///
-/// Limits: `LIST_BYTES_MAX` and `REVOKED_BYTES_MAX`; further entries are refused. Only entries
+/// Limits: see [`Room`](super::Room); further entries are refused. Only entries
 /// of today's keys count, so that a stolen key cannot fill the list for good.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegionList {
@@ -112,11 +103,16 @@ impl RegionList {
         let mut used = self.weight(self.entries(), source);
         let mut before: BTreeMap<RegionId, Option<Record>> = BTreeMap::new();
         let mut refused = Vec::new();
+        let mut entries: Vec<Arc<SignedEntry>> = entries.into_iter().map(Into::into).collect();
+        entries.sort_by_cached_key(|offered| self.turn_of(offered));
         for offered in entries {
-            let offered: Arc<SignedEntry> = offered.into();
             let region = offered.entry.region.clone();
             let known = self.records.get(&region);
             if !known.is_some_and(|record| record.contains(&offered.id)) {
+                // Old join files and gateways of 0.3.0 still have the revocations that were merged.
+                if known.is_some_and(|record| record.has_absorbed(&offered)) {
+                    continue;
+                }
                 if let Err(refusal) = self.check(&offered, source, used) {
                     let is_outdated = known.is_some_and(|record| record.is_replaced(&offered.id));
                     refused.extend((!is_outdated).then_some((offered.id, refusal)));
@@ -198,12 +194,14 @@ impl RegionList {
         self.read(region)?.state().1
     }
 
-    /// Returns true if the list has an entry, or a later one that replaces or lifts it.
+    /// Returns true if the list has an entry, or a later one that replaces, merges or lifts it.
     #[must_use]
-    pub fn knows(&self, SignedEntry { id, entry, .. }: &SignedEntry) -> bool {
+    pub fn knows(&self, signed: &SignedEntry) -> bool {
+        let SignedEntry { id, entry, .. } = signed;
         self.records.get(&entry.region).is_some_and(|record| {
             let admission = record.read(&self.signers).admission;
             record.contains(id)
+                || record.has_absorbed(signed)
                 || (matches!(entry.content, Content::Member(_)) && record.is_replaced(id))
                 || admission.is_some_and(|admission| admission.entry.lifts.contains(id))
         })
@@ -254,7 +252,14 @@ impl RegionList {
     /// Returns the entries of a region that peers get.
     #[must_use]
     pub fn shared(&self, region: &RegionId) -> Vec<Arc<SignedEntry>> {
-        self.read(region).into_iter().flat_map(Reading::shared).cloned().collect()
+        let mut shared: Vec<_> =
+            self.read(region).into_iter().flat_map(Reading::shared).cloned().collect();
+        if shared.iter().any(|signed| signed.is_merger()) {
+            // A gateway of 0.3.0 takes entries in this order until it is full. Mergers would use up
+            // its room with certificates that it rejects already.
+            shared.sort_by_key(|signed| (signed.is_merger(), signed.entry.made));
+        }
+        shared
     }
 
     /// Returns a checksum of these entries and of their keys, or `None` if there are none.
@@ -284,40 +289,9 @@ impl RegionList {
                 return Err(EntryRefusal::TooFewSignatures { region: region(), missing });
             }
         }
-        let known = self.records.get(&new.entry.region);
-        let is_full = used + weight(new) > LIST_BYTES_MAX || self.has_no_room_for(new, source);
-        // A full list must not keep a member from being removed.
-        if is_full && !(new.is_removal() && known.is_some()) {
+        if !self.has_room_for(new, source, used) {
             return Err(EntryRefusal::Full(region()));
         }
         Ok(())
     }
-
-    /// Returns true if the entry is a revocation that exceeds the limit for its region.
-    fn has_no_room_for(&self, new: &SignedEntry, source: Source) -> bool {
-        let Content::Revoked(revoked) = &new.entry.content else { return false };
-        let region = &new.entry.region;
-        let reserve = if revoked.gateways.is_empty() { 0 } else { GATEWAY_RESERVE };
-        // Lifted revocations count with their own size: an admission limits their number.
-        let admission = self.read(region).and_then(|reading| reading.admission);
-        let held = self.records.get(region).into_iter().flat_map(Record::entries);
-        let lifted = held.filter(|held| {
-            admission.is_some_and(|it| it.entry.lifts.contains(&held.id))
-                && have_signed(&self.signers, held)
-        });
-        let lifted: usize = lifted.map(|signed| signed.sealed.text.len()).sum();
-        self.weight(self.revocations(region), source) + lifted + weight(new)
-            > REVOKED_BYTES_MAX + reserve
-    }
-
-    /// Returns the weight of those entries that count towards the limits for this source.
-    fn weight<'a>(&self, entries: impl Iterator<Item = &'a SignedEntry>, source: Source) -> usize {
-        let counts =
-            |signed: &&SignedEntry| source == Source::Trusted || have_signed(&self.signers, signed);
-        entries.filter(counts).map(weight).sum()
-    }
-}
-
-fn weight(signed: &SignedEntry) -> usize {
-    signed.sealed.text.len().max(WEIGHT_MIN)
 }

@@ -4,7 +4,9 @@ use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Digest, ENTRIES_MAX, SIGNATURES_MAX, SignedEntry, Signers, signers::have_signed};
+use super::{
+    Digest, ENTRIES_MAX, NAMED_MAX, SIGNATURES_MAX, SignedEntry, Signers, signers::have_signed,
+};
 use crate::model::{hash::fnv1a_of, id::RegionId};
 
 /// Limit on the admissions of a region, and on its removals. The least important ones go.
@@ -73,6 +75,11 @@ impl Record {
         self.entries().any(|other| other.replaced().contains(id))
     }
 
+    /// Returns true if a merger has taken the place of this revocation.
+    pub(super) fn has_absorbed(&self, old: &SignedEntry) -> bool {
+        self.entries().any(|new| new.absorbs(old))
+    }
+
     pub(super) fn read<'a>(&'a self, signers: &'a [Signers]) -> Reading<'a> {
         let counting = self.heads().filter(|head| have_signed(signers, head));
         Reading { record: self, signers, admission: counting.max_by_key(|head| rank(head)) }
@@ -81,6 +88,9 @@ impl Record {
     /// Adds an entry, or its signatures if it is known.
     pub(super) fn add(&mut self, offered: Arc<SignedEntry>, signers: &[Signers]) {
         let Some(known) = self.0.get_mut(&offered.id) else {
+            if offered.is_merger() {
+                self.0.retain(|_, old| !offered.absorbs(old));
+            }
             self.0.insert(offered.id, offered);
             return;
         };
@@ -99,7 +109,8 @@ impl Record {
 
     /// Removes the admissions that later entries make needless, and what exceeds the limits.
     pub(super) fn prune(&mut self, signers: &[Signers]) {
-        let needless = self.entries().filter(|old| self.entries().any(|new| covers(new, old)));
+        let admissions = self.entries().filter(|old| old.is_admission());
+        let needless = admissions.filter(|old| self.entries().any(|new| covers(new, old)));
         for id in needless.map(|old| old.id).collect::<Vec<_>>() {
             self.0.remove(&id);
         }
@@ -147,8 +158,11 @@ impl<'a> Reading<'a> {
     pub(super) fn status(self, region: &RegionId) -> RegionStatus {
         let (state, decider) = self.state();
         let entry = decider.map(|signed| signed.id);
-        let has_lost =
-            |head: &&SignedEntry| Some(head.id) != entry && have_signed(self.signers, head);
+        let has_lost = |head: &&SignedEntry| {
+            Some(head.id) != entry
+                && have_signed(self.signers, head)
+                && !decider.is_some_and(|decider| is_beyond_history(head, decider))
+        };
         let revocations = || self.restrictions().filter(|signed| signed.is_revocation());
         let all = decider.into_iter().chain(revocations());
         let unsigned = all.filter(|signed| !have_signed(self.signers, signed));
@@ -192,12 +206,18 @@ pub(super) fn rank(signed: &SignedEntry) -> (u64, Digest) {
     (signed.entry.version, signed.id)
 }
 
+/// Returns true if `old` is so much older than `new` that `new` had no room to name it. Such an
+/// admission returns with an old join file, and is not a concurrent change.
+fn is_beyond_history(old: &SignedEntry, new: &SignedEntry) -> bool {
+    // Concurrent changes share a version, so a full history may span fewer versions than it has ids.
+    const VERSIONS_MIN: u64 = NAMED_MAX as u64 / 2;
+    new.replaced().len() >= NAMED_MAX
+        && new.entry.version.saturating_sub(old.entry.version) >= VERSIONS_MIN
+}
+
 /// Returns true if `new` keeps every entry out that the admission `old` kept out. Otherwise `old`
 /// stays, so that a signer cannot make gateways forget the history of a region.
 fn covers(new: &SignedEntry, old: &SignedEntry) -> bool {
     let named = |id: &Digest| new.replaced().contains(id);
-    old.is_admission()
-        && named(&old.id)
-        && new.entry.version >= old.entry.version
-        && old.entry.replaces.iter().all(named)
+    named(&old.id) && new.entry.version >= old.entry.version && old.entry.replaces.iter().all(named)
 }

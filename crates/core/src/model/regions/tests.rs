@@ -106,6 +106,22 @@ fn old_entry_never_replaces_a_newer_one() {
 }
 
 #[test]
+fn first_admission_is_no_conflict_after_the_history_has_dropped_it() {
+    let (mut list, first) = with_ap();
+    for number in 0..NAMED_MAX + 9 {
+        apply(&mut list, "ap", update(&number.to_string()), ALICE);
+    }
+    let concurrent = draft(&list, "ap", update("theirs"), BOB);
+    apply(&mut list, "ap", update("ours"), ALICE);
+
+    list.merge([first], Source::Trusted);
+    assert_eq!((ca(&list), status(&list).conflicts), (Some("ours"), vec![]));
+
+    offer(&mut list, &concurrent);
+    assert_eq!(status(&list).conflicts.len(), 1);
+}
+
+#[test]
 fn old_entry_stays_replaced_when_the_key_of_the_newer_one_is_withdrawn() {
     let (mut list, first) = with_ap();
     apply(&mut list, "ap", update("second"), BOB);

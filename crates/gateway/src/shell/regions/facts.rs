@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use antiphon_admin::{
     RegionsFacts,
-    regions::{Exclusion, RegionList, RegionState, RegionStatus},
+    regions::{Exclusion, RegionList, RegionState, RegionStatus, Room},
 };
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_identity::{IdentityError, Purpose};
@@ -27,6 +27,7 @@ impl Shell {
         let refused = self.config.regions.iter().flat_map(|settings| &settings.refuse);
         let misspelt = refused.filter(|it| list.status(it).is_none() && list.twin_of(it).is_some());
         let disputes = self.core.list_disputes().regions();
+        let rooms = list.regions().map(|region| (region.clone(), list.room(region)));
         Some(RegionsFacts {
             has_list,
             digest: format!("{:016x}", list.digest()),
@@ -47,6 +48,7 @@ impl Shell {
             not_stored: self.list.stored.problem().or_else(|| self.list.disputes.stored.problem()),
             refused: self.current_refusal().map(|refusal| refusal.reason.clone()),
             is_refusal_foreign: self.current_refusal().is_some_and(|refusal| refusal.is_foreign),
+            crowded: Some(rooms.filter(|(_, room)| room.used >= Room::SHORT).collect()),
             own_rejection: self.own_rejection(),
             unvouched: listed.filter_map(|(of, why)| Some((of.clone(), why.clone()?))).collect(),
         })

@@ -39,9 +39,11 @@ impl Shell {
         let mut trust = self.list.trust.clone();
         trust.update(&list, &self.config);
         refused.extend(self.refused_names(&trust, &merged.changed));
-        let distrusted = match purpose {
-            Purpose::Try if !merged.changed.is_empty() => self.distrusted(&list, &trust),
-            Purpose::Try | Purpose::Apply => BTreeMap::new(),
+        let (distrusted, revoked) = match purpose {
+            Purpose::Try if !merged.changed.is_empty() => {
+                (self.distrusted(&list, &trust), self.newly_revoked(&trust))
+            }
+            Purpose::Try | Purpose::Apply => (BTreeMap::new(), BTreeSet::new()),
         };
         let statuses = merged.changed.iter().filter_map(|region| list.status(region));
         let warnings = statuses.filter(|status| !status.conflicts.is_empty()).map(|status| {
@@ -56,6 +58,7 @@ impl Shell {
             changed: merged.changed,
             refused,
             distrusted: Some(distrusted),
+            revoked: Some(revoked),
         }
     }
 
@@ -112,6 +115,22 @@ impl Shell {
                  docs/regions.md#who-may-sign, or add --force"
             )
         })
+    }
+
+    /// Returns the known gateways, including this one, that are trusted now and revoked by `trust`.
+    fn newly_revoked(&self, trust: &ListedTrust) -> BTreeSet<GatewayId> {
+        let credentials = trust.apply(&self.trust_users.configured);
+        let notary = Notary::new(self.config.fabric.clone(), self.notary.names(), credentials);
+        let others = self.core.signed_topologies().filter(|(_, sealed)| {
+            let opened = notary.open_advert((*sealed).clone());
+            opened.is_err_and(|error| error.kind() == IdentityError::Revoked.kind())
+                && self.notary.open_advert((*sealed).clone()).is_ok()
+        });
+        let revokes_us =
+            |notary: &Notary| self.rejection_by(notary) == Some(IdentityError::Revoked);
+        let own =
+            (revokes_us(&notary) && !revokes_us(&self.notary)).then_some(&self.config.gateway);
+        others.map(|(gateway, _)| gateway).chain(own).cloned().collect()
     }
 
     /// Returns the known gateways that this list would no longer trust, with the reason. Those that

@@ -1,0 +1,120 @@
+//! Plans mergers: revocations that take the place of many small ones, to make room in the list.
+
+use super::{
+    ENTRY_BYTES_MAX, NAMED_MAX, RegionList, Revoked, SignedEntry, Source,
+    room::{REVOKED_BYTES_MAX, WEIGHT_MIN, weight},
+    signers::have_signed,
+};
+use crate::model::id::RegionId;
+
+/// The least number of entries in a merger. Fewer would free little, and a merger is never merged again.
+const BATCH_MIN: usize = 8;
+/// The bytes of a digest in a list of JSON.
+const DIGEST_BYTES: usize = 67;
+/// An upper bound for the bytes of a merger besides its ids, keys and serial numbers.
+const HEAD_BYTES: usize = 1 << 10;
+
+/// The entries for one merger.
+#[derive(Default)]
+struct Batch<'a> {
+    entries: Vec<&'a SignedEntry>,
+    /// An upper bound for the bytes that they take in it.
+    bytes: usize,
+}
+
+impl RegionList {
+    /// Returns the mergers that make room for these new revocations of a region, as far as possible.
+    ///
+    /// Returns none while the revocations fit, because a merger takes room at a gateway of 0.3.0 and
+    /// frees none there, and because its certificates can only be reinstated together.
+    #[must_use]
+    pub fn mergers_for(&self, region: &RegionId, new: &[SignedEntry]) -> Vec<Revoked> {
+        // Gateways have a reserve, also at 0.3.0.
+        let needing = new.iter().filter(|signed| {
+            signed.entry.content.revoked().is_some_and(|revoked| revoked.gateways.is_empty())
+        });
+        let needed: usize = needing.map(weight).sum();
+        let mut used = self.revoked_weight(region, Source::Untrusted) + needed;
+        let mut mergers = Vec::new();
+        if needed == 0 || used <= REVOKED_BYTES_MAX {
+            return mergers;
+        }
+        for batch in self.batches(region) {
+            mergers.push(batch.merger());
+            used -= batch.freed();
+            if used <= REVOKED_BYTES_MAX {
+                break;
+            }
+        }
+        mergers
+    }
+
+    /// Returns the bytes that mergers can free at least.
+    pub(super) fn mergeable(&self, region: &RegionId) -> usize {
+        self.batches(region).iter().map(Batch::freed).sum()
+    }
+
+    /// Returns all possible mergers, the oldest entries first. Those of CRLs come before those of
+    /// single certificates, which lose their notes. Revocations of gateways are never merged.
+    fn batches(&self, region: &RegionId) -> Vec<Batch<'_>> {
+        // The operator must not sign what only a withdrawn key, or a thief, has revoked.
+        let mut small: Vec<_> = self
+            .revocations(region)
+            .filter(|signed| weight(signed) == WEIGHT_MIN && have_signed(&self.signers, signed))
+            .filter(|signed| !signed.is_merger())
+            .filter_map(|signed| Some((signed, signed.entry.content.revoked()?)))
+            .filter(|(_, revoked)| revoked.gateways.is_empty() && revoked.hosts.is_empty())
+            .collect();
+        small.sort_by_key(|(signed, _)| signed.entry.made);
+        let (of_crls, of_keys): (Vec<_>, Vec<_>) =
+            small.into_iter().partition(|(_, revoked)| revoked.keys.is_empty());
+        let mut batches = Vec::new();
+        for kind in [of_crls, of_keys] {
+            let mut batch = Batch::default();
+            for (signed, revoked) in kind {
+                let bytes = merged_bytes(revoked);
+                if batch.entries.len() == NAMED_MAX
+                    || HEAD_BYTES + batch.bytes + bytes > ENTRY_BYTES_MAX
+                {
+                    batches.push(std::mem::take(&mut batch));
+                }
+                batch.entries.push(signed);
+                batch.bytes += bytes;
+            }
+            batches.push(batch);
+        }
+        batches.retain(|batch| batch.entries.len() >= BATCH_MIN && batch.freed() > 0);
+        batches
+    }
+}
+
+impl Batch<'_> {
+    /// Returns the bytes that the merger frees at least.
+    fn freed(&self) -> usize {
+        (self.entries.len() * WEIGHT_MIN).saturating_sub(WEIGHT_MIN.max(HEAD_BYTES + self.bytes))
+    }
+
+    fn merger(&self) -> Revoked {
+        let mut merger = Revoked {
+            merges: self.entries.iter().map(|signed| signed.id).collect(),
+            note: format!("merges {} earlier revocations", self.entries.len()),
+            ..Revoked::default()
+        };
+        let contents = self.entries.iter().filter_map(|signed| signed.entry.content.revoked());
+        contents.for_each(|revoked| merger.extend(revoked));
+        merger
+    }
+}
+
+/// Returns an upper bound for the bytes that a revocation and its id add to the JSON of a merger.
+fn merged_bytes(revoked: &Revoked) -> usize {
+    // Quotes and a comma for a serial number, or a colon and brackets for a CA.
+    const PUNCTUATION: usize = 3;
+    let serials = revoked.serials.values().flatten().map(|serial| serial.len() + PUNCTUATION);
+    (1 + revoked.keys.len()) * DIGEST_BYTES
+        + revoked.serials.len() * (DIGEST_BYTES + PUNCTUATION)
+        + serials.sum::<usize>()
+}
+
+#[cfg(test)]
+mod tests;

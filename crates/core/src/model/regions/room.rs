@@ -1,0 +1,147 @@
+//! The limits of the list, and how much of them the revocations of a region use.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Digest, RegionList, SignedEntry, Source, record::Record, signers::have_signed};
+use crate::model::id::RegionId;
+
+/// Limit on all entries, in bytes.
+const LIST_BYTES_MAX: usize = 32 << 20;
+/// Limit on the revocations of one region, in bytes.
+pub(super) const REVOKED_BYTES_MAX: usize = 1 << 20;
+/// Further room for revocations of gateways, so that those of users cannot use it up.
+const GATEWAY_RESERVE: usize = 256 << 10;
+/// The part of that room that single certificates may use too, so that CRLs cannot keep an operator
+/// from revoking a user.
+const CERTIFICATE_RESERVE: usize = GATEWAY_RESERVE / 2;
+/// The least size with which an entry counts towards these limits, so that they limit the number of
+/// entries too.
+pub(super) const WEIGHT_MIN: usize = 2 << 10;
+
+/// The use of the 1 MiB that the revocations of one region may take. The whole list may take 32 MiB.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Room {
+    /// The part in use, in percent.
+    pub used: usize,
+    /// The part that stays in use when all small entries are merged, in percent.
+    pub merged: usize,
+}
+
+impl Room {
+    /// The percentage from which operators are warned.
+    pub const SHORT: usize = 75;
+    /// The percentage from which another CRL does not fit.
+    pub const FULL: usize = 100;
+}
+
+/// The order in which offered entries get room. If they fit into one list, they then fit into another.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Turn {
+    /// An admission or a removal. It may lift revocations.
+    Decision,
+    /// A merger of entries that the list has.
+    FreesRoom,
+    /// Another revocation. Those that may use a reserve must not take the room of the others.
+    TakesRoom { reserve: usize, is_single: bool },
+}
+
+impl RegionList {
+    /// Returns the use of the room for the revocations of a region.
+    #[must_use]
+    pub fn room(&self, region: &RegionId) -> Room {
+        let used = self.revoked_weight(region, Source::Untrusted);
+        // The last bytes count as used, because no entry fits into them.
+        let percent = |bytes: usize| (bytes + WEIGHT_MIN - 1) * Room::FULL / REVOKED_BYTES_MAX;
+        Room { used: percent(used), merged: percent(used.saturating_sub(self.mergeable(region))) }
+    }
+
+    /// Returns true if a gateway of 0.3.0 has no room for an entry of this list. `held` are the
+    /// revocations that are in force there for the entry's region.
+    #[must_use]
+    pub fn exceeds_unmerged(&self, new: &SignedEntry, held: &[Digest]) -> bool {
+        let Some(revoked) = new.entry.content.revoked() else { return false };
+        let region = &new.entry.region;
+        // Those that this list no longer has were merged, so they have the least weight.
+        let large = self.revocations(region).filter(|signed| weight(signed) > WEIGHT_MIN);
+        let large = large.filter(|signed| held.contains(&signed.id));
+        let excess: usize = large.map(|signed| weight(signed) - WEIGHT_MIN).sum();
+        let used = held.len() * WEIGHT_MIN + excess + self.lifted_weight(region);
+        let reserve = if revoked.gateways.is_empty() { 0 } else { GATEWAY_RESERVE };
+        used + weight(new) > REVOKED_BYTES_MAX + reserve
+    }
+
+    pub(super) fn turn_of(&self, offered: &SignedEntry) -> Turn {
+        if !offered.is_revocation() {
+            Turn::Decision
+        } else if self.frees_room(offered, Source::Trusted) {
+            Turn::FreesRoom
+        } else {
+            Turn::TakesRoom { reserve: reserve(offered), is_single: !offered.is_merger() }
+        }
+    }
+
+    /// Returns true if a new entry is within the limits. `used` is the weight of the whole list.
+    pub(super) fn has_room_for(&self, new: &SignedEntry, source: Source, used: usize) -> bool {
+        let region = &new.entry.region;
+        // A full list must not keep a member from being removed, or its entries from being merged.
+        if (new.is_removal() && self.records.contains_key(region)) || self.frees_room(new, source) {
+            return true;
+        }
+        let fits_region = !new.is_revocation()
+            || self.revoked_weight(region, source) + weight(new)
+                <= REVOKED_BYTES_MAX + reserve(new);
+        fits_region && used + weight(new) <= LIST_BYTES_MAX
+    }
+
+    /// Returns true for a merger that weighs less than the entries whose place it takes.
+    fn frees_room(&self, new: &SignedEntry, source: Source) -> bool {
+        if !new.is_merger() {
+            return false;
+        }
+        let absorbed = self.revocations(&new.entry.region).filter(|old| new.absorbs(old));
+        weight(new) < self.weight(absorbed, source)
+    }
+
+    /// Returns the weight of all revocations of a region.
+    pub(super) fn revoked_weight(&self, region: &RegionId, source: Source) -> usize {
+        self.weight(self.revocations(region), source) + self.lifted_weight(region)
+    }
+
+    /// Returns the weight of lifted entries. They count with their own size, because an admission
+    /// limits their number.
+    fn lifted_weight(&self, region: &RegionId) -> usize {
+        let Some(admission) = self.read(region).and_then(|reading| reading.admission) else {
+            return 0;
+        };
+        let held = self.records.get(region).into_iter().flat_map(Record::entries);
+        let lifted = held.filter(|held| {
+            admission.entry.lifts.contains(&held.id) && have_signed(&self.signers, held)
+        });
+        lifted.map(|signed| signed.sealed.text.len()).sum()
+    }
+
+    /// Returns the weight of those entries that count towards the limits for this source.
+    pub(super) fn weight<'a>(
+        &self,
+        entries: impl Iterator<Item = &'a SignedEntry>,
+        source: Source,
+    ) -> usize {
+        let counts =
+            |signed: &&SignedEntry| source == Source::Trusted || have_signed(&self.signers, signed);
+        entries.filter(counts).map(weight).sum()
+    }
+}
+
+pub(super) fn weight(signed: &SignedEntry) -> usize {
+    signed.sealed.text.len().max(WEIGHT_MIN)
+}
+
+/// Returns the room that an entry may use beyond the limit for its region.
+fn reserve(signed: &SignedEntry) -> usize {
+    match signed.entry.content.revoked() {
+        Some(revoked) if !revoked.gateways.is_empty() => GATEWAY_RESERVE,
+        Some(revoked) if !revoked.keys.is_empty() => CERTIFICATE_RESERVE,
+        Some(_) | None => 0,
+    }
+}
