@@ -259,7 +259,10 @@ impl Shell {
         Ok(())
     }
 
-    fn on_verdict(&mut self, Verdict { event, vouched }: Verdict) {
+    fn on_verdict(&mut self, Verdict { event, vouched, revoked_request }: Verdict) {
+        if let Some(request) = revoked_request {
+            self.state.troubles.note_revoked(request);
+        }
         match vouched {
             Some((region, Ok(()))) => self.state.counters.vouched(region),
             Some((_, Err(error))) => self.refused("caller", error.kind, &error.detail),

@@ -19,6 +19,9 @@ pub struct TroubleFacts {
     pub outdated: Vec<GatewayId>,
     /// The latest certificate or statement of each kind that was rejected.
     pub refusals: Vec<RefusalFacts>,
+    /// The ids of the latest requests whose callers have a revoked certificate.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub revoked_requests: Vec<String>,
     /// Jumps of the system's clock.
     pub clock: ClockFacts,
     /// The server and the reason of the last failed attempt to connect to the broker; `None` while

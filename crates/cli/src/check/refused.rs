@@ -69,13 +69,16 @@ pub(super) fn recently(evidence: &Evidence) -> Outcome {
     let (mut findings, mut notes) = (Vec::new(), Vec::new());
     for (&(region, reason), refusals) in &all {
         let messages = refusals.describe(evidence);
-        let text = if BY_RULE.contains(&reason) {
+        let is_revoked = reason == DropReason::CallerUnproved && refusals.are_revoked(evidence);
+        let text = if is_revoked {
+            format!("region {region} refused {messages}: the caller's certificate is revoked")
+        } else if BY_RULE.contains(&reason) {
             format!("the policy of region {region} denied {messages} ({reason})")
         } else {
             format!("region {region} refused {messages}: {}", losses::explained(reason))
         };
         let next = refusals.advice();
-        if refusals.are_intended(evidence, reason) {
+        if is_revoked || refusals.are_intended(evidence, reason) {
             notes.push(next.map_or_else(|| text.clone(), |next| format!("{text} -> {next}")));
         } else {
             findings.push(Finding::warning(text).next_if_known(next));
@@ -104,6 +107,18 @@ impl Refusals<'_> {
     fn advice(&self) -> Option<Advice> {
         let command = CommandLine::new("antiphon requests").value(self.requests().next_back()?);
         Some(Advice::run_line(command, "", ""))
+    }
+
+    /// Returns true if the callers of all examples have revoked certificates.
+    fn are_revoked(&self, evidence: &Evidence) -> bool {
+        let revoked: BTreeSet<_> = evidence
+            .reports()
+            .flat_map(|report| &report.daemon.troubles.revoked_requests)
+            .collect();
+        let is_revoked = |dropped: &&Dropped| {
+            dropped.request.as_ref().is_some_and(|request| revoked.contains(request))
+        };
+        !self.examples.is_empty() && self.examples.iter().all(is_revoked)
     }
 
     /// Returns true if a rule or a limit has done what the operator has set it up for.

@@ -6,7 +6,7 @@ mod x509;
 use std::{collections::BTreeMap, path::PathBuf};
 
 use antiphon_identity::{OtherCas, TrustBundle, TrustError, UnixTime, v1, v2};
-use antiphon_wire::{Credentials, Request, Transport};
+use antiphon_wire::{Credentials, Transport};
 use bytes::Bytes;
 
 pub(crate) use self::x509::X509Callers;
@@ -117,21 +117,22 @@ impl Callers {
     /// Returns true if the signature in a client's message proves the caller that the request
     /// names. Does not check the age of the request, because the nodes do that.
     pub fn prove(&self, payload: &Bytes, now: UnixTime) -> bool {
-        let request =
-            Transport::decode(payload.clone()).ok().and_then(|transport| transport.request().ok());
-        request.is_some_and(|request| self.prove_request(&request, now))
+        self.verify(payload, now).is_ok()
     }
 
-    fn prove_request(&self, request: &Request, now: UnixTime) -> bool {
+    /// Checks a message as [`prove`](Self::prove) does. The error is a stable word for the reason.
+    pub(crate) fn verify(&self, payload: &Bytes, now: UnixTime) -> Result<(), &'static str> {
+        let request =
+            Transport::decode(payload.clone()).ok().and_then(|transport| transport.request().ok());
+        let request = request.ok_or("malformed")?;
         let signature = request.proof.signature.as_deref().unwrap_or_default();
         let caller_id = request.head.caller.as_str();
         match &request.proof.credentials {
             Credentials::X509 { pubcert } => {
                 let message = &request.proof.signed;
                 let secure = v1::SecureRequest { message, signature, pubcert, caller_id };
-                self.v1
-                    .as_ref()
-                    .is_some_and(|callers| callers.verifier().verify(&secure, now).is_ok())
+                let verifier = self.v1.as_ref().ok_or("untrusted")?.verifier();
+                verifier.verify(&secure, now).map(drop).map_err(|error| error.kind())
             }
             Credentials::Jwt { caller, signer } => {
                 let secure = v2::SecureRequest {
@@ -141,7 +142,7 @@ impl Callers {
                     signer_token: signer.as_deref(),
                     caller_id,
                 };
-                self.v2.verify(&secure, now).is_ok()
+                self.v2.verify(&secure, now).map(drop).map_err(|error| error.kind())
             }
         }
     }

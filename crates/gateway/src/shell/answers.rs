@@ -287,6 +287,10 @@ impl Shell {
         {
             report.core.keep_involving(region.as_ref());
             report.daemon.troubles.refusals.retain(|refusal| refusal.place != "caller");
+            let examples = &report.core.examples;
+            report.daemon.troubles.revoked_requests.retain(|request| {
+                examples.iter().any(|example| example.dropped.request.as_ref() == Some(request))
+            });
         }
         report
     }

@@ -8,7 +8,8 @@ use std::{
 
 use antiphon_core::{Event, RegionId, TicketId, VERIFYING_MAX, policy::CallerProof};
 use antiphon_errors::with_sources;
-use antiphon_identity::UnixTime;
+use antiphon_identity::{IdentityError, UnixTime};
+use antiphon_wire::Transport;
 use bytes::Bytes;
 use tokio::sync::{Semaphore, mpsc, watch};
 
@@ -49,6 +50,8 @@ pub(crate) struct Verdict {
     /// The region of the request, and whether it was signed; `None` if our region does not sign for
     /// its caller.
     pub(super) vouched: Option<(RegionId, Result<(), SigningError>)>,
+    /// The id of the request, if its caller's certificate is revoked.
+    pub(super) revoked_request: Option<String>,
 }
 
 /// The reason why a request was not signed.
@@ -157,16 +160,32 @@ impl Job {
                     Ok(signed) => (Some(signed), Ok(())),
                     Err(unsigned) => (None, Err(unsigned)),
                 };
-                (signed.is_some(), signed, Some((region.clone(), outcome)))
+                let proved = outcome.as_ref().copied().map_err(|error| error.kind);
+                (proved, signed, Some((region.clone(), outcome)))
             }
-            (Some(_), None) => (false, None, None),
+            (Some(_), None) => (Err("no-key"), None, None),
             (None, _) => {
                 let now = UnixTime::since_unix_epoch(self.now);
-                (callers.is_some_and(|callers| callers.prove(&self.payload, now)), None, None)
+                (
+                    callers.map_or(Err("untrusted"), |callers| callers.verify(&self.payload, now)),
+                    None,
+                    None,
+                )
             }
         };
-        let proof = if proved { CallerProof::Verified } else { CallerProof::Refused };
-        Verdict { event: Event::Verified { ticket: self.ticket, proof, signed }, vouched }
+        let proof = if proved.is_ok() { CallerProof::Verified } else { CallerProof::Refused };
+        let is_revoked = proved == Err(IdentityError::Revoked.kind());
+        let revoked_request = if is_revoked { self.request_id() } else { None };
+        Verdict {
+            event: Event::Verified { ticket: self.ticket, proof, signed },
+            vouched,
+            revoked_request,
+        }
+    }
+
+    fn request_id(&self) -> Option<String> {
+        let head = Transport::decode(self.payload.clone()).ok()?.request_head().ok()?;
+        Some(head.id.to_string())
     }
 
     /// Signs the request for our nodes. Each signature is written to the audit log, because the key

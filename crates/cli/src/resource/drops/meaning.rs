@@ -73,7 +73,9 @@ pub const fn meaning(reason: DropReason) -> &'static str {
         DropReason::PolicyExport => "the policy of the client's region denies it",
         DropReason::PolicyAccept => "the policy of the nodes' region denies it",
         DropReason::PolicyTransit => "the policy of a region on the route denies it",
-        DropReason::CallerUnproved => "a rule names callers, and the signature does not prove one",
+        DropReason::CallerUnproved => {
+            "the signature does not prove the caller, or its certificate is revoked"
+        }
         DropReason::VerifierBusy => "too many signatures wait to be verified",
         DropReason::Halted => "an operator has halted it",
         DropReason::RateLimited => "the caller, its region or its events exceed the rate limit",

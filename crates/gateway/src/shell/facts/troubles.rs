@@ -1,6 +1,9 @@
 //! Recent problems, with time and reason. Counters alone do not show whether a problem is recent.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use antiphon_admin::{ClockFacts, DialFacts, RefusalFacts, TroubleFacts};
 use antiphon_core::{DialFailure, DialTarget, GatewayId, Hello, Incarnation, Now};
@@ -11,6 +14,9 @@ use crate::link::reasons::ANSWERED_ITSELF;
 const DIALS_MAX: usize = 1024;
 /// Limit for the gateways whose addresses are remembered. Beyond it, the first by name is forgotten.
 const ADDRESSES_MAX: usize = 16_384;
+/// Limit for the requests of revoked callers that are remembered, as for the examples of drops. The
+/// oldest one goes.
+const REVOKED_REQUESTS_MAX: usize = 64;
 /// Limit for the kinds of refusals that are remembered.
 const REFUSALS_MAX: usize = 256;
 /// Limit for the outdated gateways that are remembered. Further ones are refused without a report.
@@ -33,6 +39,7 @@ pub(in crate::shell) struct Troubles {
     outdated: BTreeMap<GatewayId, Duration>,
     /// The addresses of the last two processes that have had a link under each name.
     addresses: BTreeMap<GatewayId, Vec<(Incarnation, String)>>,
+    revoked_requests: VecDeque<String>,
     clock: ClockFacts,
     clock_before: Option<Now>,
     /// The last failed attempt to connect to the broker, until an attempt succeeds.
@@ -71,9 +78,18 @@ impl Troubles {
             one_way: Vec::new(),
             outdated: Vec::new(),
             refusals: self.refusals.values().cloned().collect(),
+            revoked_requests: self.revoked_requests.iter().cloned().collect(),
             clock: self.clock,
             broker: self.broker.clone(),
             lagged: self.lagged,
+        }
+    }
+
+    /// Remembers that the caller of a request has a revoked certificate.
+    pub(in crate::shell) fn note_revoked(&mut self, request: String) {
+        if !self.revoked_requests.contains(&request) {
+            self.revoked_requests.push_front(request);
+            self.revoked_requests.truncate(REVOKED_REQUESTS_MAX);
         }
     }
 
