@@ -50,7 +50,7 @@ pub(crate) async fn policy_denies_everything(bench: &mut Bench) {
     apply(bench, NOTHING).await;
     let words = ["the policy of region us", "denies"];
     bench.names("a policy denies everything", &words).await;
-    apply(bench, "").await;
+    apply(bench, "[default]\n").await;
 }
 
 async fn apply(bench: &Bench, policy: &str) {

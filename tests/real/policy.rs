@@ -73,7 +73,7 @@ mod smoke {
         let refused = apply(&fabric, "[[accept]]\nname = \"a\"\n", &[]).await;
         assert!(refused.iter().all(|(one, code)| one["applied"] == false && *code == Some(64)));
         assert_eq!(of_region(&fabric.ping("eu").await, "us"), 0, "the old policy stays in force");
-        apply(&fabric, "", &[]).await;
+        apply(&fabric, "[default]\n", &[]).await;
         assert_eq!(of_region(&fabric.ping("eu").await, "us"), 2);
         halted(&fabric).await;
         around_a_link(&fabric).await;

@@ -38,7 +38,7 @@ use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, p
 use antiphon_identity::vault::VaultConfig;
 
 pub(crate) use certificates::UsedCertificate;
-pub use policy::{ReadPolicy, policy, policy_for, policy_replacing, policy_text};
+pub use policy::{ReadPolicy, check_policy, policy, policy_for, policy_text, require_policy};
 pub(crate) use reloadable::changes;
 pub use selectors::{CallerIds, complete_caller, unmatched_caller};
 
@@ -187,6 +187,8 @@ pub struct PolicySource {
     pub file: Option<PathBuf>,
     /// The policy as it was when the file was first read.
     pub policy: Policy,
+    /// True if the file was empty then.
+    pub is_empty: bool,
     /// The CAs and keys that prove callers; `None`: no rule may name callers.
     pub callers: Option<Arc<Callers>>,
     /// A warning for each pattern in the file that no request can match. Earlier releases accepted

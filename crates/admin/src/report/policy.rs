@@ -16,6 +16,9 @@ pub struct PolicyFacts {
     pub source: String,
     /// The operator or signal that put it in force; empty: it was in force at the start.
     pub by: String,
+    /// True if the policy in force comes from an empty file.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
     /// The latest policy that could not be read, if the one in force is older.
     pub refused: Option<RefusedPolicy>,
     /// The patterns of the policy in force that no request can match, each with its file, line and

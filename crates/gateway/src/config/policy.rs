@@ -14,6 +14,8 @@ pub(super) use self::rules::{rate, read};
 use super::{PolicySource, Teams, files::Files, selectors::CallerIds};
 use crate::credentials::callers::{CallerTrust, Callers, CallersError};
 
+const EMPTY: &str = "is empty: to allow everything, write the line [default]";
+
 /// Reads a policy file.
 pub fn policy(path: &Path) -> Result<Policy, Problems> {
     policy_for(path, Teams::One)
@@ -29,16 +31,26 @@ pub fn policy_text(file: &Path, text: &str) -> Result<Policy, Problems> {
     Ok(read_policy(file, text, &CallerIds::Any, Teams::One)?.with_known(&[])?.policy)
 }
 
-/// Reads a policy file that is to replace the file `old`. Returns warnings about patterns that no
-/// request can match, if `old` also contains them or does not exist: earlier releases accepted them.
-pub fn policy_replacing(path: &Path, old: &Path) -> Result<Vec<Problem>, Problems> {
+/// Checks a policy file as a reload does. If it is to replace the file `old`, returns warnings about
+/// patterns that no request can match, provided that `old` also contains them or does not exist:
+/// earlier releases accepted them.
+pub fn check_policy(path: &Path, old: Option<&Path>) -> Result<Vec<Problem>, Problems> {
     let read = |path: &Path| read_policy(path, &read_text(path)?, &CallerIds::Any, Teams::One);
     let new = read(path)?;
-    if !old.exists() {
+    if new.is_empty {
+        return Err(Problems::single(path, EMPTY));
+    }
+    if old.is_some_and(|old| !old.exists()) {
         return Ok(new.unmatched);
     }
-    let known = read(old).map(|old| old.unmatched).unwrap_or_default();
+    let known = old.and_then(|old| read(old).ok()).map(|old| old.unmatched).unwrap_or_default();
     Ok(new.with_known(&known)?.unmatched)
+}
+
+/// Fails for the empty text of a policy file, which a failed template or a full disk leaves behind.
+/// A text with only comments is not empty.
+pub fn require_policy(file: &Path, text: &str) -> Result<(), Problems> {
+    if text.trim().is_empty() { Err(Problems::single(file, EMPTY)) } else { Ok(()) }
 }
 
 /// A policy, and its patterns that no request can match.
@@ -48,6 +60,8 @@ pub struct ReadPolicy {
     pub policy: Policy,
     /// A warning for each of these patterns.
     pub unmatched: Vec<Problem>,
+    /// True if its text is empty.
+    pub is_empty: bool,
 }
 
 impl ReadPolicy {
@@ -71,7 +85,7 @@ fn read_policy(
     let policy = read(&file.root(), ids, teams);
     let Findings { problems, warnings } = file.findings();
     if problems.is_empty() {
-        return Ok(ReadPolicy { policy, unmatched: warnings });
+        return Ok(ReadPolicy { policy, unmatched: warnings, is_empty: text.trim().is_empty() });
     }
     let mut all = [problems, warnings, file.escapes()].concat();
     all.sort_by_key(|problem| problem.line);
@@ -86,20 +100,24 @@ pub(super) fn source(table: &Table<'_>, teams: Teams, files: &Files) -> PolicySo
         teams,
         file,
         policy: teams.default_policy(),
+        is_empty: false,
         callers: callers.map(Arc::new),
         unmatched: Vec::new(),
     };
     let read = |file: &Path| -> Result<_, Problems> {
         let ids = caller_ids(source.callers.as_deref());
-        let ReadPolicy { policy, unmatched } = read_policy(file, &read_text(file)?, &ids, teams)?;
-        Ok((check(file, policy, table.has("callers"))?, unmatched))
+        let read = read_policy(file, &read_text(file)?, &ids, teams)?;
+        Ok(ReadPolicy { policy: check(file, read.policy, table.has("callers"))?, ..read })
     };
     match source.file.as_deref().map(read) {
         None => source,
-        Some(Ok((policy, unmatched))) => {
+        Some(Ok(ReadPolicy { policy, unmatched, is_empty })) => {
             // Earlier releases accepted such a policy, and an upgrade must not stop the gateway.
             table.adopt(Findings { warnings: unmatched.clone(), problems: Vec::new() });
-            PolicySource { policy, unmatched, ..source }
+            if is_empty {
+                table.warn("file", EMPTY);
+            }
+            PolicySource { policy, is_empty, unmatched, ..source }
         }
         Some(Err(Problems(problems))) => {
             table.adopt(Findings { problems, warnings: Vec::new() });
@@ -123,10 +141,7 @@ impl PolicySource {
     /// everything.
     pub fn read(&self, file: &Path) -> Result<ReadPolicy, Problems> {
         let text = read_text(file)?;
-        if text.trim().is_empty() {
-            let reason = "is empty: to allow everything, write the line [default]";
-            return Err(Problems::single(file, reason));
-        }
+        require_policy(file, &text)?;
         self.read_text(file, &text)
     }
 
@@ -136,9 +151,8 @@ impl PolicySource {
     /// Returns the same problems as [`PolicySource::read`], but accepts an empty text.
     pub fn read_text(&self, file: &Path, text: &str) -> Result<ReadPolicy, Problems> {
         let ids = caller_ids(self.callers.as_deref());
-        let ReadPolicy { policy, unmatched } =
-            read_policy(file, text, &ids, self.teams)?.with_known(&self.unmatched)?;
-        Ok(ReadPolicy { policy: check(file, policy, self.callers.is_some())?, unmatched })
+        let read = read_policy(file, text, &ids, self.teams)?.with_known(&self.unmatched)?;
+        Ok(ReadPolicy { policy: check(file, read.policy, self.callers.is_some())?, ..read })
     }
 }
 

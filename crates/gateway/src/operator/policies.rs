@@ -10,7 +10,7 @@ use antiphon_errors::with_sources;
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::{
-    config::{PolicySource, Problems, ReadPolicy},
+    config::{PolicySource, Problems, ReadPolicy, require_policy},
     credentials::callers::Callers,
     shell::{PolicyOrder, ShellGone, ShellHandle},
 };
@@ -62,7 +62,8 @@ impl Policies {
         let settings = self.lock().await;
         let (files, source) = (Arc::clone(&settings), name.clone());
         let read = off_loop(move || {
-            let policy = files.read_text(Path::new(&name), &text);
+            let file = Path::new(&name);
+            let policy = require_policy(file, &text).and_then(|()| files.read_text(file, &text));
             with_problem_texts(policy).and_then(|policy| with_callers(&files, policy))
         });
         self.order(read.await, source, purpose, by).await

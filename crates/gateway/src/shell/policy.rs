@@ -29,8 +29,13 @@ impl Shell {
         let source = &self.config.policy;
         let file = self.policy_file();
         let unmatched = texts(&source.unmatched);
-        self.state.policy =
-            PolicyFacts { source: file.clone(), file, unmatched, ..PolicyFacts::default() };
+        self.state.policy = PolicyFacts {
+            source: file.clone(),
+            file,
+            is_empty: source.is_empty,
+            unmatched,
+            ..PolicyFacts::default()
+        };
         if source.file.is_some() || source.teams == Teams::Separate {
             let policy = Box::new(source.policy.clone());
             self.drive(Event::PolicyApplied { policy });
@@ -46,7 +51,7 @@ impl Shell {
     pub(crate) fn on_policy_order(&mut self, order: PolicyOrder) -> PolicyTrial {
         let PolicyOrder { read, source, purpose, by } = order;
         let now = self.clock.now();
-        let (ReadPolicy { policy, unmatched }, callers) = match read {
+        let (ReadPolicy { policy, unmatched, is_empty }, callers) = match read {
             Ok(read) => read,
             Err(problems) => {
                 if purpose == Purpose::Apply {
@@ -76,7 +81,8 @@ impl Shell {
             let is_on_disk = self.state.policy_on_disk.as_ref() == Some(&policy);
             self.state.files.policy_changed &= source != file && !is_on_disk;
             let unmatched = texts(&unmatched);
-            self.state.policy = PolicyFacts { file, source, by, unmatched, refused: None };
+            self.state.policy =
+                PolicyFacts { file, source, by, is_empty, unmatched, refused: None };
             self.drive(Event::PolicyApplied { policy: Box::new(policy) });
         }
         trial

@@ -72,11 +72,7 @@ pub async fn run(command: Command) -> Result<Exit, Failure> {
 }
 
 fn check(file: &Path, replaces: Option<&Path>) -> Exit {
-    let checked = match replaces {
-        None => config::policy(file).map(|_| Vec::new()),
-        Some(old) => config::policy_replacing(file, old),
-    };
-    match checked {
+    match config::check_policy(file, replaces) {
         Ok(warnings) => {
             warnings.iter().for_each(|warning| message(format_args!("{warning} (warning)")));
             message(format_args!("{}: is valid", file.display()));
@@ -96,6 +92,9 @@ async fn apply(args: &ApplyArgs) -> Result<Exit, Failure> {
             let name = file.display().to_string();
             let unreadable = |error| anyhow::Error::from(error).context(name.clone());
             let text = read_sound_text(file).map_err(unreadable).map_err(Failure::usage)?;
+            // A gateway of 0.3.0 would accept an empty text.
+            config::require_policy(file, &text)
+                .map_err(|empty| Failure::usage(anyhow::anyhow!("{empty}")))?;
             Some((name, text))
         }
     };

@@ -151,11 +151,11 @@ fn an_unmatched_pattern_of_the_replaced_file_is_only_a_warning() {
     let folder = tempfile::tempdir().unwrap();
     let [old, new] = ["policy.toml", "new.toml"].map(|name| folder.path().join(name));
     std::fs::write(&new, UNMATCHED).unwrap();
-    assert_eq!(policy_replacing(&new, &old).unwrap().len(), 1, "on a new machine");
+    assert_eq!(check_policy(&new, Some(&old)).unwrap().len(), 1, "on a new machine");
     std::fs::write(&old, format!("\n{UNMATCHED}")).unwrap();
-    assert_eq!(policy_replacing(&new, &old).unwrap().len(), 1);
+    assert_eq!(check_policy(&new, Some(&old)).unwrap().len(), 1);
     std::fs::write(&old, "[default]\n").unwrap();
-    let added = policy_replacing(&new, &old).unwrap_err().to_string();
+    let added = check_policy(&new, Some(&old)).unwrap_err().to_string();
     assert!(added.contains("new.toml:3: accept.0.agents: shell.run"), "{added}");
 }
 
@@ -178,4 +178,20 @@ fn an_empty_file_replaces_no_policy() {
     assert!(source.read(&path).unwrap_err().to_string().contains("is empty"));
     std::fs::write(&path, "[default]\n").unwrap();
     assert_eq!(source.read(&path).unwrap().policy, Policy::default());
+}
+
+#[test]
+fn check_refuses_an_empty_file_but_not_one_with_comments() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("policy.toml");
+    for old in [None, Some(file.as_path())] {
+        for text in ["", " \r\n\t\n", "\u{feff}\n"] {
+            std::fs::write(&file, text).unwrap();
+            assert!(check_policy(&file, old).unwrap_err().to_string().contains(EMPTY), "{text:?}");
+        }
+        for text in ["# Managed by Puppet\n", "[default]\n"] {
+            std::fs::write(&file, text).unwrap();
+            assert!(check_policy(&file, old).unwrap().is_empty());
+        }
+    }
 }

@@ -112,7 +112,8 @@ fn read_policy(
 ) -> Result<Option<ReadPolicy>, Problems> {
     let source = &mut new.policy;
     let unmatched = std::mem::replace(&mut source.unmatched, current.policy.unmatched.clone());
-    let tolerated = ReadPolicy { policy: source.policy.clone(), unmatched };
+    let tolerated =
+        ReadPolicy { policy: source.policy.clone(), unmatched, is_empty: source.is_empty };
     match &source.file {
         Some(file) if tolerated.policy != *in_force => source.read(file).map(Some),
         // Without any file, an operator may have applied a policy that nothing would replace.
