@@ -16,7 +16,7 @@ pub struct Problem {
     pub key: String,
     /// The reason, for example `is missing`.
     pub reason: String,
-    /// True if the problem may pass without a change of any file.
+    /// True if the problem may pass without an operator.
     pub is_temporary: bool,
 }
 

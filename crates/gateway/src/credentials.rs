@@ -2,6 +2,7 @@
 
 pub(crate) mod callers;
 pub(crate) mod certificates;
+pub(crate) mod link_rules;
 pub(crate) mod listed;
 pub mod notary;
 pub mod origin;

@@ -14,8 +14,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use self::builder::{Builder, Restored};
 use crate::{
     config::Config,
-    credentials::notary::Notary,
-    environment::Environment,
+    credentials::{link_rules::LinkRules, notary::Notary},
+    environment::{Environment, state_folder},
     link::LinkHandle,
     operator::{
         admin::{AdminListenError, AdminListener},
@@ -169,6 +169,14 @@ impl Daemon {
             Some(Ok((id, Ok(())))) => Err(DaemonError::TaskEnded { name: name_of(&id) }),
         }
     }
+}
+
+/// Returns the rules for the certificate of a gateway that need not be running, with its stored list
+/// of regions. If that cannot be read, the configured list counts.
+pub fn stored_link_rules(config: &Config) -> Result<LinkRules, StartError> {
+    let stored = Regions::open(Some(&state_folder()), config);
+    let (regions, _never_written) = stored.or_else(|_| Regions::open(None, config))?;
+    Ok(config.link_rules(config.naming.to_names(&config.fabric)?, regions.trust))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use antiphon_broker::{Broker, BrokerConfig, ConfigError, MonitorUrl, Monitors, T
 use antiphon_config::BrokerSection;
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
-    Credentials, CredentialsError, IdentityError, Names, NamesError,
+    Credentials, CredentialsError,
     tls::BrokerTls,
     vault::{Keeper, VaultError},
 };
@@ -20,7 +20,7 @@ use crate::{
     clock::Clock,
     config::Config,
     credentials::{
-        certificates::OwnCertificates, ownership::is_ours, renewal::Files, tls_files::TlsFiles,
+        certificates::OwnCertificates, link_rules::LinkRules, renewal::Files, tls_files::TlsFiles,
     },
     link::memory::MemoryTransport,
 };
@@ -100,15 +100,15 @@ pub(crate) enum EnvironmentError {
     /// The settings for Vault are invalid.
     #[error("identity.vault")]
     Vault(#[from] VaultError),
-    /// The rules in `[identity] names` contradict each other.
-    #[error("identity.names")]
-    Names(#[from] NamesError),
 }
 
 /// Binds the address for links and starts to connect to the broker. If Vault issues our certificate
 /// and there is none yet, first waits for one as long as it takes.
-pub(crate) async fn real(config: &Config) -> Result<Environment, EnvironmentError> {
-    let mut enrolment = keeper(config)?;
+pub(crate) async fn real(
+    config: &Config,
+    rules: LinkRules,
+) -> Result<Environment, EnvironmentError> {
+    let mut enrolment = keeper(config, rules)?;
     if let Some(keeper) = &mut enrolment {
         Box::pin(keeper.first()).await;
     }
@@ -136,20 +136,10 @@ pub(crate) async fn real(config: &Config) -> Result<Environment, EnvironmentErro
 }
 
 /// Returns the task that renews our certificate, or `None` if the operator renews it.
-pub(crate) fn keeper(config: &Config) -> Result<Option<Keeper>, EnvironmentError> {
+fn keeper(config: &Config, rules: LinkRules) -> Result<Option<Keeper>, EnvironmentError> {
     let Some(vault) = &config.vault else { return Ok(None) };
-    let names = config.naming.to_names(&config.fabric)?;
-    let check = enrolment_check(config, names);
-    Ok(Some(Keeper::new(vault.clone(), config.link.tls.files.clone(), check)?))
-}
-
-/// Returns the check that a certificate from Vault must pass.
-pub(crate) fn enrolment_check(
-    config: &Config,
-    names: Arc<Names>,
-) -> impl Fn(&Credentials) -> Result<(), IdentityError> + use<> {
-    let (region, gateway) = (config.region.to_string(), config.gateway.to_string());
-    move |own| is_ours(own, &names, &region, &gateway)
+    let files = rules.files.clone();
+    Ok(Some(Keeper::new(vault.clone(), files, move |next| rules.check_enrolled(next))?))
 }
 
 /// Returns TLS settings for the broker's monitoring ports, if one of them requires TLS.
@@ -227,7 +217,7 @@ fn broker_tls(
 
 /// Returns the folder for state. systemd sets the variable for units with `StateDirectory=`, with a
 /// list of folders separated by colons.
-fn state_folder() -> PathBuf {
+pub(crate) fn state_folder() -> PathBuf {
     let variable = std::env::var_os(STATE_VARIABLE).unwrap_or_default();
     let first = std::env::split_paths(&variable).next();
     first.filter(|path| path.is_absolute()).unwrap_or_else(|| STATE_FOLDER_DEFAULT.into())

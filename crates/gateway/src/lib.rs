@@ -34,12 +34,12 @@ pub use clock::Clock;
 pub use credentials::{
     callers::{CallerTrust, Callers},
     certificates::OwnCertificates,
+    link_rules::LinkRules,
     notary, origin,
-    ownership::is_ours,
     tls_files::TlsFiles,
     vouch,
 };
-pub use daemon::{Daemon, DaemonError, StartError};
+pub use daemon::{Daemon, DaemonError, StartError, stored_link_rules};
 pub use environment::{Environment, LinkSource};
 pub use operator::{admin, http::HttpError, policies};
 pub use run::{RunPurpose, run};

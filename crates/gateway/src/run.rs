@@ -25,8 +25,8 @@ use tokio::{
 
 use self::supervisor::{Watchdog, notify};
 use crate::{
-    config::{self, Config},
-    daemon::{Daemon, StartError},
+    config::{self, Config, Problems},
+    daemon::{Daemon, StartError, stored_link_rules},
     environment,
     operator::log,
 };
@@ -58,11 +58,11 @@ pub enum RunPurpose {
 /// file of orders, and 2 for any other failure.
 #[must_use]
 pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
-    let mut config = match config::check(path) {
+    let mut config = match read_config(path) {
         Ok(config) => config,
         Err(problems) => {
             writeln!(io::stderr(), "{problems}").ok();
-            // The supervisor has to try again, because the clock may still be set.
+            // The supervisor has to try again, because the clock may still be set, or a file renewed.
             let may_pass = problems.list().iter().all(|problem| problem.is_temporary);
             return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
         }
@@ -110,6 +110,17 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
     }
 }
 
+/// Reads the configuration, and once more if it is invalid. A gateway with an expired certificate is
+/// started every second, so a start may fall between the writing of the new certificate and of its
+/// key. That must not end the supervisor's attempts.
+fn read_config(path: &Path) -> Result<Config, Problems> {
+    const WRITING: Duration = Duration::from_millis(500);
+    config::check(path).or_else(|_| {
+        std::thread::sleep(WRITING);
+        config::check(path)
+    })
+}
+
 async fn drive(config: Config) -> anyhow::Result<()> {
     let mut signals = stop_signals().context("cannot listen for signals")?;
     let mut hangup = signal(SignalKind::hangup()).context("cannot listen for SIGHUP")?;
@@ -118,7 +129,7 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     let watchdog = Watchdog::start();
     let mut notified = false;
     let environment = {
-        let mut environment = pin!(environment::real(&config));
+        let mut environment = pin!(environment::real(&config, stored_link_rules(&config)?));
         loop {
             tokio::select! {
                 environment = &mut environment => break environment?,

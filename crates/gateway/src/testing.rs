@@ -139,6 +139,7 @@ pub(crate) fn report() -> Report {
             life: Duration::from_secs(365 * 86_400),
             renewals: 0,
             refused: None,
+            unverified: None,
             issuers: Vec::new(),
             trusted: Vec::new(),
         }],

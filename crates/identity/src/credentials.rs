@@ -21,6 +21,7 @@ use crate::validity::Validity;
 pub use files::{CredentialFiles, KeyAccess};
 
 mod files;
+mod succession;
 
 /// The identity of a process: its certificate chain, the key of the first certificate, and the CAs
 /// that it trusts. Cheap to clone.
@@ -114,10 +115,16 @@ pub enum CredentialsError {
 }
 
 impl CredentialsError {
-    /// Returns true if a certificate or its CA is not valid yet. That may pass by itself, because a
-    /// machine without a battery boots with an old date.
+    /// Returns true if only the dates of a certificate or its CA are wrong. That may pass without an
+    /// operator: a machine without a battery boots with an old date, and one that was off renews its
+    /// files soon after it has booted.
     pub fn is_temporary(&self) -> bool {
-        matches!(self, Self::NotYetValid { .. } | Self::Trust(TrustError::NotYetValid { .. }))
+        matches!(
+            self,
+            Self::NotYetValid { .. }
+                | Self::Expired { .. }
+                | Self::Trust(TrustError::NotYetValid { .. } | TrustError::OutOfDate { .. })
+        )
     }
 }
 

@@ -52,6 +52,17 @@ pub enum IdentityError {
         /// The message of the path builder.
         detail: String,
     },
+    /// The entry of our own region does not admit a renewed certificate.
+    #[error(
+        "the list of regions does not admit it ({reason}): complete its chain, or add its CA with \
+         antiphon region update {region} --ca FILE"
+    )]
+    NotAdmitted {
+        /// Our region.
+        region: String,
+        /// The reason with which other gateways would reject it.
+        reason: Box<IdentityError>,
+    },
     /// The CA has revoked the certificate, or that of an intermediate CA.
     #[error("certificate is revoked")]
     Revoked,
@@ -145,7 +156,7 @@ impl IdentityError {
             Self::Malformed { .. } => "malformed-certificate",
             Self::Expired { .. } | Self::CaExpired { .. } => "expired",
             Self::NotYetValid { .. } => "not-yet-valid",
-            Self::Untrusted { .. } => "untrusted",
+            Self::Untrusted { .. } | Self::NotAdmitted { .. } => "untrusted",
             Self::Revoked => "revoked",
             Self::Removed { .. } => Self::REMOVED,
             Self::WrongUsage { .. } => "wrong-usage",

@@ -32,7 +32,7 @@ pub async fn run(configs: Vec<PathBuf>, options: Options) -> ExitCode {
         Ok(configs) => configs,
         Err(ConfigError(problems)) => {
             problems.iter().for_each(|problem| error!("{problem}"));
-            // The supervisor has to try again, because the clock may still be set.
+            // The supervisor has to try again, because the clock may still be set, or a file renewed.
             let may_pass = problems.iter().all(|problem| problem.is_temporary);
             return if may_pass { Exit::Problem.into() } else { Exit::Usage.into() };
         }

@@ -290,6 +290,16 @@ impl Subject {
         self
     }
 
+    /// Permits only server authentication, as templates for web servers do.
+    pub fn for_servers_only(self) -> Self {
+        self.for_usages(&[ExtendedKeyUsagePurpose::ServerAuth])
+    }
+
+    /// Permits only client authentication.
+    pub fn for_clients_only(self) -> Self {
+        self.for_usages(&[ExtendedKeyUsagePurpose::ClientAuth])
+    }
+
     pub fn with_serial(mut self, serial: u64) -> Self {
         self.params.serial_number = Some(SerialNumber::from(serial));
         self

@@ -84,6 +84,9 @@ pub struct OwnCertificate {
     /// The reason why the current content of the files is not used, with the name of the file;
     /// `None` if it is used.
     pub refused: Option<String>,
+    /// The reason why the CAs beside it reject it, although they accepted the certificate before it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unverified: Option<String>,
     /// The CAs above it that the gateway's files contain, beginning with its issuer. Empty if they
     /// contain none, and from gateways of 0.1.0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

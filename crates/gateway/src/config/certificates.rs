@@ -1,10 +1,15 @@
 //! The certificates that a configuration names, and whether its own CAs accept them.
 
+use std::sync::Arc;
+
+use antiphon_admin::Use;
 use antiphon_errors::with_sources;
-use antiphon_identity::{Purpose, UnixTime};
+use antiphon_identity::{Names, Purpose, UnixTime};
 
 use super::{Admin, Config};
-use crate::credentials::tls_files::TlsFiles;
+use crate::credentials::{
+    certificates::purposes, link_rules::LinkRules, listed::ListedTrust, tls_files::TlsFiles,
+};
 
 /// A configured certificate.
 #[derive(Clone, Copy, Debug)]
@@ -22,8 +27,6 @@ pub(crate) struct UsedCertificate<'a> {
 impl Config {
     /// Returns the certificates for links, for the broker and for the admin port.
     pub(crate) fn certificates(&self) -> Vec<UsedCertificate<'_>> {
-        // Links are dialled and accepted.
-        const BOTH: &[Purpose] = &[Purpose::ClientAuthentication, Purpose::ServerAuthentication];
         let admin = match &self.admin {
             Admin::Unix { .. } => None,
             Admin::Tcp { tls, .. } => Some(tls),
@@ -32,21 +35,32 @@ impl Config {
             setting: "[link] tls",
             key: "link.tls.certificate",
             tls: &self.link.tls,
-            purposes: BOTH,
+            purposes: purposes(Use::Link),
         };
         let broker = self.broker.tls.as_ref().map(|tls| UsedCertificate {
             setting: "[broker] tls",
             key: "broker.tls.certificate",
             tls,
-            purposes: &[Purpose::ClientAuthentication],
+            purposes: purposes(Use::Broker),
         });
         let admin = admin.map(|tls| UsedCertificate {
             setting: "[admin] tls",
             key: "admin.tls.certificate",
             tls,
-            purposes: &[Purpose::ServerAuthentication],
+            purposes: purposes(Use::Admin),
         });
         [Some(link), broker, admin].into_iter().flatten().collect()
+    }
+
+    /// Returns the rules for our certificate for links, with these names and this list.
+    pub(crate) fn link_rules(&self, names: Arc<Names>, list: ListedTrust) -> LinkRules {
+        LinkRules {
+            region: self.region.clone(),
+            gateway: self.gateway.clone(),
+            files: self.link.tls.files.clone(),
+            names,
+            list,
+        }
     }
 
     /// Returns a warning for each certificate that the CAs configured with it do not accept, with

@@ -6,7 +6,7 @@ use antiphon_identity::{Credentials, IdentityError, Names, Purpose, UnixTime};
 
 /// Checks that other gateways will accept the certificate as ours. A PKI may have issued it for
 /// another region or for only one side of a connection, and the fabric may not trust its CA.
-pub fn is_ours(
+pub(crate) fn is_ours(
     own: &Credentials,
     names: &Arc<Names>,
     region: &str,

@@ -1,20 +1,27 @@
 //! Renewal of certificates without a restart. The files are watched, and their new content is used
-//! from the next handshake on.
+//! from the next handshake on. A certificate that will not work is held back while the old one does.
 
 mod notifications;
 mod watcher;
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
 use antiphon_errors::with_sources;
 use antiphon_identity::{CredentialFiles, Credentials, IdentityError, Names};
-use tokio::sync::mpsc;
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep_until},
+};
 
 pub(crate) use self::watcher::{FileDigests, FileWatcher};
 use crate::credentials::{
     certificates::OwnCertificates, ownership::names_us, tls_files::LoadedCredentials,
 };
+
+/// Interval at which a certificate that is held back is judged again, because the list of regions
+/// may change, and the old certificate may expire.
+const RECONSIDER: Duration = Duration::from_secs(2);
 
 /// A check that renewed credentials must pass in addition to being valid.
 type Check = Box<dyn Fn(&Credentials) -> Result<(), IdentityError> + Send + Sync>;
@@ -26,6 +33,8 @@ pub(crate) struct Files {
     check: Check,
     own: OwnCertificates,
     watcher: FileWatcher,
+    /// The content of the files if its certificate is not in use, and when it is judged again.
+    held_back: Option<(Credentials, Instant)>,
 }
 
 /// The task that passes renewed credentials of the links to the shell.
@@ -55,18 +64,45 @@ impl Files {
         own.configured(of, &tls, &loaded.credentials);
         let paths = tls.paths().map(Into::into).collect();
         let watcher = FileWatcher::new(paths, loaded.digests.clone());
-        Self { of, tls, check, own, watcher }
+        Self { of, tls, check, own, watcher, held_back: None }
     }
 
     /// Waits for renewed credentials that can be used, and reports those that cannot. Cancel safe:
     /// a missed change is found at the next check.
     pub(crate) async fn renewed(&mut self) -> Credentials {
-        let Self { of, tls, check, own, watcher } = self;
-        let credentials =
-            watcher.renewed(|| load(tls, check), |usable| report(*of, tls, own, usable)).await;
-        own.used(*of, tls, &credentials);
-        credentials
+        let Self { of, tls, check, own, watcher, held_back } = self;
+        loop {
+            let changed =
+                watcher.renewed(|| load(tls, check), |usable| report(*of, tls, own, usable));
+            let (next, is_new) = tokio::select! {
+                next = changed => (next, true),
+                Some(next) = when_due(held_back.as_ref()) => (next, false),
+            };
+            let Some((kept, reason)) = own.kept_instead_of(*of, tls, &next) else {
+                *held_back = None;
+                own.used(*of, tls, &next);
+                return next;
+            };
+            *held_back = Some((next, Instant::now() + RECONSIDER));
+            if is_new {
+                own.configured(*of, tls, &kept);
+            }
+            if !own.is_refused(*of) {
+                report(*of, tls, own, Err(&format!("{}: {reason}", tls.certificate.display())));
+            }
+            // New CAs and CRLs must not wait for a good certificate.
+            if is_new {
+                return kept;
+            }
+        }
     }
+}
+
+/// Returns the credentials that are held back when they are due, or `None` at once without any.
+async fn when_due(held_back: Option<&(Credentials, Instant)>) -> Option<Credentials> {
+    let (credentials, due) = held_back?;
+    sleep_until(*due).await;
+    Some(credentials.clone())
 }
 
 fn load(tls: &CredentialFiles, check: &Check) -> Result<Credentials, String> {

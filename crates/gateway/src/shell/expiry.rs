@@ -68,6 +68,7 @@ mod tests {
             life,
             renewals: 0,
             refused: None,
+            unverified: None,
             issuers: Vec::new(),
             trusted: Vec::new(),
         }

@@ -74,6 +74,7 @@ impl Shell {
         let core = Box::new(config.core(self.member.incarnation));
         let actions = self.turn(Event::Reconfigured { config: core });
         self.derive_trust();
+        let loaded = self.usable_part(loaded, &names);
         self.replace_trust_before(
             actions,
             loaded.credentials.clone(),

@@ -15,10 +15,9 @@ use super::{Shell, TaskSlot};
 use crate::{
     credentials::{
         notary::Notary,
-        renewal::{Files, Renewal},
+        renewal::{FileDigests, Files, Renewal},
         tls_files::LoadedCredentials,
     },
-    environment::enrolment_check,
     link::{LinkCommand, LinkTls},
 };
 
@@ -66,9 +65,7 @@ impl Shell {
     pub(crate) fn watch_link_files(&mut self, loaded: &LoadedCredentials) {
         let (config, names) = (&self.config, self.notary.names());
         let files = config.link.tls.files.clone();
-        if let Some(enrolment) = &self.trust_users.enrolment {
-            enrolment.replace(files.clone(), enrolment_check(config, Arc::clone(&names)));
-        }
+        self.share_link_rules(Arc::clone(&names));
         if self.trust_users.handshakes.is_none() {
             return self.certificates.configured(Use::Link, &files, &loaded.credentials);
         }
@@ -80,9 +77,40 @@ impl Shell {
         self.trust_users.renewal.replace(Renewal { files, shell }.run());
     }
 
+    /// Gives the rules in force to the tasks that judge renewed certificates.
+    fn share_link_rules(&self, names: Arc<Names>) {
+        let rules = Arc::new(self.config.link_rules(names, self.list.trust.clone()));
+        self.certificates.set_link_rules(Arc::clone(&rules));
+        if let Some(enrolment) = &self.trust_users.enrolment {
+            enrolment.replace(rules.files.clone(), move |next| rules.check_enrolled(next));
+        }
+    }
+
+    /// Returns the credentials that a reload has read, but with the certificate in use if theirs
+    /// will not work.
+    pub(super) fn usable_part(
+        &self,
+        loaded: LoadedCredentials,
+        names: &Arc<Names>,
+    ) -> LoadedCredentials {
+        self.share_link_rules(Arc::clone(names));
+        let files = &self.config.link.tls.files;
+        match self.certificates.kept_instead_of(Use::Link, files, &loaded.credentials) {
+            // Without digests, the watcher reads the files again, and reports the reason.
+            Some((credentials, _)) => {
+                LoadedCredentials { credentials, digests: FileDigests::default() }
+            }
+            None => loaded,
+        }
+    }
+
     /// Starts to use renewed credentials. Our adverts are signed again with them.
     pub(super) fn on_renewed(&mut self, credentials: Credentials) {
-        tracing::info!(not_after = %Date(credentials.not_after()), "certificate renewed");
+        if credentials.chain() == self.trust_users.configured.chain() {
+            tracing::info!("read the CAs and CRLs for links again");
+        } else {
+            tracing::info!(not_after = %Date(credentials.not_after()), "certificate renewed");
+        }
         self.replace_trust(credentials, self.notary.names(), TrustChange::Files);
     }
 
@@ -107,6 +135,7 @@ impl Shell {
     ) {
         let credentials = self.list.trust.apply(&configured);
         self.trust_users.configured = configured;
+        self.share_link_rules(Arc::clone(&names));
         if let Some(handshakes) = &self.trust_users.handshakes {
             handshakes.send_replace(LinkTls::new(&credentials, &names));
         }

@@ -123,6 +123,40 @@ impl TrustBundle {
         self.authorities().nth(index)
     }
 
+    /// Returns the reason if the path builder rejects a chain for its form or its algorithms.
+    pub(crate) fn unsupported(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Option<IdentityError> {
+        let purpose = Purpose::Statement;
+        let algorithms = webpki::ALL_VERIFICATION_ALGS;
+        let verified = EndEntityCert::try_from(leaf).and_then(|leaf| {
+            leaf.verify_for_usage(
+                algorithms,
+                &self.anchors,
+                intermediates,
+                now,
+                purpose,
+                None,
+                None,
+            )
+            .map(drop)
+        });
+        let error = verified.err()?;
+        let what = if matches!(error, webpki::Error::UnsupportedSignatureAlgorithmContext(_)) {
+            "the algorithm of its signature"
+        } else if error == webpki::Error::UnsupportedCriticalExtension {
+            "one of its critical extensions"
+        } else if error == webpki::Error::CaUsedAsEndEntity {
+            "its basic constraint CA:TRUE"
+        } else {
+            return None;
+        };
+        Some(IdentityError::Malformed { detail: format!("gateways do not support {what}") })
+    }
+
     fn verify_chain(&self, chain: &Chain<'_>, now: UnixTime) -> Result<Validity, IdentityError> {
         if chain.intermediates.len() >= CHAIN_MAX {
             let detail = format!("the chain has more than {CHAIN_MAX} certificates");

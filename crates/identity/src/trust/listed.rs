@@ -155,7 +155,9 @@ impl TrustBundle {
         })
     }
 
-    pub(super) fn standing(&self, region: &str) -> Standing {
+    /// Returns the effect of the list on the trust in a region.
+    #[must_use]
+    pub fn standing(&self, region: &str) -> Standing {
         self.listed.regions.get(region).map(|listed| listed.standing).unwrap_or_default()
     }
 }

@@ -111,8 +111,8 @@ pub enum VaultError {
     /// The signed certificate is not usable.
     #[error("the certificate that Vault signed is not usable")]
     Unusable(#[from] CredentialsError),
-    /// The signed certificate does not contain our names.
-    #[error("the certificate that Vault signed does not identify us")]
+    /// The signed certificate does not contain our names, or peers would reject it.
+    #[error("the certificate that Vault signed would be rejected")]
     Misnamed(#[from] IdentityError),
     /// The files cannot be written.
     #[error("cannot write {}: {detail}", path.display())]

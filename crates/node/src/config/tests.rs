@@ -134,12 +134,10 @@ fn environments_that_no_task_can_have_are_refused() {
 }
 
 #[test]
-fn certificate_is_a_temporary_problem_only_before_its_time() {
+fn certificate_is_a_temporary_problem_before_and_after_its_time() {
     use antiphon_testkit::pki::{Authority, Subject};
 
-    let cases =
-        [(Subject::nameless().far_future(), true), (Subject::nameless().long_expired(), false)];
-    for (subject, is_temporary) in cases {
+    for subject in [Subject::nameless().far_future(), Subject::nameless().long_expired()] {
         let issued = Authority::new("ca").issue(&subject);
         let [certificate, key, ca] =
             ["certificate.pem", "key.pem", "ca.pem"].map(|name| issued.path(name));
@@ -149,6 +147,6 @@ fn certificate_is_a_temporary_problem_only_before_its_time() {
 
         let ConfigError(problems) = loaded.unwrap_err();
         let found: Vec<_> = problems.iter().map(|it| (it.key.as_str(), it.is_temporary)).collect();
-        assert_eq!(found, [("tasks.server", is_temporary)]);
+        assert_eq!(found, [("tasks.server", true)]);
     }
 }

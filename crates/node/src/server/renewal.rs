@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use antiphon_broker::TlsOptions;
 use antiphon_errors::with_sources;
 use antiphon_identity::tls::BrokerTls;
-use antiphon_identity::{Credentials, TrustBundle};
+use antiphon_identity::{Credentials, Purpose, TrustBundle, UnixTime};
 use rustls::ClientConfig;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
@@ -27,7 +27,15 @@ pub(super) struct Renewal {
     files: TlsFiles,
     legacy_certificates: bool,
     seen: Vec<Option<SystemTime>>,
+    /// The certificate in use, if the node has one.
+    own: Option<Credentials>,
     config: watch::Sender<Arc<ClientConfig>>,
+}
+
+/// The content of the files.
+struct Loaded {
+    config: Arc<ClientConfig>,
+    own: Option<Credentials>,
 }
 
 impl Renewal {
@@ -38,9 +46,10 @@ impl Renewal {
         legacy_certificates: bool,
     ) -> Result<(Self, TlsOptions), String> {
         let seen = times(files);
-        let (config, latest) = watch::channel(load(files, legacy_certificates)?);
+        let Loaded { config, own } = load(files, legacy_certificates)?;
+        let (config, latest) = watch::channel(config);
         Ok((
-            Self { files: files.clone(), legacy_certificates, seen, config },
+            Self { files: files.clone(), legacy_certificates, seen, own, config },
             TlsOptions::renewed(latest),
         ))
     }
@@ -67,10 +76,11 @@ impl Renewal {
             return self;
         }
         let ca = self.files.ca.as_deref().unwrap_or(Path::new("none")).display();
-        match load(&self.files, self.legacy_certificates) {
-            Ok(config) => {
+        match self.load_successor() {
+            Ok(Loaded { config, own }) => {
                 info!(%ca, "certificates were renewed");
                 self.config.send_replace(config);
+                self.own = own;
                 self.seen = now;
             }
             // Certificate and key are seldom written at the same moment, so the next check may
@@ -78,6 +88,27 @@ impl Renewal {
             Err(error) => warn!(%ca, error, "renewed certificates cannot be used yet"),
         }
         self
+    }
+
+    /// Reads the files. Fails if the broker would reject their certificate, but not the one in use.
+    fn load_successor(&self) -> Result<Loaded, String> {
+        let loaded = load(&self.files, self.legacy_certificates)?;
+        if let Some((current, next)) = self.own.as_ref().zip(loaded.own.as_ref())
+            && let Some(file) = &self.files.certificate
+        {
+            let now = UnixTime::now();
+            let purpose = Purpose::ClientAuthentication;
+            let file = file.display();
+            current
+                .check_successor(next, &[purpose], |own, purpose| own.defect(now, purpose))
+                .map_err(|error| format!("{file}: {error}; the old certificate stays in use"))?;
+            if current.verify(now, purpose).is_ok()
+                && let Err(error) = next.verify(now, purpose)
+            {
+                warn!(%file, %error, "the broker may reject the renewed certificate");
+            }
+        }
+        Ok(loaded)
     }
 }
 
@@ -87,11 +118,12 @@ fn times(files: &TlsFiles) -> Vec<Option<SystemTime>> {
     all.into_iter().flatten().map(time).collect()
 }
 
-fn load(files: &TlsFiles, legacy_certificates: bool) -> Result<Arc<ClientConfig>, String> {
+fn load(files: &TlsFiles, legacy_certificates: bool) -> Result<Loaded, String> {
     let Some(ca) = &files.ca else {
         warn!("no CA is configured: the broker's certificate is not verified");
         let config = BrokerTls::default().client_config(None, None);
-        return config.map(Arc::new).map_err(|error| error.to_string());
+        let config = Arc::new(config.map_err(|error| error.to_string())?);
+        return Ok(Loaded { config, own: None });
     };
     let own = match (&files.certificate, &files.key) {
         (Some(certificate), Some(key)) => Some(
@@ -102,7 +134,7 @@ fn load(files: &TlsFiles, legacy_certificates: bool) -> Result<Arc<ClientConfig>
     let trust = TrustBundle::from_file(ca).map_err(|error| with_sources(&error))?;
     let config =
         BrokerTls::default().client_config_with(Some(&trust), own.as_ref(), legacy_certificates);
-    config.map(Arc::new).map_err(|error| error.to_string())
+    Ok(Loaded { config: Arc::new(config.map_err(|error| error.to_string())?), own })
 }
 
 #[cfg(test)]
@@ -111,17 +143,35 @@ mod tests {
     use antiphon_testkit::pki::{Authority, Subject};
 
     fn issue(folder: &Path) -> TlsFiles {
+        issue_for(folder, &Subject::dns("localhost"))
+    }
+
+    fn issue_for(folder: &Path, subject: &Subject) -> TlsFiles {
         let authority = Authority::new("Test CA");
-        let subject = Subject::dns("localhost");
         let file = |name: &str, text: String| {
             std::fs::write(folder.join(name), text).unwrap();
             folder.join(name)
         };
         TlsFiles {
-            certificate: Some(file("own.pem", authority.sign(&subject))),
+            certificate: Some(file("own.pem", authority.sign(subject))),
             key: Some(file("key.pem", subject.key_pem())),
             ca: Some(file("ca.pem", authority.pem())),
         }
+    }
+
+    #[test]
+    fn renewal_for_servers_only_is_not_used() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut renewal, _options) = Renewal::new(&issue(folder.path()), false).unwrap();
+        let latest = renewal.config.subscribe();
+
+        issue_for(folder.path(), &Subject::dns("localhost").for_servers_only());
+        renewal.seen.clear();
+        let renewal = renewal.look();
+
+        assert!(!latest.has_changed().unwrap());
+        let reason = renewal.load_successor().err().unwrap();
+        assert!(reason.contains("own.pem: certificate does not permit client"), "{reason}");
     }
 
     #[test]

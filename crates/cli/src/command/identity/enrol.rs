@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use antiphon_gateway::{config, is_ours};
+use antiphon_gateway::{config, stored_link_rules};
 use antiphon_identity::{
     CredentialFiles, Credentials, IdentityError, Purpose, UnixTime,
     vault::{Enroller, KeyType, SecretId, Subject, VaultConfig, VaultError, VaultUrl, is_due},
@@ -141,13 +141,12 @@ fn failure(error: VaultError) -> Failure {
 
 fn of_gateway(path: &std::path::Path) -> Result<Plan, Failure> {
     let config = config::check(path).map_err(|bad| Failure::usage(anyhow!("{bad}")))?;
-    let names = config.naming.to_names(&config.fabric).map_err(Failure::usage)?;
-    let (region, gateway) = (config.region.to_string(), config.gateway.to_string());
+    let rules = stored_link_rules(&config).map_err(Failure::usage)?;
     let missing = || Failure::usage(anyhow!("{}: [identity.vault] is missing", path.display()));
     Ok(Plan {
         vault: config.vault.ok_or_else(missing)?,
         files: config.link.tls.files,
-        check: Box::new(move |own| is_ours(own, &names, &region, &gateway)),
+        check: Box::new(move |own| rules.check_enrolled(own)),
         purpose: For::Gateway,
     })
 }

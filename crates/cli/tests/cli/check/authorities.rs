@@ -29,6 +29,7 @@ fn certificate(of: Use, issuer: &AuthorityFacts) -> OwnCertificate {
         life: DAY * 1825,
         renewals: 0,
         refused: None,
+        unverified: None,
         issuers: vec![issuer.clone()],
         trusted: Vec::new(),
     }

@@ -1,3 +1,5 @@
+mod succession;
+
 use std::{fs, path::PathBuf};
 
 use antiphon_identity::CommonName;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, error::Error, fmt, fs, path::Path, sync::Arc};
 use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_identity::{
-    CredentialFiles, CredentialsError, OtherCas, TrustBundle, UnixTime,
+    CredentialFiles, CredentialsError, IdentityError, OtherCas, TrustBundle, UnixTime,
     v1::{self, CallerLists},
     v2::{self, PublicKey, Seed, TokenError},
     vouch::{CallerGroup, CallerToken, Delegator, KeyError, Keys, PrivilegedCertificate, Trust},
@@ -99,9 +99,12 @@ impl FileLoader {
         let credentials = self.good(KEY, tls.load())?;
         let certificate = PrivilegedCertificate::new(credentials, nodes, self.now);
         let file = tls.certificate.display();
-        certificate
-            .map_err(|error| self.add(KEY, format_args!("{file}: {}", with_sources(&error))))
-            .ok()
+        let problem = |error: KeyError| Problem {
+            key: KEY.to_owned(),
+            reason: format!("{file}: {}", with_sources(&error)),
+            is_temporary: is_temporary(&error),
+        };
+        certificate.map_err(|error| self.problems.push(problem(error))).ok()
     }
 
     fn delegator(&mut self, files: &DelegatorFiles) -> Option<Delegator> {
@@ -233,8 +236,19 @@ impl FileLoader {
     }
 }
 
-/// Returns true for a certificate or token that is not valid yet, because the clock may be behind.
+/// Returns true if only the dates of a certificate or token are wrong. The clock may be behind, or the
+/// file may be renewed soon.
 fn is_temporary(error: &(dyn Error + 'static)) -> bool {
     error.downcast_ref().is_some_and(CredentialsError::is_temporary)
-        || matches!(error.downcast_ref(), Some(KeyError::Token(TokenError::NotYetValid { .. })))
+        || matches!(
+            error.downcast_ref(),
+            Some(
+                KeyError::Token(TokenError::NotYetValid { .. } | TokenError::Expired { .. })
+                    | KeyError::Refused(
+                        IdentityError::NotYetValid { .. }
+                            | IdentityError::Expired { .. }
+                            | IdentityError::CaExpired { .. }
+                    )
+            )
+        )
 }

@@ -155,12 +155,10 @@ fn relative_paths_start_at_the_file_from_any_folder() {
 }
 
 #[test]
-fn certificates_are_temporary_problems_only_before_their_time() {
+fn certificates_are_temporary_problems_before_and_after_their_time() {
     let fabric = Fabric::new();
     let text = format!("{GATEWAY}{V1}").replace("{us}/", &fabric.us.path("").display().to_string());
-    let cases =
-        [(Subject::nameless().far_future(), true), (Subject::nameless().long_expired(), false)];
-    for (subject, is_temporary) in cases {
+    for subject in [Subject::nameless().far_future(), Subject::nameless().long_expired()] {
         let issued = Authority::new("ca").issue(&subject);
         for file in ["gw.pem", "eu.privileged.mcollective.pem"] {
             fs::copy(issued.path("certificate.pem"), fabric.eu.path(file)).unwrap();
@@ -169,12 +167,12 @@ fn certificates_are_temporary_problems_only_before_their_time() {
         let problems = config::check_text(&fabric.eu.path("gateway.toml"), &text).unwrap_err();
 
         let found: Vec<_> = problems.list().iter().map(|it| (&*it.key, it.is_temporary)).collect();
-        assert_eq!(found, [("link.tls", is_temporary), ("vouch.certificate", is_temporary)]);
+        assert_eq!(found, [("link.tls", true), ("vouch.certificate", true)]);
     }
 }
 
 #[test]
-fn tokens_are_temporary_problems_only_before_their_time() {
+fn tokens_are_temporary_problems_before_and_after_their_time() {
     let Fabric { mut eu, us } = Fabric::new();
     let settings = V2.replace("{issuer}", &us.issuer()).replace("{own-issuer}", &eu.issuer());
     let text = format!("{GATEWAY}{settings}");
@@ -183,7 +181,7 @@ fn tokens_are_temporary_problems_only_before_their_time() {
         authentication_delegator: true,
         ..ClientPermissions::default()
     };
-    for (seconds, is_temporary) in [(UnixTime::now().as_secs() + 86_400, true), (1, false)] {
+    for seconds in [UnixTime::now().as_secs() + 86_400, 1] {
         eu.tokens_from = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
         eu.token("gw", "up=gw", &[], may.clone());
         eu.token("callers-of-us", "up=us", &["*"], may.clone());
@@ -191,6 +189,6 @@ fn tokens_are_temporary_problems_only_before_their_time() {
         let problems = config::check_text(&eu.path("gateway.toml"), &text).unwrap_err();
 
         let found: Vec<_> = problems.list().iter().map(|it| it.is_temporary).collect();
-        assert_eq!(found, [is_temporary; 2], "{problems}");
+        assert_eq!(found, [true; 2], "{problems}");
     }
 }
