@@ -10,6 +10,7 @@ mod brokers;
 mod certificates;
 mod hosts;
 mod processes;
+mod replaced;
 mod rules;
 
 use antiphon_lab::Relayed;
@@ -62,6 +63,17 @@ async fn name_servers_logs_and_disks_come_first() {
     hosts::silent_name_servers(&mut bench, &host).await;
     hosts::stalled_log(&mut bench, &host).await;
     hosts::hung_disk(&mut bench, &host).await;
+    bench.end();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes a minute: make test-causes"]
+async fn bad_renewals_and_an_empty_policy_come_first() {
+    let mut bench = Bench::up(|_| {}).await;
+    replaced::certificate_for_servers_only(&mut bench).await;
+    replaced::empty_policy(&mut bench).await;
+    replaced::certificate_expired_at_the_start(&mut bench).await;
+    replaced::certificate_without_its_intermediate(&mut bench).await;
     bench.end();
 }
 

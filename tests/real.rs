@@ -34,6 +34,7 @@ mod refused;
 mod regions;
 mod reload;
 mod renewal;
+mod revocations;
 mod rolling;
 mod services;
 mod shown;

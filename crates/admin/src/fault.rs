@@ -37,6 +37,8 @@ pub enum Fault<'a> {
     PeerCertificateExpires { peer: &'a GatewayId, left: Duration },
     /// The files of a certificate have changed, and cannot be used.
     CertificateUnused { of: Use, reason: &'a str },
+    /// A renewed certificate is in use, although the gateway's own CAs reject it.
+    CertificateUnverified { of: Use, reason: &'a str },
     /// Vault issues no new certificate. The old one is valid for the time `left`.
     NotRenewed { lasted: Duration, left: Duration, reason: &'a str },
     /// A revocation list is overdue, so later revocations are unknown.
@@ -53,6 +55,8 @@ pub enum Fault<'a> {
     RecentLosses(u64),
     /// The policy in this file cannot be read, so the old one stays in force.
     PolicyRefused(&'a str),
+    /// The policy in force comes from this file, which was empty.
+    PolicyEmpty(&'a str),
     /// The configuration file has changed, and is not in force.
     ConfigNotApplied { file: &'a str, changes: &'a UnappliedConfig },
     /// This policy file has changed, and is not in force.
@@ -159,6 +163,7 @@ impl Fault<'_> {
             | Self::CaExpires { .. }
             | Self::PeerCertificateExpires { .. }
             | Self::CertificateUnused { .. }
+            | Self::CertificateUnverified { .. }
             | Self::RevocationListExpired { .. }
             | Self::LinksDown(_)
             | Self::Outdated(_)
@@ -166,6 +171,7 @@ impl Fault<'_> {
             | Self::Overflows(_)
             | Self::RecentLosses(_)
             | Self::PolicyRefused(_)
+            | Self::PolicyEmpty(_)
             | Self::ConfigNotApplied { .. }
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)
@@ -216,6 +222,7 @@ impl Fault<'_> {
             | Self::CaExpires { .. }
             | Self::PeerCertificateExpires { .. }
             | Self::CertificateUnused { .. }
+            | Self::CertificateUnverified { .. }
             | Self::NotRenewed { .. }
             | Self::RevocationListExpired { .. }
             | Self::LinksDown(_)
@@ -223,6 +230,7 @@ impl Fault<'_> {
             | Self::Overflows(_)
             | Self::RecentLosses(_)
             | Self::PolicyRefused(_)
+            | Self::PolicyEmpty(_)
             | Self::ConfigNotApplied { .. }
             | Self::PolicyNotApplied(_)
             | Self::OrdersNotStored(_)

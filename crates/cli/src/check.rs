@@ -39,7 +39,9 @@ mod policy;
 pub mod preflight;
 mod quorum;
 pub(crate) mod refused;
+mod renewals;
 mod revocation;
+pub(crate) mod room;
 mod routing;
 mod runtime;
 mod selectors;
@@ -119,7 +121,14 @@ pub struct Category {
 pub const CATEGORIES: &[Category] = &[
     Category {
         name: "identity",
-        checks: &[identity::CHECKS, revocation::CHECKS, shared_roots::CHECKS, list::CHECKS],
+        checks: &[
+            identity::CHECKS,
+            revocation::CHECKS,
+            shared_roots::CHECKS,
+            list::CHECKS,
+            renewals::CHECKS,
+            room::CHECKS,
+        ],
     },
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },
     Category { name: "links", checks: &[links::CHECKS, addresses::CHECKS] },

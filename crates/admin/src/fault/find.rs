@@ -39,6 +39,7 @@ impl Report {
         let losses = self.recent_losses();
         faults.extend((losses > 0).then_some(Fault::RecentLosses(losses)));
         faults.extend(daemon.policy.refused.iter().map(|new| Fault::PolicyRefused(&new.source)));
+        faults.extend(daemon.policy.is_empty.then_some(Fault::PolicyEmpty(&daemon.policy.source)));
         faults.extend(self.file_faults());
         faults.extend(core.disagreements.iter().map(Fault::Disagreement));
         faults.extend(core.is_uncompared.then_some(Fault::NotCompared));
@@ -152,7 +153,10 @@ impl Report {
         let unused = daemon.certificates.iter().filter_map(|own| {
             Some(Fault::CertificateUnused { of: own.of, reason: own.refused.as_ref()? })
         });
-        lists.chain(others).chain(peers).chain(unused)
+        let unverified = daemon.certificates.iter().filter_map(|own| {
+            Some(Fault::CertificateUnverified { of: own.of, reason: own.unverified.as_ref()? })
+        });
+        lists.chain(others).chain(peers).chain(unused).chain(unverified)
     }
 }
 

@@ -145,8 +145,9 @@ pub(super) const CHECKS: &[Check] = &[
         code: "IDENT-012",
         title: "Renewed certificates are used",
         meaning: "The files of a certificate have changed, and the gateway cannot use them: the \
-                  key does not belong to the certificate, the CA is not in the bundle, or the \
-                  certificate names another region. The gateway uses the old certificate until it \
+                  key does not belong to the certificate, or the certificate names another region, \
+                  lacks client or server authentication, or has a CA that the list of regions lacks. \
+                  The gateway uses the old certificate until it \
                   expires.",
         next: Advice::hint("correct the files; the gateway reads them again when they change"),
         test: Test::Running(unused),

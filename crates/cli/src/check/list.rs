@@ -42,7 +42,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-fn lists(evidence: &Evidence) -> impl Iterator<Item = (&Report, &RegionsFacts)> {
+pub(super) fn lists(evidence: &Evidence) -> impl Iterator<Item = (&Report, &RegionsFacts)> {
     evidence.reports().filter_map(|report| Some((report, report.daemon.regions.as_ref()?)))
 }
 

@@ -36,6 +36,8 @@ const CAUSES_FIRST: &[&str] = &[
     "MEMB-007",
     "BROK",
     "MEMB",
+    // An empty policy file explains why siblings have different policies.
+    "POLI-030",
     "POLI-016",
     "POLI-017",
     "POLI",

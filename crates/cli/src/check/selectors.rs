@@ -25,6 +25,21 @@ pub(super) const CHECKS: &[Check] = &[
             Outcome::of(refused, evidence.gateways_asked())
         }),
     },
+    Check {
+        code: "POLI-030",
+        title: "No policy comes from an empty file",
+        meaning: "A gateway has started with an empty policy file, as a failed template or a full disk \
+              leaves it. None of the rules that the file had is in force.",
+        next: Advice::run_and(
+            "antiphon policy apply",
+            " ",
+            "at that gateway, once the file is restored",
+        ),
+        test: Test::Running(|evidence| {
+            let empty = evidence.findings(|fault| matches!(fault, Fault::PolicyEmpty(_)));
+            Outcome::of(empty, evidence.gateways_asked())
+        }),
+    },
 ];
 
 fn unmatched(evidence: &Evidence) -> Outcome {

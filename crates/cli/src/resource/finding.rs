@@ -112,6 +112,10 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::CertificateUnused { of, reason } => {
             format!("a renewed certificate for {} is not used: {reason}", name(of))
         }
+        Fault::CertificateUnverified { of, reason } => format!(
+            "uses a renewed certificate for {} that its own CAs reject, and peers may too: {reason}",
+            name(of)
+        ),
         Fault::NotRenewed { lasted, reason, .. } => {
             format!("Vault has issued no new certificate for {}: {reason}", span(lasted))
         }
@@ -136,6 +140,10 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::PolicyRefused(file) => {
             format!("cannot read the policy from {file}; the old one stays in force")
         }
+        Fault::PolicyEmpty(file) => format!(
+            "the policy file {file} was empty, so no rule is in force: restore it, or write the line \
+             [default] to allow everything, and run antiphon policy apply"
+        ),
         Fault::ConfigNotApplied { file, changes } => describe_unapplied(file, changes),
         Fault::PolicyNotApplied(file) => {
             format!("{file} differs from the policy in force: run antiphon policy apply")

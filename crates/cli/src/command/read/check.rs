@@ -234,6 +234,7 @@ fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
     let core = evidence.with_absent.as_ref().or(first.map(|report| &report.core));
     let mut notes = core.map(absence::lines).unwrap_or_default();
     notes.extend(core.and_then(crate::check::halts::advice_for_hub));
+    notes.extend(check::room::early_warnings(&evidence));
     Checked {
         absent: core.map(absence::absent).unwrap_or_default(),
         notes,

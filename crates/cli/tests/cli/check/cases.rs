@@ -246,6 +246,7 @@ fn identity() -> Vec<(&'static str, Break)> {
                 life: Duration::from_secs(90 * 24 * 3600),
                 renewals: 0,
                 refused: Some("key file gateway-key.pem does not belong to it".to_owned()),
+                unverified: None,
                 issuers: Vec::new(),
                 trusted: Vec::new(),
             });
@@ -809,6 +810,32 @@ fn runtime() -> Vec<(&'static str, Break)> {
         ("IDENT-021", |evidence| {
             let list = first(evidence).daemon.regions.insert(Default::default());
             list.unlisted.insert("us".parse().unwrap());
+        }),
+        ("IDENT-030", |evidence| {
+            let report = first(evidence);
+            report.daemon.certificates.push(OwnCertificate {
+                of: Use::Link,
+                file: "gateway.pem".to_owned(),
+                not_after: report.daemon.certificate.not_after,
+                not_after_date: String::new(),
+                fingerprint: String::new(),
+                life: Duration::from_secs(90 * 24 * 3600),
+                renewals: 1,
+                refused: None,
+                unverified: Some("gateway.pem: its issuer CN=issuing is unknown".to_owned()),
+                issuers: Vec::new(),
+                trusted: Vec::new(),
+            });
+        }),
+        ("IDENT-031", |evidence| {
+            let list = first(evidence).daemon.regions.insert(Default::default());
+            let room = antiphon_admin::regions::Room { used: 100, merged: 100 };
+            list.crowded = Some([("us".parse().unwrap(), room)].into());
+        }),
+        ("POLI-030", |evidence| {
+            let policy = &mut first(evidence).daemon.policy;
+            policy.source = "/etc/antiphon/policy.toml".to_owned();
+            policy.is_empty = true;
         }),
         ("IDENT-022", |evidence| {
             let list = first(evidence).daemon.regions.insert(Default::default());

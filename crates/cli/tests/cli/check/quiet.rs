@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use antiphon_admin::{RegionsFacts, regions::Exclusion};
+use antiphon_admin::{
+    RegionsFacts,
+    regions::{Exclusion, Room},
+};
 use antiphon_cli::{
     Exit,
     check::{self, Evidence, Outcome, State, document::document, facts::Proof, show::Checked},
@@ -135,6 +138,31 @@ fn request_that_a_policy_refuses_is_only_noted() {
         assert!(note.contains("20 messages of choria=alice.mcollective"), "{note}");
         assert!(note.ends_with("-> antiphon requests 4f2a"), "{note}");
     }
+}
+
+#[test]
+fn request_of_a_revoked_caller_is_only_noted_and_hides_no_other() {
+    let mut evidence = good::evidence();
+    refuse_request(&mut evidence, DropReason::CallerUnproved);
+    first(&mut evidence).daemon.troubles.revoked_requests.push("4f2a".to_owned());
+    assert_quiet(&evidence);
+    assert!(outcome(&evidence, "POLI-012").line().contains("the caller's certificate is revoked"));
+
+    first(&mut evidence).core.examples.last_mut().unwrap().dropped.request = Some("77".to_owned());
+    assert_eq!(outcome(&evidence, "POLI-012").state(), State::Warning);
+}
+
+#[test]
+fn full_list_that_can_be_merged_is_a_fault_only_beside_an_earlier_release() {
+    let mut evidence = good::evidence();
+    let crowded = Some([("us".parse().unwrap(), Room { used: 100, merged: 8 })].into());
+    first(&mut evidence).daemon.regions = Some(RegionsFacts { crowded, ..Default::default() });
+    assert_quiet(&evidence);
+
+    evidence.asked[1].report.daemon.regions = Some(RegionsFacts::default());
+    let outcome = outcome(&evidence, "IDENT-031");
+    assert_eq!(outcome.state(), State::Warning);
+    assert!(outcome.line().contains("upgrade eu-2"), "{outcome:?}");
 }
 
 #[test]

@@ -1,0 +1,22 @@
+//! Checks of renewed certificates that are in use.
+
+use antiphon_admin::Fault;
+
+use super::{Advice, Check, Evidence, Outcome, Test};
+
+pub(super) const CHECKS: &[Check] = &[Check {
+    code: "IDENT-030",
+    title: "Renewed certificates have a known CA",
+    meaning: "A gateway uses a renewed certificate that the CAs beside it reject, although they \
+              accepted the one before. Unless its peers know more CAs, they refuse its next \
+              connection.",
+    next: Advice::hint(
+        "append the intermediate CA to the certificate's file, or add the new CA to all ca files",
+    ),
+    test: Test::Running(verified),
+}];
+
+fn verified(evidence: &Evidence) -> Outcome {
+    let findings = evidence.findings(|fault| matches!(fault, Fault::CertificateUnverified { .. }));
+    Outcome::of(findings, evidence.gateways_asked())
+}
