@@ -22,6 +22,8 @@ mod lifetime;
 mod names;
 mod peer;
 mod pem;
+pub mod puppet_ca;
+mod rsa_key;
 mod statement;
 pub mod tls;
 mod trust;

@@ -76,7 +76,9 @@ impl CallerLists {
         self.allowed.iter().any(|pattern| pattern.is_match(name.as_bytes()))
     }
 
-    pub(crate) fn is_privileged(&self, name: &str) -> bool {
+    /// Returns true if a certificate with this name may sign for other callers.
+    #[must_use]
+    pub fn is_privileged(&self, name: &str) -> bool {
         self.privileged.iter().any(|pattern| pattern.is_match(name.as_bytes()))
     }
 }

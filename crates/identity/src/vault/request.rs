@@ -1,16 +1,10 @@
 //! Generation of keys, and of certificate requests for them.
 
-use getrandom::SysRng;
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SanType};
-use rsa::PrivateKey;
-use rsa::pkcs8::EncodePrivateKey;
-use rsa::rand_core::UnwrapErr;
 
 use super::config::{KeyType, Subject};
 use super::error::VaultError;
-
-/// The length of RSA keys, in bits.
-const RSA_BITS: usize = 2048;
+use crate::rsa_key;
 
 /// A key, and a certificate request that it signed.
 pub(super) struct Request {
@@ -36,11 +30,7 @@ impl Request {
 fn key(kind: KeyType) -> Result<KeyPair, VaultError> {
     match kind {
         KeyType::EcdsaP256 => KeyPair::generate().map_err(failed),
-        KeyType::Rsa2048 => {
-            let key = PrivateKey::new(&mut UnwrapErr(SysRng), RSA_BITS).map_err(failed)?;
-            let pkcs8 = key.to_pkcs8_der().map_err(failed)?;
-            KeyPair::try_from(pkcs8.as_bytes()).map_err(failed)
-        }
+        KeyType::Rsa2048 => rsa_key::generate().map_err(failed),
     }
 }
 
