@@ -46,6 +46,7 @@ fi
 %files
 /usr/bin/antiphon
 /usr/lib/antiphon
+/usr/lib/systemd/system/antiphon-certificates.service
 /usr/lib/systemd/system/antiphon-gateway.service
 /usr/lib/systemd/system/antiphon-node.service
 /usr/lib/sysusers.d/antiphon.conf

@@ -29,6 +29,9 @@ const BROKERS: &[&str] = &["_mcollective-server._tcp", "_x-puppet-mcollective._t
 const FEDERATION_BROKERS: &[&str] =
     &["_mcollective-federation_server._tcp", "_x-puppet-mcollective_federation._tcp"];
 
+/// The records by which the servers of Choria's broker find each other.
+const CLUSTER_PEERS: &[&str] = &["_mcollective-broker._tcp"];
+
 /// The records for Puppet Servers.
 const PUPPET_SERVERS: &[&str] = &["_x-puppet._tcp"];
 
@@ -95,6 +98,11 @@ impl Srv {
     /// Selects the records for federated clients. Without `domain`, that of the system is used.
     pub fn federation_brokers(domain: Option<String>) -> Self {
         Self { services: FEDERATION_BROKERS, domain, name_server: None }
+    }
+
+    /// Selects the records for the servers of a cluster. Without `domain`, that of the system is used.
+    pub fn cluster_peers(domain: Option<String>) -> Self {
+        Self { services: CLUSTER_PEERS, domain, name_server: None }
     }
 
     /// Selects the records for Puppet Servers. Without `domain`, that of the system is used.

@@ -96,6 +96,16 @@ pub async fn run(file: &Path) -> Preflight {
     }
 }
 
+/// Runs only the tests with the broker.
+pub async fn try_broker(config: &Config) -> BrokerResult {
+    Box::pin(broker::try_broker(config, Clock::system())).await
+}
+
+/// Runs only the tests of the seeds. The results have the order of the seeds.
+pub async fn try_seeds(config: &Config) -> Vec<SeedResult> {
+    addresses::seeds(config).await
+}
+
 async fn try_all(config: &Config, clock: Clock) -> Preflight {
     let at = clock.now().unix;
     let (addresses, broker, seeds, advertise, vault) = tokio::join!(

@@ -1,5 +1,7 @@
 //! `antiphon config`: creates and checks the configuration of gateways.
 
+mod copy;
+mod folder;
 mod new;
 
 use std::{
@@ -27,6 +29,8 @@ pub enum Command {
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
+    /// Copy renewed certificates for a gateway that `config new --peer` has installed
+    CopyCertificates(copy::Args),
 }
 
 /// Runs the subcommand.
@@ -36,6 +40,7 @@ pub enum Command {
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
         Command::New(args) => new::run(*args),
+        Command::CopyCertificates(args) => copy::run(&args),
         Command::Check { files } => {
             let read: Vec<Option<Config>> =
                 files.iter().map(|file| check(file)).collect::<Result<_, _>>()?;

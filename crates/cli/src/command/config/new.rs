@@ -2,6 +2,7 @@
 
 mod answers;
 mod join;
+mod peers;
 mod service;
 mod text;
 
@@ -20,6 +21,7 @@ use anyhow::anyhow;
 
 use self::answers::Answers;
 pub(in crate::command) use self::text::regions_section;
+use super::folder;
 use crate::{
     Exit, Failure,
     output::{
@@ -31,8 +33,12 @@ use crate::{
 /// The file name that means standard output.
 const STDOUT: &str = "-";
 
+/// The collective of a Choria that configures none.
+const COLLECTIVE_DEFAULT: &str = "mcollective";
+
 /// The arguments of `antiphon config new`. On a terminal, the command asks for missing values.
 #[derive(Clone, Debug, clap::Args)]
+#[command(group(clap::ArgGroup::new("other_regions").args(["join", "peer"])))]
 pub struct Args {
     /// The file to write; - means standard output
     #[arg(default_value = "gateway.toml")]
@@ -55,13 +61,13 @@ pub struct Args {
     #[arg(long, value_name = "TEXT", requires = "join")]
     fingerprint: Option<String>,
     /// A certificate that this region's nodes accept as privileged. With it, the gateway vouches for
-    /// the callers of all listed regions
-    #[arg(long, value_name = "FILE", requires_all = ["join", "vouch_key"])]
+    /// the callers of all listed regions, or of those with --peer-ca
+    #[arg(long, value_name = "FILE", requires_all = ["other_regions", "vouch_key"])]
     vouch_certificate: Option<PathBuf>,
     /// The key of that certificate
     #[arg(long, value_name = "FILE", requires = "vouch_certificate")]
     vouch_key: Option<PathBuf>,
-    /// The name of the fabric, which is the same in all regions
+    /// The name of the fabric, which is the same in all regions [default with --peer: choria]
     #[arg(long, value_name = "NAME")]
     fabric: Option<RegionId>,
     /// The name of the region, which is one broker cluster
@@ -91,8 +97,9 @@ pub struct Args {
     /// may be repeated
     #[arg(long = "name", value_name = "REGION=DNS", value_parser = name)]
     names: Vec<(RegionId, String)>,
-    /// A collective whose requests may pass to and from other regions; may be repeated
-    #[arg(long, value_name = "NAME", default_value = "mcollective")]
+    /// A collective whose requests may pass to and from other regions; may be repeated [default:
+    /// mcollective; with --peer, those of Choria's files]
+    #[arg(long, value_name = "NAME")]
     collective: Vec<Collective>,
     /// Only observe: forward nothing, and record what would be forwarded, for `antiphon observe`
     #[arg(long)]
@@ -107,6 +114,8 @@ pub struct Args {
     /// service antiphon-gateway
     #[arg(long, conflicts_with = "file")]
     install: bool,
+    #[command(flatten)]
+    peers: peers::PeerArgs,
 }
 
 /// Parses the URL of a broker server. A URL without a scheme means TLS.
@@ -126,8 +135,14 @@ fn name(text: &str) -> Result<(RegionId, String), String> {
 /// Fails if a value is missing and there is no terminal to ask on, if the file exists, or if it
 /// cannot be written or installed.
 pub(super) fn run(mut args: Args) -> Result<Exit, Failure> {
+    if peers::is_meant(&args) {
+        return peers::run(&args);
+    }
     if args.install {
-        args.file = service::FILE.into();
+        args.file = Path::new(folder::PATH).join(folder::CONFIG);
+    }
+    if args.collective.is_empty() {
+        args.collective.extend(COLLECTIVE_DEFAULT.parse::<Collective>().ok());
     }
     let (file, force, install) = (args.file.clone(), args.force, args.install);
     let to_stdout = file.as_os_str() == STDOUT;

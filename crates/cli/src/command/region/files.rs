@@ -82,7 +82,7 @@ pub(in crate::command) fn is_issued_by(file: &Path, pem: &str) -> Result<bool, F
 }
 
 /// Returns the fingerprints of the CAs in `pem`, without those that are only above others.
-pub(super) fn issuing_cas(pem: &str) -> Vec<Fingerprint> {
+pub(in crate::command) fn issuing_cas(pem: &str) -> Vec<Fingerprint> {
     let Some(bundle) = bundle_of(pem) else { return Vec::new() };
     let roots = bundle.open_roots();
     bundle.authorities().filter(|ca| !roots.contains(ca.name)).map(|ca| ca.fingerprint).collect()

@@ -204,17 +204,7 @@ impl Answers {
     /// Returns the address for metrics and health, which is only reachable from this host.
     pub(super) fn http(&self) -> SocketAddr {
         let host = self.loopback().unwrap_or_else(loopback);
-        // Several gateways on one host differ in their port for links. A port such as 443 is chosen
-        // for a firewall instead, and its neighbours belong to other services.
-        let link = self.advertise.port();
-        let is_free = |port: &u16| {
-            link >= UNPRIVILEGED_PORT_MIN
-                && *port != MONITOR_PORT
-                && self.broker.iter().all(|server| server.port() != *port)
-        };
-        let port = link.checked_add(HTTP_PORT_OFFSET).filter(is_free);
-        let port = port.unwrap_or(LINK_PORT + HTTP_PORT_OFFSET);
-        SocketAddr::new(host, port)
+        SocketAddr::new(host, http_port(self.advertise.port(), &self.broker))
     }
 
     /// Returns the reasons why other gateways may be unable to dial the advertised address.
@@ -249,6 +239,18 @@ impl Answers {
     fn loopback(&self) -> Option<IpAddr> {
         loopback_of(&self.advertise)
     }
+}
+
+/// Returns the port for metrics and health, which depends on the port for links.
+pub(super) fn http_port(link: u16, broker: &[ServerUrl]) -> u16 {
+    // Several gateways on one host differ in their port for links. A port such as 443 is chosen
+    // for a firewall instead, and its neighbours belong to other services.
+    let is_free = |port: &u16| {
+        link >= UNPRIVILEGED_PORT_MIN
+            && *port != MONITOR_PORT
+            && broker.iter().all(|server| server.port() != *port)
+    };
+    link.checked_add(HTTP_PORT_OFFSET).filter(is_free).unwrap_or(LINK_PORT + HTTP_PORT_OFFSET)
 }
 
 fn loopback_of(address: &Endpoint) -> Option<IpAddr> {

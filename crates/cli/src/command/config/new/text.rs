@@ -158,11 +158,11 @@ pub(in crate::command) fn regions_section(
     )
 }
 
-fn quoted(value: impl Display) -> String {
+pub(super) fn quoted(value: impl Display) -> String {
     Value::String(value.to_string()).to_string()
 }
 
-fn list(values: impl IntoIterator<Item: Display>) -> String {
+pub(super) fn list(values: impl IntoIterator<Item: Display>) -> String {
     let values: Vec<String> = values.into_iter().map(quoted).collect();
     format!("[{}]", values.join(", "))
 }

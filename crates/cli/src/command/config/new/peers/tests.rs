@@ -1,0 +1,211 @@
+//! Tests of the files that `--peer` writes. `tests/choria/walk` runs the whole command.
+
+use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
+
+use antiphon_testkit::pki::{Authority, Subject};
+use clap::{Args as _, FromArgMatches};
+use tempfile::TempDir;
+
+use super::*;
+
+const JOIN: &str = "--region eu --peer us=broker.us.example.net";
+
+/// The files of a broker's machine.
+struct Machine {
+    ca: Authority,
+    folder: Folder,
+    place: TempDir,
+}
+
+impl Machine {
+    /// Creates the files, with further lines for `broker.conf`.
+    fn new(settings: &str) -> Self {
+        let ca = Authority::new("Puppet CA: eu");
+        let issued = ca.write("agent", &Subject::host("broker.eu.example.net"));
+        let ssl = ca.folder().join("ssl");
+        for (file, name) in [
+            (issued.certificate, "certs/broker.eu.example.net.pem"),
+            (issued.key, "private_keys/broker.eu.example.net.pem"),
+            (issued.ca, "certs/ca.pem"),
+        ] {
+            fs::create_dir_all(ssl.join(name).parent().unwrap()).unwrap();
+            fs::copy(file, ssl.join(name)).unwrap();
+        }
+        fs::write(ssl.join("crl.pem"), ca.crl(&[], false)).unwrap();
+        let place = tempfile::tempdir().unwrap();
+        fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
+        let folder = Folder::new(place.path(), &place.path().metadata().unwrap());
+        let machine = Self { ca, folder, place };
+        machine.configure(settings);
+        machine
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.ca.folder().join(name)
+    }
+
+    fn configure(&self, settings: &str) {
+        let text = format!(
+            "identity = broker.eu.example.net\n\
+             plugin.choria.broker_network = true\n\
+             plugin.choria.use_srv = false\n\
+             plugin.choria.stats_port = 8222\n\
+             plugin.choria.ssldir = {}\n\
+             {settings}",
+            self.file("ssl").display()
+        );
+        fs::write(self.file("broker.conf"), text).unwrap();
+    }
+
+    /// Makes the plan for a command line. The advertised address needs no name server.
+    async fn plan(&self, options: &str) -> Result<Plan<'_>, Failure> {
+        let line = format!(
+            "new --install --advertise 127.0.0.1:7440 --choria-config {} {options}",
+            self.file("broker.conf").display()
+        );
+        let command = Args::augment_args(clap::Command::new("new"));
+        let matches =
+            command.try_get_matches_from(line.split_whitespace()).map_err(Failure::usage)?;
+        Box::pin(Plan::make(&Args::from_arg_matches(&matches).unwrap(), &self.folder)).await
+    }
+
+    async fn install(&self, options: &str) -> Config {
+        self.plan(options).await.unwrap().write(None).unwrap()
+    }
+
+    async fn error(&self, options: &str) -> String {
+        self.plan(options).await.err().expect("the command fails").to_string()
+    }
+}
+
+#[tokio::test]
+async fn values_come_from_chorias_files() {
+    let machine = Machine::new("plugin.choria.network.client_port = 4333");
+    fs::write(machine.file("server.conf"), "collectives = mcollective, web").unwrap();
+
+    let config = machine.install(JOIN).await;
+
+    assert_eq!(config.gateway.as_str(), "eu-broker");
+    assert_eq!(config.broker.common.servers, ["tls://broker.eu.example.net:4333".parse().unwrap()]);
+    assert_eq!(config.broker.monitors, ["http://127.0.0.1:8222".parse().unwrap()]);
+    assert_eq!(config.export.len(), 2);
+    assert_eq!(Vec::from_iter(config.federation.keys()), ["eu", "us"]);
+    assert_eq!(config.text.matches("crl.pem").count(), 1, "only links use the CRL");
+    assert!(config.warnings.is_empty(), "{:?}", config.warnings);
+}
+
+#[tokio::test]
+async fn second_run_adds_a_peer_and_keeps_edits_and_options() {
+    let machine = Machine::new("");
+    let first = machine.install(&format!("{JOIN} --observe --collective web")).await;
+    let edited =
+        first.text.replace(":7442\"", ":9000\" # for Prometheus") + "\n[transit]\nallow = true\n";
+    fs::write(&first.file, &edited).unwrap();
+    assert_eq!(machine.install(JOIN).await.text, edited);
+
+    let config = machine.install("--peer ap=a.example.net,b.example.net:443").await;
+
+    assert_eq!(config.seeds.len(), 3);
+    assert_eq!(config.naming.names["ap"], ["a.example.net", "b.example.net"]);
+    assert!(config.federation.contains_key("ap"));
+    assert!(config.transit && config.text.contains(":9000\" # for Prometheus"));
+    assert_eq!(config.observe, Some(["web".parse().unwrap()].into()));
+    assert_eq!(machine.install("--forward").await.observe, None);
+}
+
+#[tokio::test]
+async fn cluster_has_monitors_only_if_all_can_be_reached() {
+    let machine = Machine::new("");
+    let config = machine.install(&format!("{JOIN} --sibling broker.eu2.example.net")).await;
+    assert!(config.broker.monitors.is_empty());
+    assert_eq!(config.gateway.as_str(), "eu-broker-eu-example-net");
+
+    machine.configure("plugin.choria.stats_address = ::");
+    let config = machine.install("").await;
+
+    assert_eq!(config.broker.monitors.len(), 2);
+    assert_eq!(config.broker.common.servers.len(), 1);
+}
+
+#[tokio::test]
+async fn federation_broker_keeps_its_clients() {
+    let machine = Machine::new("plugin.choria.broker_federation = true");
+    assert!(machine.install(JOIN).await.federation.is_empty());
+}
+
+#[tokio::test]
+async fn command_for_the_peer_names_the_whole_cluster_and_its_ca() {
+    let machine = Machine::new("");
+    let other = Authority::new("Puppet CA: us");
+    let file = machine.file("us.pem");
+    fs::write(&file, other.pem() + &other.crl(&[], false)).unwrap();
+    let options =
+        format!("{JOIN} --sibling b2.example.net --separate-teams --peer-ca us={}", file.display());
+
+    let plan = machine.plan(&options).await.unwrap();
+
+    plan.check_without_vouching().unwrap();
+    assert_eq!(plan.link_crls(), ["crl.pem", "us-crl.pem"]);
+    assert!(plan.generated().contains(r#"as = "choria={name}.us""#));
+    assert_eq!(
+        advice::peer_command(&plan, &"us".parse().unwrap()).as_str(),
+        "antiphon config new --install --region us --peer eu=b2.example.net,broker.eu.example.net \
+         --peer-ca eu=eu-ca.pem --separate-teams"
+    );
+}
+
+#[tokio::test]
+async fn wrong_options_name_their_cure_and_write_nothing() {
+    let machine = Machine::new("");
+    fs::write(machine.file("namesake.pem"), Authority::new("Puppet CA: eu").pem()).unwrap();
+    let with_ca = |name| format!("{JOIN} --peer-ca us={}", machine.file(name).display());
+    for (options, cure) in [
+        ("--peer us=b.example.net".to_owned(), "missing: --region"),
+        ("--region eu --peer eu=b.example.net".to_owned(), "its own name"),
+        ("--region eu --peer us=broker.eu.example.net".to_owned(), "a broker of this cluster"),
+        ("--region eu --peer us=192.0.2.1".to_owned(), "certname"),
+        ("--region eu --peer us=*.example.net".to_owned(), "not a host name"),
+        (format!("{JOIN} --peer ap=broker.us.example.net"), "in both ap and us"),
+        (format!("{JOIN} --peer-ca su=ca.pem"), "no --peer names this region"),
+        (format!("{JOIN} --seed b.example.net:7440"), "cannot be used with"),
+        (with_ca("ca.pem"), "leave the option out"),
+        (with_ca("agent.pem"), "is not a CA certificate"),
+        (with_ca("agent-key.pem"), "contains a private key"),
+        (with_ca("missing.pem"), "localcacert"),
+        (with_ca("namesake.pem"), "--no-crl"),
+    ] {
+        let error = machine.error(&options).await;
+        assert!(error.contains(cure), "{options}: {error}");
+    }
+    assert_eq!(fs::read_dir(machine.place.path()).unwrap().count(), 0);
+}
+
+#[tokio::test]
+async fn doubtful_broker_stops_the_command() {
+    let machine = Machine::new("");
+    for (setting, cure) in [
+        ("plugin.choria.broker_network = false", "runs no Choria broker"),
+        ("plugin.choria.network.client_hosts = 10.0.0.0/8", "broker.conf:6"),
+        ("plugin.choria.network.leafnode_remotes = us", "migration.md"),
+        ("plugin.security.issuer.names = choria", "tokens"),
+        ("plugin.security.provider = pkcs11", "give --certificate"),
+        ("plugin.choria.stats_port = many", "expected a port"),
+        ("identity = other.example.net", "puppet ssl bootstrap"),
+    ] {
+        machine.configure(setting);
+        let error = machine.error(JOIN).await;
+        assert!(error.contains(cure), "{setting}: {error}");
+    }
+}
+
+#[tokio::test]
+async fn other_configuration_is_replaced_only_by_force() {
+    let machine = Machine::new("");
+    fs::write(machine.folder.file(folder::CONFIG), "# mine").unwrap();
+    assert!(machine.error(JOIN).await.contains("--force"));
+
+    machine.install(&format!("{JOIN} --force")).await;
+
+    assert_eq!(fs::read(machine.folder.file("gateway.toml.old")).unwrap(), b"# mine");
+    assert!(machine.error("--region ap").await.contains("a gateway of eu"));
+}
