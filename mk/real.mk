@@ -5,8 +5,10 @@ IGNORED = $(CARGO) test --locked --workspace --test workspace -- --ignored --noc
 # Builds Choria's own programs with Go, which first takes 2 minutes of processor time.
 WITH_CHORIA = CHORIA="$$(.ci/choria)" && export CHORIA
 
-test-choria: program ## test: Follow docs/choria.md, and test events and buckets, with Choria's own programs
+test-choria: program ## test: Follow docs/choria.md, and test events and buckets, with Choria's own programs (root)
 	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::
+	.ci/debian-packages && .ci/puppetserver && $(WITH_CHORIA) && export DEB_COMPRESS="-Zgzip -z1" \
+	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/test)" && tests/choria/walk "$$package"
 
 test-choria-smoke: program ## test: Run one short test with Choria's own programs
 	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::smoke::

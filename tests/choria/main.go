@@ -1,6 +1,7 @@
-// Some of Choria's commands, for the tests in tests/real/choria.rs and below:
+// Some of Choria's commands, for the tests in tests/real/choria.rs and tests/choria/walk:
 //
 //	choria CONFIG ping
+//	choria CONFIG req [--federations NAMES] [--repeat] AGENT ACTION [INPUT=VALUE...]
 //	choria CONFIG broker run
 //	choria CONFIG tool event
 //	choria CONFIG scout watch
@@ -53,6 +54,9 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	cfg.ApplyBuildSettings(choria.BuildInfo())
+	if args[1] == "req" {
+		return request(ctx, cfg, args[2:])
+	}
 	fw, err := choria.NewWithConfig(cfg)
 	if err != nil {
 		return err
@@ -159,6 +163,9 @@ func serve(ctx context.Context, fw *choria.Framework) error {
 		if err := instance.AgentManager().RegisterAgent(ctx, name, agent, instance.Connector()); err != nil {
 			return err
 		}
+	}
+	if err := registerStandIns(ctx, fw, instance); err != nil {
+		return err
 	}
 	wg.Wait()
 	return nil
