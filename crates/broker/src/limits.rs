@@ -19,9 +19,13 @@ impl Limits {
     }
 
     /// Returns the reason why a message must not be sent to this server, if there is one.
-    pub(crate) fn refusal(&self, publication: &Publication) -> Option<RefusedPublish> {
+    pub(crate) fn refusal(
+        &self,
+        publication: &Publication,
+        reply: Option<&str>,
+    ) -> Option<RefusedPublish> {
         let Publication { subject, headers, payload } = publication;
-        if !is_publishable(subject) {
+        if !is_publishable(subject) || !reply.is_none_or(is_publishable) {
             return Some(RefusedPublish::BadSubject);
         }
         if !headers.is_empty() && !self.takes_headers {

@@ -37,6 +37,17 @@ pub enum BrokerCommand {
     },
     /// Publishes a message at most once. Nothing is buffered while there is no connection.
     Publish(Publication),
+    /// Publishes a message with a reply subject, at most once. With
+    /// [`no_responders`](crate::BrokerConfig::no_responders), an empty message arrives on that subject
+    /// if there is no subscriber.
+    Request {
+        /// A NATS subject without wildcards.
+        subject: String,
+        /// The subject for answers, to which the caller has subscribed.
+        reply: String,
+        /// The payload, at most the server's `max_payload`.
+        payload: Bytes,
+    },
     /// Requests [`BrokerEvent::BarrierPassed`], which arrives when the server has processed every
     /// earlier command. A barrier is lost if there is no connection, or if the connection ends.
     /// Send a new one after [`BrokerEvent::Connected`].

@@ -105,8 +105,9 @@ impl AdapterState {
                     self.end_subscription(id);
                 }
             }
-            BrokerCommand::Publish(publication) => self.report(BrokerEvent::PublishRefused {
-                subject: publication.subject,
+            BrokerCommand::Publish(crate::Publication { subject, .. })
+            | BrokerCommand::Request { subject, .. } => self.report(BrokerEvent::PublishRefused {
+                subject,
                 reason: RefusedPublish::Disconnected,
             }),
             BrokerCommand::Barrier { .. } => {}

@@ -120,7 +120,9 @@ async fn serve(
                 BrokerCommand::Barrier { id } => BrokerEvent::BarrierPassed { id },
                 BrokerCommand::Unsubscribe { id } => BrokerEvent::Unsubscribed { id },
                 BrokerCommand::Close => BrokerEvent::Closed,
-                BrokerCommand::Publish(_) | BrokerCommand::Subscribe { .. } => continue,
+                BrokerCommand::Publish(_)
+                | BrokerCommand::Request { .. }
+                | BrokerCommand::Subscribe { .. } => continue,
             };
             if facts.send(fact).await.is_err() {
                 return;

@@ -264,7 +264,7 @@ impl Pump {
     /// only publications and barriers continue, because it would miss changes of the subscriptions.
     fn must_wait(&self, command: &BrokerCommand) -> bool {
         match command {
-            BrokerCommand::Publish(_) => self.publish_at.is_some(),
+            BrokerCommand::Publish(_) | BrokerCommand::Request { .. } => self.publish_at.is_some(),
             BrokerCommand::Barrier { .. } => false,
             BrokerCommand::Subscribe { .. }
             | BrokerCommand::Unsubscribe { .. }

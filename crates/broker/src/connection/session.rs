@@ -234,7 +234,11 @@ impl Session {
                 }
             }
             BrokerCommand::Unsubscribe { id } => self.leave(id, state),
-            BrokerCommand::Publish(publication) => self.publish(publication, state),
+            BrokerCommand::Publish(publication) => self.publish(publication, None, state),
+            BrokerCommand::Request { subject, reply, payload } => {
+                let publication = Publication { subject, headers: Vec::new(), payload };
+                self.publish(publication, Some(&reply), state);
+            }
             BrokerCommand::Barrier { id } => self.ping(PendingPong::Barrier(id)),
             BrokerCommand::Close => {
                 self.phase = Phase::Closing;
@@ -260,13 +264,18 @@ impl Session {
         }
     }
 
-    fn publish(&mut self, publication: Publication, state: &mut AdapterState) {
-        match self.limits.refusal(&publication) {
+    fn publish(&mut self, publication: Publication, reply: Option<&str>, state: &mut AdapterState) {
+        match self.limits.refusal(&publication, reply) {
             None => {
                 let bytes = encoded_len(&publication.headers) + publication.payload.len();
                 state.stats.published.add(1);
                 state.stats.published_bytes.add(bytes as u64);
-                self.out.publish(&publication);
+                match reply {
+                    Some(reply) => {
+                        self.out.request(&publication.subject, reply, &publication.payload)
+                    }
+                    None => self.out.publish(&publication),
+                }
             }
             Some(reason) => {
                 let subject = publication.subject;

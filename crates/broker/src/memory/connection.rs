@@ -84,7 +84,11 @@ impl MemoryConnection {
             }
             Some(BrokerCommand::Unsubscribe { id }) => exchange.unsubscribe(self.id, id),
             Some(BrokerCommand::Publish(publication)) => {
-                exchange.publish_from(self.id, &publication);
+                exchange.publish_from(self.id, &publication, None);
+            }
+            Some(BrokerCommand::Request { subject, reply, payload }) => {
+                let publication = Publication { subject, headers: Vec::new(), payload };
+                exchange.publish_from(self.id, &publication, Some(&reply));
             }
             Some(BrokerCommand::Barrier { id }) => exchange.barrier(self.id, id),
             Some(BrokerCommand::Close) | None => return false,
@@ -99,14 +103,14 @@ impl MemoryConnection {
             let event = match next {
                 None => return Ok(WaitingFor::Message),
                 Some(QueuedItem::Event(event)) => event,
-                Some(QueuedItem::Message { subscription, publication }) => {
+                Some(QueuedItem::Message { subscription, publication, reply }) => {
                     let Some(permit) = self.budget.try_reserve(publication.payload.len()) else {
-                        self.item = Some(QueuedItem::Message { subscription, publication });
+                        self.item = Some(QueuedItem::Message { subscription, publication, reply });
                         return Ok(WaitingFor::Budget);
                     };
                     self.stats.received.add(1);
                     self.stats.received_bytes.add(publication.payload.len() as u64);
-                    BrokerEvent::Message(delivery(subscription, publication, permit))
+                    BrokerEvent::Message(delivery(subscription, publication, reply, permit))
                 }
             };
             match self.events.try_send(event) {
@@ -124,8 +128,9 @@ impl MemoryConnection {
 fn delivery(
     subscription: SubscriptionId,
     publication: Publication,
+    reply: Option<String>,
     permit: MemoryPermit,
 ) -> Delivery {
     let Publication { subject, headers, payload } = publication;
-    Delivery { subscription, subject, reply: None, headers, payload, permit }
+    Delivery { subscription, subject, reply, headers, payload, permit }
 }

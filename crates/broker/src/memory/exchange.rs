@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use tokio::sync::Notify;
 
 use super::{Interest, MAX_PAYLOAD, PENDING_MAX};
@@ -23,7 +24,7 @@ pub(super) struct ConnectionId(u64);
 /// An item that waits for a connection.
 #[derive(Debug)]
 pub(super) enum QueuedItem {
-    Message { subscription: SubscriptionId, publication: Publication },
+    Message { subscription: SubscriptionId, publication: Publication, reply: Option<String> },
     Event(BrokerEvent),
 }
 
@@ -161,14 +162,19 @@ impl Exchange {
     }
 
     /// Publishes a message for a connection, and reports a rejection or denial to it.
-    pub(super) fn publish_from(&mut self, id: ConnectionId, publication: &Publication) {
+    pub(super) fn publish_from(
+        &mut self,
+        id: ConnectionId,
+        publication: &Publication,
+        reply: Option<&str>,
+    ) {
         let subject = publication.subject.clone();
         let event = match self.is_denied(id, Operation::Publish, &subject) {
             true if self.up => {
                 let operation = Operation::Publish;
                 BrokerEvent::PermissionDenied { operation, subject }
             }
-            _ => match self.publish(publication) {
+            _ => match self.route(publication, reply) {
                 Ok(()) => return,
                 Err(reason) => BrokerEvent::PublishRefused { subject, reason },
             },
@@ -179,7 +185,15 @@ impl Exchange {
     }
 
     pub(super) fn publish(&mut self, publication: &Publication) -> Result<(), RefusedPublish> {
-        self.check(publication)?;
+        self.route(publication, None)
+    }
+
+    fn route(
+        &mut self,
+        publication: &Publication,
+        reply: Option<&str>,
+    ) -> Result<(), RefusedPublish> {
+        self.check(publication, reply)?;
         if self.published.len() == PENDING_MAX {
             self.published.pop_front();
         }
@@ -201,8 +215,15 @@ impl Exchange {
         }
         takers
             .extend(groups.into_iter().filter_map(|(group, members)| self.chosen(group, &members)));
+        if let Some(reply) = reply
+            && takers.is_empty()
+        {
+            let subject = reply.to_owned();
+            let no_responders = Publication { subject, headers: Vec::new(), payload: Bytes::new() };
+            return self.publish(&no_responders);
+        }
         for (id, subscription) in takers {
-            self.deliver(id, subscription, publication.clone());
+            self.deliver(id, subscription, publication.clone(), reply.map(str::to_owned));
         }
         Ok(())
     }
@@ -246,12 +267,12 @@ impl Exchange {
         interest
     }
 
-    fn check(&self, publication: &Publication) -> Result<(), RefusedPublish> {
+    fn check(&self, publication: &Publication, reply: Option<&str>) -> Result<(), RefusedPublish> {
         if !self.up {
             return Err(RefusedPublish::Disconnected);
         }
         let limits = Limits { max_payload: MAX_PAYLOAD, takes_headers: true };
-        limits.refusal(publication).map_or(Ok(()), Err)
+        limits.refusal(publication, reply).map_or(Ok(()), Err)
     }
 
     fn is_denied(&self, id: ConnectionId, operation: Operation, subject: &str) -> bool {
@@ -281,6 +302,7 @@ impl Exchange {
         id: ConnectionId,
         subscription: SubscriptionId,
         publication: Publication,
+        reply: Option<String>,
     ) {
         let info = self.info();
         let Some(connection) = self.connections.get_mut(&id) else { return };
@@ -289,7 +311,7 @@ impl Exchange {
             connection.report(BrokerEvent::Connected(info));
         }
         connection.messages += 1;
-        connection.pending.push_back(QueuedItem::Message { subscription, publication });
+        connection.pending.push_back(QueuedItem::Message { subscription, publication, reply });
         connection.wake.notify_one();
     }
 

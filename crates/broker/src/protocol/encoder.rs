@@ -105,6 +105,13 @@ impl Encoder {
         self.buffer.extend_from_slice(b"\r\n");
     }
 
+    /// Appends a PUB with a reply subject. The caller has checked both subjects.
+    pub fn request(&mut self, subject: &str, reply: &str, payload: &[u8]) {
+        self.line(format_args!("PUB {subject} {reply} {}", payload.len()));
+        self.buffer.extend_from_slice(payload);
+        self.buffer.extend_from_slice(b"\r\n");
+    }
+
     fn line(&mut self, line: std::fmt::Arguments<'_>) {
         self.buffer.write_fmt(line).expect("writing to a buffer cannot fail");
         self.buffer.extend_from_slice(b"\r\n");

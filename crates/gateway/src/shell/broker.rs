@@ -123,6 +123,7 @@ impl BrokerOut {
                     }
                     BrokerCommand::Subscribe { .. }
                     | BrokerCommand::Unsubscribe { .. }
+                    | BrokerCommand::Request { .. }
                     | BrokerCommand::Barrier { .. }
                     | BrokerCommand::Close => None,
                 }
