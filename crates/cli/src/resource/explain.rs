@@ -69,7 +69,7 @@ fn verdict(explanation: &Explanation) -> Cell {
         return Cell::from(text).tone(Tone::Problem);
     }
     let (moving, lost): (Vec<_>, Vec<_>) =
-        accepted(explanation).partition(|(_, way)| way.next.moves());
+        accepted(explanation).partition(|(_, way)| way.arrives());
     let (refusing, reached): (Vec<_>, Vec<_>) =
         moving.into_iter().partition(|(candidate, _)| candidate.arrival_refusal().is_some());
     let names = |list: &[(&CandidateView, &PathToRegion)]| {
@@ -150,7 +150,7 @@ fn row(candidate: &CandidateView, explanation: &Explanation) -> Vec<Cell> {
         backup(way.route.as_ref()),
         human::list(way.path.iter().map(|leg| &leg.to)).into(),
         Cell::optional(way.queued.map(human::bytes)),
-        why(&way.next, candidate, explanation).into(),
+        why(way, candidate, explanation).into(),
     ]
 }
 
@@ -183,8 +183,11 @@ fn backup(route: Option<&Route>) -> Cell {
     )
 }
 
-fn why(next: &NextStep, candidate: &CandidateView, explanation: &Explanation) -> String {
-    match next {
+fn why(way: &PathToRegion, candidate: &CandidateView, explanation: &Explanation) -> String {
+    match &way.next {
+        NextStep::Hop { .. } if !way.arrives() => {
+            "the region is lost: sent over a silent link, in case that recovers".to_owned()
+        }
         NextStep::Publish | NextStep::Hop { backup: false, .. } => {
             let hint = candidate.hint.map(hint).unwrap_or_default();
             format!("{}{hint}{}", candidate.detail, arrival(candidate))

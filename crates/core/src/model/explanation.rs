@@ -114,7 +114,7 @@ impl Explanation {
         let present = self.candidates.iter().filter(|it| !self.away.contains(&it.region));
         let mut accepted = present.filter(|candidate| candidate.rejection.is_none()).peekable();
         let arrives = |candidate: &CandidateView| {
-            candidate.way.as_ref().is_some_and(|way| way.next.moves())
+            candidate.way.as_ref().is_some_and(PathToRegion::arrives)
                 && candidate.arrival_refusal().is_none()
         };
         self.refused.is_none() && accepted.peek().is_some() && accepted.all(arrives)
@@ -245,6 +245,19 @@ pub struct PathToRegion {
     pub queued: Option<u64>,
 }
 
+impl PathToRegion {
+    /// Returns true if the message is expected to arrive. One that is sent over a suspect link is not,
+    /// because its region counts as lost.
+    #[must_use]
+    pub fn arrives(&self) -> bool {
+        match self.next {
+            NextStep::Publish => true,
+            NextStep::Hop { .. } => !self.route.as_ref().is_some_and(Route::is_suspect),
+            NextStep::Wait | NextStep::Drop { .. } => false,
+        }
+    }
+}
+
 /// The next step for a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case")]
@@ -265,17 +278,6 @@ pub enum NextStep {
         /// The reason.
         reason: DropReason,
     },
-}
-
-impl NextStep {
-    /// Returns true if the message is published or sent to a peer.
-    #[must_use]
-    pub const fn moves(&self) -> bool {
-        match self {
-            Self::Publish | Self::Hop { .. } => true,
-            Self::Wait | Self::Drop { .. } => false,
-        }
-    }
 }
 
 /// One link of a path.
