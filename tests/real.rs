@@ -16,6 +16,7 @@ mod guide;
 mod hostile;
 mod interest;
 mod lasting_halts;
+mod losses;
 mod lost_events;
 mod metrics;
 mod native;

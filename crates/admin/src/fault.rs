@@ -99,6 +99,10 @@ pub enum Fault<'a> {
     NoRoute(&'a RegionView),
     /// Not all known gateways of another region can publish there.
     GatewaysMissing { region: &'a RegionId, usable: u64, known: u64 },
+    /// The broker of this region may still hold the dead connection of a gateway.
+    DeadConnection(&'a RegionView),
+    /// The broker cluster of this region is split.
+    ClusterSplit(&'a RegionView),
     /// An alarm of the state machine, or a subscription that the broker denies.
     Alarm(&'a Alarm),
 }
@@ -118,6 +122,8 @@ impl Fault<'_> {
     pub const ALARM_KINDS: &'static [&'static str] = &[
         "natively-joined",
         "two-clusters",
+        "cluster-split",
+        "dead-connection",
         "duplicate-gateway",
         "misplaced-gateway",
         "origin-unsigned",
@@ -143,6 +149,9 @@ impl Fault<'_> {
     pub fn alarm_kind(&self) -> Option<&'static str> {
         match self {
             Self::Alarm(alarm) => Some(alarm.kind()),
+            // The gateways of other regions would raise the same alert again.
+            Self::DeadConnection(view) => view.ours.then_some("dead-connection"),
+            Self::ClusterSplit(view) => view.ours.then_some("cluster-split"),
             Self::NotRenewed { .. } => Some("certificate-not-renewed"),
             Self::NotAudited { .. } => Some("audit-log-not-written"),
             Self::AuditDisplaced(_) => Some("audit-log-full"),
@@ -200,6 +209,8 @@ impl Fault<'_> {
             | Self::NotJoined
             | Self::Outdated(_)
             | Self::NoRoute(_)
+            | Self::DeadConnection(_)
+            | Self::ClusterSplit(_)
             | Self::MonitorSlow(_)
             | Self::Disagreement(_)
             | Self::OwnHaltUnproven(_)

@@ -24,6 +24,7 @@ mod http;
 mod leaves;
 mod pages;
 mod question;
+mod splits;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -166,8 +166,17 @@ impl Gateway {
             Event::InterestAnswered(answer) => self.on_interest(answer),
             Event::ServicesFound(services) => self.hints.on_services_found(services, self.now),
             Event::BeaconHeard(beacon) => self.on_beacon(beacon),
+            Event::BrokerPing(ping) => {
+                self.local.connections.on_ping(&ping, &self.me.gateway, self.now.mono);
+            }
+            Event::ServersSplit(servers) => self.on_servers_split(&servers),
             Event::LinkUp { link, peer, dialed } => self.on_link_up(link, peer, dialed),
-            Event::LinkDown { link, reason } => self.on_link_down(link, reason),
+            Event::LinkDown { link, reason } => {
+                if let Some(peer) = self.peers.at(link) {
+                    self.local.connections.on_link_closed(&peer.hello().gateway, self.now.mono);
+                }
+                self.on_link_down(link, reason);
+            }
             Event::Link(fact) => self.on_link(fact),
             Event::MemberSeen(member) => self.on_record(member),
             Event::MemberGone { gateway } => self.gossip.on_record_gone(&gateway, self.now.mono),

@@ -49,7 +49,7 @@ pub use model::control::{
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;
 pub use model::event::{Beacon, BrokerInfo, DialFailure, Event, FromBroker, Malformed, Member};
-pub use model::expected::{Absence, AbsenceCause, EXPECTED_MAX, ExpectedRegion};
+pub use model::expected::{Absence, AbsenceCause, EXPECTED_MAX, ExpectedRegion, RegionRole};
 pub use model::explanation::{
     Arrival, Assumption, CandidateView, Check, CheckResult, ExplainError, ExplainQuery,
     Explanation, Leg, MessageKind, NextStep, NodeHint, PathToRegion,
@@ -98,6 +98,7 @@ pub use model::snapshot::{
 };
 pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, SpokeReport, Spokes};
 pub use model::tally::{Tally, TallyKey, UnitKind};
+pub use model::troubles::{BrokerPing, BrokerTroubles};
 
 /// The NATS header that marks messages which come out of the fabric. Its value is
 /// `<region>.<gateway>`, the gateway where the message entered the fabric.

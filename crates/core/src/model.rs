@@ -37,3 +37,4 @@ pub(crate) mod spokes;
 pub(crate) mod steady_clock;
 pub(crate) mod subject_pattern;
 pub(crate) mod tally;
+pub(crate) mod troubles;

@@ -282,6 +282,7 @@ impl Config {
             },
             vouch_for: vouch.iter().flat_map(|vouch| vouch.regions()).cloned().collect(),
             vouch_rate: vouch.and_then(|vouch| vouch.rate).unwrap_or(self.core.vouch_rate),
+            named_regions: self.naming.names.keys().cloned().collect(),
             audit: self.audit.as_ref().map(|audit| AuditSettings { inputs: audit.inputs }),
             ..self.core.clone()
         }

@@ -179,6 +179,7 @@ fn broker_options(
     let mut options = config.broker.common.connection(&name, tls.transpose()?);
     options.first = first_server(config.gateway.as_str());
     options.echo = echo;
+    options.no_responders = true;
     options.ping_interval = BROKER_PING;
     options.limits_interval = Some(BROKER_LIMITS);
     options.memory_bytes_max = usize::try_from(config.intake_bytes).unwrap_or(usize::MAX);

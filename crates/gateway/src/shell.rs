@@ -7,6 +7,7 @@
 mod answers;
 mod beacons;
 mod broker;
+mod broker_pings;
 mod buckets;
 mod copies;
 mod expected;
@@ -164,6 +165,7 @@ pub(crate) struct State {
     reach: Reach,
     route_cache: RouteCache,
     lifecycle: Lifecycle,
+    pings: broker_pings::BrokerPings,
     stopping: bool,
 }
 
@@ -315,7 +317,11 @@ impl Shell {
             Action::Publish { subject, mark, payload } => {
                 return self.broker.publish(subject, &mark, payload);
             }
-            Action::Barrier { barrier } => return self.broker.ask_barrier(barrier),
+            Action::Barrier { barrier } => {
+                self.interest.iter().for_each(InterestOut::on_published);
+                return self.broker.ask_barrier(barrier);
+            }
+            Action::PingOnBroker { gateway } => self.ping_on_broker(&gateway),
             Action::ReadInterest { collectives, names } => {
                 if let Some(interest) = &self.interest {
                     let poll = self.config.hints.poll;

@@ -1,10 +1,10 @@
 //! Conversions of adverts.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use antiphon_core::{
-    AdvertContent, AdvertDraft, Contact, GatewayId, Incarnation, Offer, OriginKey, Presence, Reach,
-    SpokeReport, Stamp, Topology, policy::Carriers,
+    AdvertContent, AdvertDraft, BrokerTroubles, Contact, GatewayId, Incarnation, Offer, OriginKey,
+    Presence, Reach, SpokeReport, Stamp, Topology, policy::Carriers,
 };
 
 use crate::{
@@ -97,6 +97,9 @@ impl From<&Topology> for v1::Topology {
             grouped_replies: topology.grouped_replies,
             carriers: (!topology.carriers.is_all()).then(|| (&topology.carriers).into()),
             presence: topology.presence.as_ref().map(Into::into),
+            spoke: topology.spoke,
+            troubles: (!topology.troubles.is_empty()).then(|| (&topology.troubles).into()),
+            broken_connections: topology.broken_connections.map_or(0, NonZeroU32::get),
         }
     }
 }
@@ -125,6 +128,28 @@ impl TryFrom<v1::Presence> for Presence {
             reach: if presence.siblings_only { Reach::Siblings } else { Reach::All },
             unrouted: names("presence.unrouted", &presence.unrouted, ADJACENCIES_MAX)?,
             gossips: presence.gossips,
+        })
+    }
+}
+
+impl From<&BrokerTroubles> for v1::BrokerTroubles {
+    fn from(troubles: &BrokerTroubles) -> Self {
+        Self {
+            lost_gateways: troubles.lost_gateways.iter().map(ToString::to_string).collect(),
+            split_servers: troubles.split_servers.iter().cloned().collect(),
+            split_gateways: troubles.split_gateways.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::BrokerTroubles> for BrokerTroubles {
+    type Error = FieldError;
+
+    fn try_from(troubles: v1::BrokerTroubles) -> Result<Self, FieldError> {
+        Ok(Self {
+            lost_gateways: names("lost_gateways", &troubles.lost_gateways, Self::NAMES_MAX)?,
+            split_servers: Self::server_names(&troubles.split_servers),
+            split_gateways: names("split_gateways", &troubles.split_gateways, Self::NAMES_MAX)?,
         })
     }
 }
@@ -165,6 +190,9 @@ impl TryFrom<v1::Topology> for Topology {
             grouped_replies: topology.grouped_replies,
             carriers: topology.carriers.unwrap_or_default().try_into()?,
             presence: topology.presence.map(TryInto::try_into).transpose()?,
+            spoke: topology.spoke,
+            troubles: nested("troubles", topology.troubles.unwrap_or_default())?,
+            broken_connections: NonZeroU32::new(topology.broken_connections),
             // An invalid key becomes a key of zeros. No signature matches it, so the gateway's
             // frames are rejected.
             origin_key: match topology.origin_key.len() {

@@ -54,6 +54,8 @@ pub(crate) struct Broker {
     /// The subject patterns on which gateways may not publish.
     pub(crate) denied: BTreeSet<String>,
     connections: BTreeMap<Slot, Connection>,
+    /// The connections of gateways that have died unnoticed, the oldest first.
+    dead: Vec<(Slot, Connection)>,
     last_connection: u64,
 }
 
@@ -124,6 +126,7 @@ impl Broker {
             monitored: true,
             denied: BTreeSet::new(),
             connections: BTreeMap::new(),
+            dead: Vec::new(),
             last_connection: 0,
         }
     }
@@ -138,6 +141,24 @@ impl Broker {
 
     pub(crate) fn disconnect(&mut self, slot: Slot) {
         self.connections.remove(&slot);
+    }
+
+    /// Keeps the subscriptions of a connection that is no longer read. Returns false without one.
+    pub(crate) fn keep_dead(&mut self, slot: Slot) -> bool {
+        let Some(connection) = self.connections.remove(&slot) else { return false };
+        self.dead.push((slot, connection));
+        true
+    }
+
+    pub(crate) fn drop_dead(&mut self, slot: Slot) {
+        if let Some(oldest) = self.dead.iter().position(|(host, _)| *host == slot) {
+            self.dead.remove(oldest);
+        }
+    }
+
+    /// Returns the host of each dead connection.
+    pub(crate) fn dead(&self) -> Vec<Slot> {
+        self.dead.iter().map(|(slot, _)| *slot).collect()
     }
 
     pub(crate) fn connected(&self) -> Vec<Slot> {
@@ -187,7 +208,9 @@ impl Broker {
     /// Returns the subscriptions of gateways to a subject, on one side of this broker.
     pub(crate) fn receivers(&self, side: Side, subject: &str) -> Receivers {
         let mut receivers = Receivers::default();
-        let connections = self.connections.iter().filter(|(slot, _)| self.side(**slot) == side);
+        let dead = self.dead.iter().map(|(slot, connection)| (slot, connection));
+        let connections =
+            self.connections.iter().chain(dead).filter(|(slot, _)| self.side(**slot) == side);
         for (slot, connection) in connections {
             for (id, subscription) in &connection.subscriptions {
                 if !matches(&subscription.subject, subject) {

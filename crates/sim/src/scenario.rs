@@ -259,6 +259,8 @@ pub struct StepSpec {
     pub kill: Option<Vec<String>>,
     /// Regions or gateways whose hosts fail, so that their peers are not notified.
     pub power_off: Option<Vec<String>>,
+    /// The same, and their brokers keep them in the queue groups for 15 s.
+    pub vanish: Option<Vec<String>>,
     /// Regions or gateways whose processes are started, unless they are running.
     pub start: Option<Vec<String>>,
     /// Regions or gateways whose processes are killed and started, once in each interval `every`.

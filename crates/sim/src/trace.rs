@@ -100,6 +100,8 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Undrain => (25, 0),
         Event::AboutBucket { message, .. } => (80, message.payload.len() as u64),
         Event::InterestRead(reading) => (26, reading.servers),
+        Event::BrokerPing(_) => (170, 0),
+        Event::ServersSplit(servers) => (171, servers.len() as u64),
         Event::ServicesFound(services) => (28, services.len() as u64),
         Event::InterestAnswered(answer) => (27, answer.question.0),
     }
@@ -112,6 +114,7 @@ fn action_words(action: &Action) -> (u64, u64) {
         Action::Publish { subject, payload, .. } => (33, text(subject) ^ payload.len() as u64),
         Action::Barrier { barrier } => (34, barrier.0),
         Action::PublishBeacon { .. } => (35, 0),
+        Action::PingOnBroker { gateway } => (172, text(gateway.as_str())),
         Action::Dial { .. } => (36, 0),
         Action::GossipWith { partners } => (162, partners.len() as u64),
         Action::MemberLost { gateway } => (163, text(gateway.as_str())),

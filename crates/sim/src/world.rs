@@ -4,6 +4,7 @@ mod bad_node;
 mod brokers;
 mod bytes;
 mod certificates;
+mod dead_connections;
 mod deliveries;
 mod dials;
 mod folded_pings;
@@ -113,6 +114,8 @@ pub(crate) enum QueuedEvent {
     ToBroker { slot: Slot, connection: ConnectionId, order: Box<BrokerCommand> },
     /// An event from the broker that arrives at a gateway.
     FromBroker { slot: Slot, connection: ConnectionId, event: Box<Event> },
+    /// The moment at which a broker gives up the oldest dead connection of a host.
+    DeadConnectionEnds(Slot),
     /// A step of a gateway's move to another server of its broker's cluster.
     ServerMove { slot: Slot, connection: ConnectionId, step: MoveStep },
     /// A reply from a node.
@@ -283,6 +286,7 @@ impl World {
             QueuedEvent::ServerMove { slot, connection, step } => {
                 self.move_to_server(slot, connection, step);
             }
+            QueuedEvent::DeadConnectionEnds(slot) => self.end_dead_connection(slot),
             QueuedEvent::NodeAnswers(answer) => self.node_answers(&answer),
             QueuedEvent::Busy { slot, stopped } => self.busy(slot, stopped),
             QueuedEvent::RollBack { slot } => self.start(slot),
@@ -405,6 +409,7 @@ impl World {
             Action::AskInterest { question, subject } => {
                 self.send_to_broker(slot, BrokerCommand::AskInterest { question, subject });
             }
+            Action::PingOnBroker { gateway } => self.ping_on_broker(slot, gateway),
             Action::PublishBeacon { subject, beacon } => {
                 self.send_to_broker(
                     slot,

@@ -62,6 +62,10 @@ impl Report {
         let late = daemon.service_questions.as_ref().and_then(|asked| asked.late.as_deref());
         faults.extend(late.map(Fault::MonitorSlow));
         faults.extend(region_faults(core));
+        for view in &core.regions {
+            faults.extend(view.troubles.has_lost_gateway().then_some(Fault::DeadConnection(view)));
+            faults.extend(view.troubles.is_split().then_some(Fault::ClusterSplit(view)));
+        }
         for (name, status) in &daemon.buckets {
             faults.extend(status.is_stalled().then_some(Fault::BucketStalled(name, status)));
             faults.extend((status.differing > 0).then_some(Fault::BucketDiffers(name, status)));

@@ -30,6 +30,9 @@ pub struct TroubleFacts {
     pub broker: Option<String>,
     /// When the broker last disconnected this gateway for reading too slowly, since 1970-01-01 UTC.
     pub lagged: Option<Duration>,
+    /// True if the broker denies the subjects on which the gateways of a region ping each other.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub are_pings_denied: bool,
 }
 
 /// The latest failed attempt to dial one target.

@@ -151,7 +151,57 @@ pub(super) const CHECKS: &[Check] = &[
         ),
         test: Test::Running(joined::misplaced),
     },
+    Check {
+        code: "BROK-040",
+        title: "No broker holds the connection of a dead gateway",
+        meaning: "A gateway has lost its power or hangs, and the broker has not noticed. The broker \
+                  keeps giving it a share of the requests and answers, which are lost. Choria's \
+                  broker gives up after some minutes.",
+        next: Advice::hint(
+            "kill the gateway's process if it hangs, start its machine, or restart the server that \
+             it used; then repeat the commands that ended in doubt",
+        ),
+        test: Test::Running(dead_connections),
+    },
+    Check {
+        code: "BROK-041",
+        title: "The servers of each broker have their routes",
+        meaning: "A server runs without a route to another server of its cluster. A request then \
+                  reaches only the nodes on some servers. A server that is down, or cannot be read, \
+                  does not count.",
+        next: Advice::hint(
+            "look at /routez and the log of that server; or stop it, so that its nodes move to the \
+             others",
+        ),
+        test: Test::Running(splits),
+    },
 ];
+
+fn dead_connections(evidence: &Evidence) -> Outcome {
+    let denied = evidence.reports().filter(|report| report.daemon.troubles.are_pings_denied);
+    let note = match denied.count() {
+        0 => "none".to_owned(),
+        count => format!(
+            "none, judged by links: allow antiphon.ping.> for {}",
+            human::count(count as u64, "gateway")
+        ),
+    };
+    Outcome::of(distinct(evidence, |fault| matches!(fault, Fault::DeadConnection(_))), note)
+}
+
+fn splits(evidence: &Evidence) -> Outcome {
+    let findings = distinct(evidence, |fault| matches!(fault, Fault::ClusterSplit(_)));
+    Outcome::of(findings, "no split is known".to_owned())
+}
+
+/// Returns each selected fault once, although the gateways of all regions report it.
+fn distinct(evidence: &Evidence, select: fn(&Fault<'_>) -> bool) -> Vec<Finding> {
+    let faults = evidence.faults().filter(|(_, fault)| select(fault));
+    let mut findings: Vec<Finding> = faults.map(|(_, fault)| Finding::of(&fault)).collect();
+    findings.sort_by(|finding, other| finding.text.cmp(&other.text));
+    findings.dedup();
+    findings
+}
 
 fn away(evidence: &Evidence) -> Outcome {
     let disconnected = evidence.faults().filter_map(|(report, fault)| {

@@ -304,6 +304,7 @@ fn view(region: &RegionId, entry: &AuditedRequest) -> RequestView {
         returned: returned.collect(),
         published: Vec::new(),
         answered: Vec::new(),
+        answers_in_doubt: Default::default(),
         vouched: Vec::new(),
         observed: None,
     }

@@ -52,7 +52,14 @@ pub fn rows(snapshot: &Snapshot) -> Table {
             meaning(reason).into(),
         ]
     });
-    Table::new(columns).or_say("nothing was dropped").with_rows(rows)
+    let uncounted = snapshot.answers_in_doubt.iter().map(|(region, requests)| {
+        let meaning = format!(
+            "answers from {region} to {} may be missing: see antiphon requests",
+            human::count(*requests, "request")
+        );
+        vec!["-".into(), "-".into(), "?".into(), "?".into(), "?".into(), meaning.into()]
+    });
+    Table::new(columns).or_say("nothing was dropped").with_rows(rows.chain(uncounted))
 }
 
 /// Returns the latest drops, newest first, at most `limit`.
@@ -127,6 +134,10 @@ pub struct Document<'a> {
     local: Vec<Local>,
     /// The latest messages that this gateway dropped, newest first.
     examples: Vec<Example<'a>>,
+    /// The number of remembered requests whose answers may be missing, by the region of the nodes. A
+    /// broker discards answers when the connection of a gateway breaks, and does not count them.
+    #[schemars(extend("$comment" = "since 0.4.0"))]
+    answers_in_doubt: &'a BTreeMap<RegionId, u64>,
 }
 
 /// The drops for one reason and destination.
@@ -193,6 +204,7 @@ pub fn document(report: &Report) -> Document<'_> {
         drops: drops.collect(),
         local: local.collect(),
         examples: examples.collect(),
+        answers_in_doubt: &core.answers_in_doubt,
     }
 }
 

@@ -217,8 +217,28 @@ fn describe(fault: &Fault<'_>) -> String {
                 count(known, "gateway")
             )
         }
+        Fault::DeadConnection(view) => format!(
+            "messages are being lost in region {}: its broker may still hold a dead connection of {}",
+            view.region,
+            human::list(&view.troubles.lost_gateways)
+        ),
+        Fault::ClusterSplit(view) => describe_split(view),
         Fault::Alarm(alarm) => describe_alarm(alarm),
     }
+}
+
+fn describe_split(view: &antiphon_core::RegionView) -> String {
+    let troubles = &view.troubles;
+    let servers = if troubles.split_servers.is_empty() {
+        format!("the server of {}", human::list(&troubles.split_gateways))
+    } else {
+        human::list(&troubles.split_servers)
+    };
+    format!(
+        "the broker cluster of region {} is split, so some nodes get no requests: routes are \
+         missing at {servers}",
+        view.region
+    )
 }
 
 fn describe_list(fault: ListFault<'_>) -> String {

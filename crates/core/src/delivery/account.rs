@@ -156,8 +156,14 @@ impl Account {
         while let Some((&start, run)) = self.runs.range_mut(at..end.max(at)).next() {
             at = start + 1;
             let was_pending = run.pending > 0;
-            let overlap = end.min(start + run.units).saturating_sub(first.max(start));
-            let change = run.settle(overlap, outcome, role(&run.key.to));
+            let units = first.saturating_sub(start)..(end - start).min(run.units);
+            let role = role(&run.key.to);
+            let count = if outcome == Outcome::Delivered && role == ReporterRole::End {
+                run.count_new_deliveries(units)
+            } else {
+                units.end.saturating_sub(units.start)
+            };
+            let change = run.settle(count, outcome, role);
             run.note(change, &mut self.tallies, &mut self.records);
             if change.count == 0 {
                 let Some(left) = idle.checked_sub(1) else { return };
@@ -305,6 +311,16 @@ mod tests {
         settle(&mut account, 1, 5, Outcome::Dropped(DropReason::NoRoute));
         assert_eq!((tally(&account).pending(), account.pending()), (0, 0));
         assert_eq!(account.next_deadline(), None);
+    }
+
+    #[test]
+    fn repeated_receipt_settles_no_other_unit_of_its_frame() {
+        let mut account = account();
+        account.create(key(), 200, at(5).mono, None).unwrap();
+        for (unit, count, delivered) in [(1, 70, 70), (1, 70, 70), (60, 20, 79), (1, 200, 200)] {
+            settle(&mut account, unit, count, Outcome::Delivered);
+            assert_eq!(tally(&account).delivered, delivered);
+        }
     }
 
     #[test]

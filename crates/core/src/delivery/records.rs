@@ -13,6 +13,7 @@
 
 mod audit;
 mod content;
+mod doubts;
 mod outcome;
 mod unread;
 mod view;
@@ -134,6 +135,8 @@ struct Record {
     published: Vec<(RegionId, Handled)>,
     /// Units of replies that entered here, by destination region.
     answered: Vec<(RegionId, Tally)>,
+    /// The regions whose answers may have been lost before a gateway could count them.
+    answers_in_doubt: BTreeSet<RegionId>,
     /// The caller, if our region vouches for it.
     vouched: Option<VouchedView>,
     /// The entry for the audit log that is not written yet.
@@ -376,6 +379,7 @@ impl Record {
             returned: Vec::new(),
             published: Vec::new(),
             answered: Vec::new(),
+            answers_in_doubt: BTreeSet::new(),
             vouched: None,
             entry: None,
             observed: None,

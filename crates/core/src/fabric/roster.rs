@@ -2,12 +2,16 @@
 //! messages for them are still counted. `gateway/fabric/expected.rs` supplies the evidence
 //! about their states.
 
+mod roles;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
     time::Duration,
 };
 
+pub(crate) use self::roles::Conduct;
+use self::roles::Roles;
 use crate::{
     Absence, AbsenceCause, AdvertDraft, Config, ExpectedRegion, GatewayId, Now, Offer, RegionId,
     model::expiring_map::ExpiringMap,
@@ -38,10 +42,7 @@ pub(crate) struct Roster {
     /// The regions that an operator has just forgotten, with the date of their last advert. Peers still
     /// hold those adverts.
     forgotten: ExpiringMap<RegionId, Option<Duration>>,
-    /// The spokes of other hubs, each with one of its hubs. They stay here when they restart or are
-    /// forgotten, and are stored, because their lifts would otherwise end halts. Limit: `regions_max`.
-    /// Beyond it, each review removes those that are no longer expected.
-    sites: BTreeMap<RegionId, RegionId>,
+    roles: Roles,
     /// The time from which the hub has lost all its sites together, since 1970-01-01 UTC.
     outage: Option<Duration>,
     /// The time of the next review, even if no route changes.
@@ -58,6 +59,7 @@ pub(crate) struct Expected {
     pub(crate) absence: Option<Absence>,
     /// True while a hub that this gateway reaches advertises the absence.
     pub(crate) is_claimed: bool,
+    is_named: bool,
     /// When this process saw the absence begin. Its date follows a clock that is corrected.
     began: Option<Now>,
     /// When an absent region is given up unless it is a member, on the monotonic clock.
@@ -129,6 +131,7 @@ impl Roster {
         time: Range<Duration>,
     ) {
         self.forgotten.expire(time.start);
+        self.roles.forget(&region);
         if self.regions.remove(&region).is_some() {
             self.forgotten.insert(region, newest, time.end);
         }
@@ -145,13 +148,32 @@ impl Roster {
         }
     }
 
-    /// Notes that a region is a spoke of this hub, or with `None` that it is not a spoke.
-    pub(crate) fn set_hub(&mut self, region: &RegionId, hub: Option<RegionId>) {
+    pub(crate) fn is_data_centre(&self, region: &RegionId) -> bool {
+        self.roles.is_data_centre(region)
+    }
+
+    /// Handles another hub that has a link with a region, and names it as its spoke.
+    pub(crate) fn on_named_as_spoke(&mut self, region: &RegionId, hub: RegionId, conduct: Conduct) {
         let Some(expected) = self.regions.get_mut(region) else { return };
-        match hub {
-            Some(hub) => drop(expected.hubs.insert(hub)),
-            None => expected.hubs.clear(),
+        let is_site = self.roles.on_named(region, &hub, conduct);
+        // A site that keeps silent on its link with this gateway is not excused here either.
+        if is_site && matches!(conduct, Conduct::Unknown | Conduct::Agrees) {
+            expected.hubs.insert(hub);
+        } else {
+            expected.hubs.clear();
         }
+    }
+
+    /// Notes which regions the configuration names. Returns those that it has ceased to name.
+    pub(crate) fn follow_names(&mut self, named: &BTreeSet<RegionId>) -> Vec<RegionId> {
+        let mut removed = Vec::new();
+        for (region, expected) in &mut self.regions {
+            let was_named = std::mem::replace(&mut expected.is_named, named.contains(region));
+            if was_named && !expected.is_named {
+                removed.push(region.clone());
+            }
+        }
+        removed
     }
 
     /// Takes the absent spokes that other hubs advertise, each with its hub. Returns those that count.
@@ -159,7 +181,10 @@ impl Roster {
         let mut claims = BTreeMap::new();
         for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
             let has_room = self.regions.len() < self.regions_max;
-            if has_room && !self.regions.contains_key(&region) {
+            if has_room
+                && !self.regions.contains_key(&region)
+                && self.roles.on_named(&region, &hub, Conduct::Unknown)
+            {
                 // The site has been off since before this gateway knew it.
                 let hubs = [hub.clone()].into();
                 self.regions.insert(
@@ -187,6 +212,11 @@ impl Roster {
         now: Now,
     ) {
         self.regions.retain(|region, it| it.review(unreached.get(region), claims.get(region), now));
+        for region in self.regions.keys() {
+            if !unreached.contains_key(region) && !config.spokes.contains(region) {
+                self.roles.on_reached(region);
+            }
+        }
         self.outage = self.find_outage(config);
         self.due = None;
         for (region, signs) in unreached {
@@ -232,10 +262,13 @@ impl Roster {
 
     /// Adds a region from the stored file or from a sibling. Of two absences, the later one counts.
     pub(crate) fn merge(&mut self, other: ExpectedRegion, now: Now) {
-        if let Some(hub) = other.hub_if_forgotten() {
-            return drop(self.sites.insert(other.region.clone(), hub.clone()));
+        self.roles.restore(&other);
+        if other.is_forgotten() {
+            return;
         }
-        let ExpectedRegion { region, gateways, offer, native, hours, hubs, absence } = other;
+        let ExpectedRegion {
+            region, gateways, offer, native, hours, hubs, absence, is_named, ..
+        } = other;
         let absence = Some(absence.unwrap_or(new_absence(AbsenceCause::Unseen, now)));
         let now = now.mono;
         let rank = |it: Option<Absence>| it.map(|it| (it.cause != AbsenceCause::Unseen, it.since));
@@ -247,8 +280,16 @@ impl Roster {
             && let Some(new) = self.enter(&region)
         {
             let until = now + Duration::from_secs(hours.saturating_mul(HOUR_SECS)).min(LOST_FOR);
-            *new =
-                Expected { gateways, offer, native, hubs, absence, until, ..Expected::default() };
+            *new = Expected {
+                gateways,
+                offer,
+                native,
+                hubs,
+                absence,
+                is_named,
+                until,
+                ..Expected::default()
+            };
         }
         self.wake(now);
     }
@@ -260,20 +301,21 @@ impl Roster {
     ) -> BTreeSet<RegionId> {
         for (region, expected) in &mut self.regions {
             expected.hubs.retain(|hub| !is_peer(region, hub));
-            if let Some(hub) = expected.hubs.first() {
-                self.sites.insert(region.clone(), hub.clone());
+            if let Some(hub) = expected.hubs.first()
+                && !self.roles.on_named(region, hub, Conduct::Unknown)
+            {
+                // A sibling has reported a hub for a region that is a data centre here.
+                expected.hubs.clear();
             }
         }
-        self.sites.retain(|site, hub| !is_peer(site, hub));
-        let excess = self.sites.len().saturating_sub(self.regions_max);
-        let gone = self.sites.extract_if(.., |site, _| !self.regions.contains_key(site));
-        gone.take(excess).for_each(drop);
-        self.sites.keys().cloned().collect()
+        self.roles.release_sites(is_peer);
+        self.roles.trim(self.regions_max, |region| self.regions.contains_key(region));
+        self.roles.sites()
     }
 
     /// Returns the regions in the form that survives a restart.
     pub(crate) fn stored(&self, now: Duration) -> impl Iterator<Item = ExpectedRegion> {
-        let forgotten = self.sites.iter().filter(|(site, _)| !self.regions.contains_key(*site));
+        let forgotten = self.roles.named().filter(|region| !self.regions.contains_key(*region));
         let expected = self.regions.iter().map(move |(region, it)| {
             let left = if it.absence.is_some() { it.until.saturating_sub(now) } else { LOST_FOR };
             ExpectedRegion {
@@ -284,9 +326,12 @@ impl Roster {
                 hours: left.as_secs().div_ceil(HOUR_SECS),
                 hubs: it.hubs.clone(),
                 absence: it.absence,
+                role: None,
+                is_named: it.is_named,
             }
         });
-        expected.chain(forgotten.map(|(site, hub)| ExpectedRegion::forgotten(site, hub)))
+        let all = expected.chain(forgotten.cloned().map(ExpectedRegion::forgotten));
+        all.map(|stored| self.roles.store(stored))
     }
 
     /// Returns the regions that are away or lost.
@@ -393,10 +438,12 @@ mod tests {
 
     #[test]
     fn live_site_displaces_a_forgotten_one() {
-        let [hub, live, first, second] = ["hub", "live", "a", "b"].map(|it| it.parse().unwrap());
+        let [hub, live, first, second]: [RegionId; 4] =
+            ["hub", "live", "a", "b"].map(|it| it.parse().unwrap());
         let mut roster = Roster::new(2);
         for site in [&first, &second] {
-            roster.merge(ExpectedRegion::forgotten(site, &hub), at(0));
+            let hubs = [hub.clone()].into();
+            roster.merge(ExpectedRegion { hubs, ..ExpectedRegion::forgotten(site.clone()) }, at(0));
         }
         assert_eq!(roster.review_sites(|_, _| false), [first, second.clone()].into());
 

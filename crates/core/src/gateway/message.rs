@@ -80,6 +80,9 @@ mod buckets;
 /// Reports to the gateway that created a unit about how the unit ended.
 pub(crate) mod receipts;
 
+/// Receipts that are sent again after a link has failed.
+mod recent_receipts;
+
 /// Counters and examples of dropped messages.
 pub(crate) mod drops;
 
@@ -88,8 +91,9 @@ mod outcome;
 
 use self::{
     copies::ParsedRequests, drops::Drops, fallback::Fallbacks, hold::FormerTrips,
-    node_events::NodeEvents, origin::UnverifiedFrames, receipts::PendingReceipts, replays::Replays,
-    replies::ReplyDestination, request_batches::FirstCopy,
+    node_events::NodeEvents, origin::UnverifiedFrames, receipts::PendingReceipts,
+    recent_receipts::RecentReceipts, replays::Replays, replies::ReplyDestination,
+    request_batches::FirstCopy,
 };
 use crate::{
     Config, Creator,
@@ -124,6 +128,7 @@ pub(crate) struct Traffic {
     pub(crate) account: Account,
     /// Receipts for other gateways, about units that they created.
     pub(crate) receipts: PendingReceipts,
+    pub(crate) recent_receipts: RecentReceipts,
     pub(crate) drops: Drops,
     /// The requests that this gateway only observed.
     pub(crate) observations: Observations,
@@ -147,6 +152,7 @@ impl Traffic {
             replays: Replays::default(),
             account,
             receipts: PendingReceipts::default(),
+            recent_receipts: RecentReceipts::default(),
             drops: Drops::default(),
             observations: Observations::default(),
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod beacons;
 pub(crate) mod broker;
+mod connections;
 pub(crate) mod fair_queue;
 pub(crate) mod joins;
 pub(crate) mod lookups;
@@ -10,15 +11,16 @@ pub(crate) mod queue_groups;
 mod refusals;
 pub(crate) mod siblings;
 pub(crate) mod subscriptions;
+pub(crate) mod troubles;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, num::NonZeroU32, time::Duration};
 
 use self::{
-    beacons::Beacons, broker::Broker, joins::NewJoins, lookups::Lookups, queue_groups::QueueGroups,
-    siblings::Siblings, subscriptions::reply_subjects,
+    beacons::Beacons, broker::Broker, connections::Connections, joins::NewJoins, lookups::Lookups,
+    queue_groups::QueueGroups, siblings::Siblings, subscriptions::reply_subjects,
 };
 use crate::{
-    Config, Now,
+    BrokerTroubles, Config, Now,
     gateway::{message::services::Services, task::Task},
 };
 
@@ -35,6 +37,11 @@ pub(crate) struct LocalRegion {
     pub(crate) beacons: Beacons,
     pub(crate) joins: NewJoins,
     pub(crate) siblings: Siblings,
+    pub(crate) connections: Connections,
+    /// The faults that this gateway has found in the broker.
+    pub(crate) troubles: BrokerTroubles,
+    /// See [`crate::Topology::broken_connections`].
+    pub(crate) broken_connections: Option<NonZeroU32>,
     pub(crate) services: Services,
     pub(crate) lookups: Lookups,
     /// The subjects on which our nodes answer requests from other regions.
@@ -53,6 +60,9 @@ impl LocalRegion {
             beacons: Beacons::new(config, now.mono),
             joins: NewJoins::default(),
             siblings: Siblings::default(),
+            connections: Connections::default(),
+            troubles: BrokerTroubles::default(),
+            broken_connections: None,
             services: Services::default(),
             lookups: Lookups::default(),
             reply_subjects: reply_subjects(config),

@@ -19,6 +19,7 @@ mod agreement;
 mod audit;
 mod backlog;
 mod buckets;
+mod connections;
 mod departed;
 mod duplicates;
 mod entering;
@@ -288,6 +289,9 @@ fn topology_of(gateway: &str, region: &str, adjacent: &str) -> Advert {
         broker: true,
         transit: true,
         transit_ruled: false,
+        spoke: false,
+        troubles: Default::default(),
+        broken_connections: None,
         silent: Default::default(),
         origin_key: Some(testing::key(gateway)),
         grouped_replies: true,

@@ -83,6 +83,11 @@ pub enum Action {
         /// The beacon to sign.
         beacon: Beacon,
     },
+    /// Ping a gateway of our region through the broker, and report [`crate::Event::BrokerPing`].
+    PingOnBroker {
+        /// The gateway. With our own name, the ping goes to our earlier connections.
+        gateway: GatewayId,
+    },
 
     /// Open a link to another gateway.
     Dial {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    num::NonZeroU32,
     sync::Arc,
     time::Duration,
 };
@@ -23,6 +24,7 @@ use crate::model::{
     release::Release,
     route::SUSPECT_COST,
     spokes::SpokeReport,
+    troubles::BrokerTroubles,
 };
 
 /// One advert: its decoded content, and the signed bytes, which are relayed verbatim.
@@ -138,6 +140,16 @@ pub struct Topology {
     /// True if links with spokes may be missing here. [`AdvertContent::SpokeLinks`] has them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hub: bool,
+    /// True if it acts as a spoke, because all its seeds name it as one. Always false from 0.3.0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spoke: bool,
+    /// The faults that it has found in its region's broker.
+    #[serde(default, skip_serializing_if = "BrokerTroubles::is_empty")]
+    pub troubles: BrokerTroubles,
+    /// The number of times that it has seen a broker connection end in disorder, its own or a
+    /// sibling's. Each time, answers may have been lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broken_connections: Option<NonZeroU32>,
 }
 
 /// The part of a topology that replaces refreshes. The adverts of a gateway that has it

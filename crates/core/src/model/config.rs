@@ -75,6 +75,9 @@ pub struct Config {
     /// The time for which a spoke may be off without being lost; `None`: no spoke may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub away: Option<Duration>,
+    /// The regions that the configuration admits by name. Once seen, they are expected.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub named_regions: BTreeSet<RegionId>,
     /// The configured costs of links, by the region of the peer. Other costs are measured.
     pub costs: BTreeMap<RegionId, u32>,
     /// Settings for hints and for requests to service agents.
@@ -156,6 +159,7 @@ impl Config {
             reach: Reach::All,
             spokes: Spokes::default(),
             away: None,
+            named_regions: BTreeSet::new(),
             costs: BTreeMap::new(),
             hints: HintsConfig::default(),
             origin_key: OriginKey::default(),

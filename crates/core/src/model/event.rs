@@ -78,6 +78,10 @@ pub enum Event {
     ServicesFound(Vec<(Collective, Agent)>),
     /// A beacon with a valid signature arrived on our broker.
     BeaconHeard(Beacon),
+    /// A report about pings on our broker.
+    BrokerPing(crate::BrokerPing),
+    /// The monitored servers of our broker that run without their routes have changed.
+    ServersSplit(BTreeSet<String>),
 
     /// A link to a peer is up: both connections are open, and both sides have sent their hello.
     LinkUp {

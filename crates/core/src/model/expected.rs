@@ -33,28 +33,51 @@ pub struct ExpectedRegion {
     /// Its absence; `None` while it is reached, and in files of 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub absence: Option<Absence>,
+    /// Its role, if this gateway has more evidence than the word of another hub.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<RegionRole>,
+    /// True if it is in [`Config::named_regions`](crate::Config::named_regions).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_named: bool,
+}
+
+/// The role of another region, as a gateway has come to know it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RegionRole {
+    /// A region that is not a site.
+    DataCentre,
+    /// A data centre that another hub names as a spoke. It is remembered after it has left.
+    Disputed,
+    /// A spoke of another hub, which has agreed to that.
+    Site,
 }
 
 impl ExpectedRegion {
     /// Returns an absent region of which only the collectives are known.
     pub fn absent(region: RegionId, absence: Absence, collectives: BTreeSet<Collective>) -> Self {
         let offer = Offer { collectives, ..Offer::default() };
-        Self { offer, absence: Some(absence), ..Self::named(region) }
+        Self { offer, absence: Some(absence), ..Self::forgotten(region) }
     }
 
-    /// Returns a spoke of another hub that is no longer expected: it has no hours, and no absence.
-    pub(crate) fn forgotten(site: &RegionId, hub: &RegionId) -> Self {
-        Self { hubs: [hub.clone()].into(), ..Self::named(site.clone()) }
+    /// Returns a region that is no longer expected: it has no hours, and no absence.
+    pub(crate) fn forgotten(region: RegionId) -> Self {
+        Self {
+            region,
+            gateways: BTreeSet::new(),
+            offer: Offer::default(),
+            native: BTreeSet::new(),
+            hours: 0,
+            hubs: BTreeSet::new(),
+            absence: None,
+            role: None,
+            is_named: false,
+        }
     }
 
-    /// Returns the hub of a region that [`Self::forgotten`] has made.
-    pub(crate) fn hub_if_forgotten(&self) -> Option<&RegionId> {
-        self.hubs.first().filter(|_| self.hours == 0 && self.absence.is_none())
-    }
-
-    fn named(region: RegionId) -> Self {
-        let (gateways, offer, native, hubs) = Default::default();
-        Self { region, gateways, offer, native, hours: 0, hubs, absence: None }
+    /// Returns true if only the role of the region is remembered.
+    pub(crate) fn is_forgotten(&self) -> bool {
+        self.hours == 0 && self.absence.is_none()
     }
 }
 

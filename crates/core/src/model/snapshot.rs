@@ -91,6 +91,12 @@ pub struct Snapshot {
     /// not compared them with any peer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_uncompared: bool,
+    /// True if a seed or a peer names our region as a spoke.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_named_as_spoke: bool,
+    /// The number of remembered requests whose answers may be missing, by the region of the nodes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub answers_in_doubt: BTreeMap<RegionId, u64>,
     /// True if this gateway only observes: it forwards no collective and carries nothing for others.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub observes: bool,
@@ -366,6 +372,9 @@ pub struct RegionView {
     /// Its absence; `None` if it is reached, if it is no longer expected, and in reports of 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub absence: Option<crate::Absence>,
+    /// The faults of its broker.
+    #[serde(default, skip_serializing_if = "crate::BrokerTroubles::is_empty")]
+    pub troubles: crate::BrokerTroubles,
 }
 
 impl RegionView {

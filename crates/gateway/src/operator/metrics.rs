@@ -95,11 +95,25 @@ fn process(page: &mut Page, report: &Report) {
     page.single("start_time_seconds", "Start time, in seconds since 1970", started);
     page.single("joined", "1 while the gateway is in its region's queue groups", flag(core.joined));
     page.single("observes", "1 while the gateway only observes requests", flag(core.observes));
+    let is_hub = !core.spokes.is_empty() && !core.spokes.contains(&core.region);
+    page.single("hub", "1 if the gateway's own configuration has spokes", flag(is_hub));
+    page.single(
+        "needs_spare",
+        "1 if the region should have a second gateway",
+        flag(needs_spare(report)),
+    );
     let states =
         [GatewayState::Starting, GatewayState::Active, GatewayState::Draining, GatewayState::Left];
     let states =
         states.map(|state| Row::new([("state", state.label().into())], flag(core.state == state)));
     page.gauge("state", "1 for the current state of the gateway", states);
+}
+
+/// Returns false for the regions in which `antiphon check` accepts a single gateway (MEMB-012).
+fn needs_spare(report: &Report) -> bool {
+    let core = &report.core;
+    let known = core.gateways.iter().filter(|member| member.region == core.region).count();
+    known > 1 || !core.is_named_as_spoke
 }
 
 fn broker(page: &mut Page, report: &Report) {

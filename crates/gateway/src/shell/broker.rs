@@ -15,10 +15,13 @@ use tokio::{
     time::Instant,
 };
 
-use super::{Shell, lifecycle};
+use super::{Shell, broker_pings, lifecycle};
 
 /// Prefix of the subjects of all beacons. No other subject that the gateway subscribes to has it.
 pub(crate) const BEACON_PREFIX: &str = "antiphon.beacon.";
+
+/// The part of the channel's room beyond the core's publish window that the shell's messages may take.
+const SPARE_COMMANDS: usize = 256;
 
 /// The shell's handle for the broker's adapter, which takes commands without waiting.
 ///
@@ -108,7 +111,19 @@ impl BrokerOut {
         self.submit(BrokerCommand::Close);
     }
 
-    fn submit(&mut self, command: BrokerCommand) -> Option<Event> {
+    /// Returns true if a message that is not the core's cannot take the place of one that is.
+    pub(super) fn has_spare_room(&self) -> bool {
+        self.commands.max_capacity() - self.commands.capacity() < SPARE_COMMANDS
+    }
+
+    /// Submits a command whose loss does no harm, unless the core may need its place in the channel.
+    pub(super) fn offer(&mut self, command: BrokerCommand) {
+        if self.has_spare_room() {
+            self.submit(command);
+        }
+    }
+
+    pub(super) fn submit(&mut self, command: BrokerCommand) -> Option<Event> {
         match self.commands.try_send(command) {
             Ok(()) => None,
             // The adapter has ended. Its events report that, and stop the process.
@@ -178,6 +193,11 @@ impl Shell {
             BrokerEvent::PublishRefused { subject, reason } => {
                 self.drive(Event::PublishRefused { subject, reason: drop_reason(reason) });
             }
+            BrokerEvent::PermissionDenied { subject, .. }
+                if subject.starts_with(broker_pings::PREFIX) =>
+            {
+                self.on_ping_denied(&subject)
+            }
             BrokerEvent::PermissionDenied { operation, subject } => {
                 self.on_denied(operation, subject);
             }
@@ -203,11 +223,15 @@ impl Shell {
         let BrokerInfo { url, name, version, max_payload } = &server;
         tracing::info!(url, name, version, max_payload, "broker connected");
         self.drive(Event::BrokerUp(server));
+        self.subscribe_to_pings();
         self.subscribe_to_lifecycle();
     }
 
     /// Handles a message. Its share of the memory budget is released once the core is done with it.
     fn on_delivery(&mut self, delivery: Delivery) {
+        if delivery.subject.starts_with(broker_pings::PREFIX) {
+            return self.on_ping_message(&delivery);
+        }
         self.note_lifecycle(&delivery);
         let Delivery { subscription, subject, headers, payload, permit, .. } = delivery;
         if subject.starts_with(BEACON_PREFIX) {

@@ -2,6 +2,7 @@
 
 mod events;
 mod services;
+mod splits;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +18,7 @@ use antiphon_core::{
 };
 use antiphon_wire::{Agent, Collective, Identity, Subject};
 use tokio::{
-    sync::{mpsc, watch},
+    sync::{Notify, mpsc, watch},
     task::JoinSet,
     time::Instant,
 };
@@ -25,6 +26,7 @@ use tokio::{
 use self::{
     events::Confirmations,
     services::{QuestionLog, follow_starts},
+    splits::follow_splits,
 };
 use crate::nodes::{FoundNode, Nodes};
 
@@ -48,6 +50,7 @@ pub(crate) struct InterestOut {
     log: Arc<QuestionLog>,
     /// When a host last announced its start.
     started: watch::Sender<Option<Instant>>,
+    published: Arc<Notify>,
 }
 
 /// The subscriptions that a read has to find.
@@ -71,6 +74,7 @@ pub(crate) struct Reader {
     streams: watch::Sender<Option<BTreeSet<String>>>,
     log: Arc<QuestionLog>,
     starts: Confirmations,
+    published: Arc<Notify>,
 }
 
 /// Creates the shell's handle, the task, and the channel of the results.
@@ -85,7 +89,9 @@ pub(crate) fn interest(
     let (found_streams, streams) = watch::channel(None);
     let log = Arc::<QuestionLog>::default();
     let (started, starts) = watch::channel(None);
+    let published = Arc::<Notify>::default();
     let reader = Reader {
+        published: Arc::clone(&published),
         log: Arc::clone(&log),
         starts: Confirmations::new(starts),
         monitors: Arc::clone(&monitors),
@@ -95,7 +101,7 @@ pub(crate) fn interest(
         streams: found_streams,
         facts,
     };
-    (InterestOut { monitors, reads, questions, streams, log, started }, reader, events)
+    (InterestOut { monitors, reads, questions, streams, log, started, published }, reader, events)
 }
 
 impl InterestOut {
@@ -122,6 +128,11 @@ impl InterestOut {
         self.started.send_replace(Some(Instant::now()));
     }
 
+    /// Notes that the gateway has published messages, which need the routes between the servers.
+    pub(crate) fn on_published(&self) {
+        self.published.notify_one();
+    }
+
     pub(crate) fn read(&self, wanted: WantedSubscriptions) {
         if self.reads.try_send(wanted).is_err() {
             tracing::debug!(
@@ -140,7 +151,17 @@ impl InterestOut {
 impl Reader {
     /// Runs until the shell has ended.
     pub(crate) async fn run(self) {
-        let Self { monitors, nodes, mut reads, mut questions, facts, streams, log, starts } = self;
+        let Self {
+            monitors,
+            nodes,
+            mut reads,
+            mut questions,
+            facts,
+            streams,
+            log,
+            starts,
+            published,
+        } = self;
         let (on_duty, duty) = watch::channel(Duration::ZERO);
         let reading = async {
             let mut confirmations = Confirmations::new(nodes.announcements());
@@ -195,6 +216,7 @@ impl Reader {
         tokio::select! {
             ((), ()) = futures_util::future::join(reading, asking) => {}
             () = follow_streams(&monitors, &streams) => {}
+            () = follow_splits(&monitors, &published, &facts) => {}
             () = follow_starts(&monitors, starts, duty, &facts) => {}
         }
     }

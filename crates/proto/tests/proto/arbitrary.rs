@@ -393,9 +393,19 @@ fn topology() -> impl Strategy<Value = Topology> {
     let regions = || btree_set(region(), 0..3);
     let carriers = (proptest::option::of(regions()), regions());
     let presence = proptest::option::of(presence());
-    (state(), any::<[bool; 5]>(), key, adjacencies, silent, regions(), carriers, presence).prop_map(
+    let gateways = || btree_set(gateway(), 0..2);
+    let troubles = (gateways(), btree_set("[a-z]{1,9}", 0..2), gateways()).prop_map(
+        |(lost_gateways, split_servers, split_gateways)| antiphon_core::BrokerTroubles {
+            lost_gateways,
+            split_servers,
+            split_gateways,
+        },
+    );
+    let said = (any::<[bool; 6]>(), troubles, 0..3_u32);
+    (state(), said, key, adjacencies, silent, regions(), carriers, presence).prop_map(
         |(state, said, origin_key, adjacencies, silent, native, (only, never), presence)| {
-            let [broker, transit, transit_ruled, grouped_replies, hub] = said;
+            let ([broker, transit, transit_ruled, grouped_replies, hub, spoke], troubles, broken) =
+                said;
             Topology {
                 state,
                 broker,
@@ -409,6 +419,9 @@ fn topology() -> impl Strategy<Value = Topology> {
                 carriers: antiphon_core::policy::Carriers { only, never },
                 presence,
                 hub,
+                spoke,
+                troubles,
+                broken_connections: std::num::NonZeroU32::new(broken),
             }
         },
     )

@@ -227,6 +227,8 @@ fn expected_region() -> antiphon_core::ExpectedRegion {
         hours: 0,
         hubs: ["dc".parse().unwrap()].into(),
         absence: Some(AWAY),
+        role: None,
+        is_named: false,
     }
 }
 
@@ -369,6 +371,9 @@ fn statements() -> Vec<(&'static str, Statement)> {
         broker: true,
         transit: true,
         transit_ruled: false,
+        spoke: false,
+        troubles: Default::default(),
+        broken_connections: None,
         silent: Default::default(),
         origin_key: None,
         grouped_replies: false,

@@ -194,9 +194,11 @@ impl Reader<'_> {
 
     fn processes(&self, found: &mut Vec<Acts>) -> Result<(), Fault> {
         let step = self.step;
-        for (key, names, ending) in
-            [("kill", &step.kill, Ending::Reset), ("power_off", &step.power_off, Ending::Silent)]
-        {
+        for (key, names, ending) in [
+            ("kill", &step.kill, Ending::Reset),
+            ("power_off", &step.power_off, Ending::Silent),
+            ("vanish", &step.vanish, Ending::Unnoticed),
+        ] {
             let Some(names) = names else { continue };
             let slots = self.slots(key, names)?;
             found.push(self.lasting(Act::End(slots.clone(), ending), Act::Start(slots)));

@@ -169,6 +169,7 @@ impl World {
         // The TCP handshake and the greeting of the server need four trips.
         let at = self.broker_arrival(slot, 4);
         self.queue.add(at, QueuedEvent::FromBroker { slot, connection, event });
+        self.subscribe_to_pings(slot);
     }
 
     /// Sets the minimum and the maximum one-way delay between the gateways of a region and its

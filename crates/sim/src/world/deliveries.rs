@@ -127,6 +127,9 @@ impl World {
     pub(super) fn hand_to_gateways(&mut self, gateways: Vec<Receiver>, message: Message<'_>) {
         let Message { subject, mark, payload, .. } = message;
         for (slot, connection, subscription) in gateways {
+            if self.process(slot).connection != Some(connection) {
+                continue; // A dead connection swallows the message.
+            }
             let message = FromBroker {
                 subject: subject.to_owned(),
                 mark: mark.map(str::to_owned),

@@ -23,6 +23,8 @@ pub enum Ending {
     Reset,
     /// The whole host fails, so its peers are not notified.
     Silent,
+    /// The same, and the broker keeps the gateway in its queue groups for a while.
+    Unnoticed,
 }
 
 impl World {
@@ -113,6 +115,9 @@ impl World {
         for link in self.links.of(slot) {
             self.drop_end(link, slot, ending);
         }
+        if ending == Ending::Unnoticed {
+            self.keep_dead_connection(slot);
+        }
         let region = self.region_of(slot);
         if let Some(broker) = self.brokers.get_mut(&region) {
             broker.disconnect(slot);
@@ -121,7 +126,7 @@ impl World {
         let machine = process.machine.take();
         let gateway = machine.as_ref().and_then(|machine| machine.gateway());
         process.orders = gateway.map(Gateway::stored_orders).unwrap_or_default();
-        process.powered_off = ending == Ending::Silent;
+        process.powered_off = ending != Ending::Reset;
         process.folded.clear();
         process.connection = None;
         process.paused = None;

@@ -6,6 +6,7 @@ mod buckets;
 mod expected;
 mod folding;
 mod hostile;
+mod losses;
 mod registrations;
 mod scenarios;
 mod slow_region;

@@ -65,6 +65,9 @@ struct Request<'a> {
     published: Vec<Published<'a>>,
     /// Answers of nodes here that were sent to other regions.
     answered: Vec<Sent<'a>>,
+    /// Regions whose answers may be missing, because the broker connection of a gateway broke.
+    #[schemars(extend("$comment" = "since 0.4.0"))]
+    answers_in_doubt: Vec<&'a RegionId>,
     /// What would have happened, if the gateway only observed the request; else null.
     observed: Option<&'a ObservedRequest>,
     /// The caller's names in regions whose gateways vouch for the caller.
@@ -176,6 +179,7 @@ fn request(view: &RequestView) -> Request<'_> {
         returned: &view.returned,
         published: published.collect(),
         answered: view.answered.iter().map(sent).collect(),
+        answers_in_doubt: view.answers_in_doubt.iter().collect(),
         observed: view.observed.as_ref(),
         vouched: &view.vouched,
     }

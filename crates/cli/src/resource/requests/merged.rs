@@ -92,6 +92,7 @@ fn add(known: &mut RequestView, other: &RequestView) {
     });
     add_all(&mut known.sent, &other.sent, |it| it.region.clone(), add_units);
     add_all(&mut known.answered, &other.answered, |it| it.region.clone(), add_units);
+    known.answers_in_doubt.extend(other.answers_in_doubt.iter().cloned());
     add_all(&mut known.returned, &other.returned, |it| it.region.clone(), add_returned);
     add_all(&mut known.published, &other.published, |it| it.region.clone(), add_published);
     add_all(&mut known.vouched, &other.vouched, |it| it.region.clone(), |_, _| {});

@@ -71,6 +71,8 @@ pub enum ProblemKind {
     RequestOf(u64),
     /// Answers.
     Answer,
+    /// Answers that a broker may have discarded before a gateway could count them.
+    UncountedAnswers,
 }
 
 impl RegionOutcome {
@@ -104,6 +106,9 @@ impl fmt::Display for Problem {
         match (self.kind, self.count) {
             (ProblemKind::RequestOf(0 | 1), 1) => {}
             (ProblemKind::RequestOf(all), count) => write!(f, "{count} of {} ", all.max(count))?,
+            (ProblemKind::UncountedAnswers, _) => {
+                return f.write_str("answers may be missing (a gateway lost its broker)");
+            }
             (ProblemKind::Answer, count) => write!(f, "{} ", human::count(count, "answer"))?,
         }
         match self.reason {
@@ -218,6 +223,10 @@ impl Outcome {
             outcome.answers = Some(answers.delivered);
             let problems = problems(ProblemKind::Answer, &answers.dropped, answers.in_doubt);
             outcome.problems.extend(problems);
+        }
+        for region in &merged.request.answers_in_doubt {
+            let problem = Problem { kind: ProblemKind::UncountedAnswers, count: 0, reason: None };
+            self.regions.entry(region.clone()).or_default().problems.push(problem);
         }
         let client = merged.client_region();
         for (region, outcome) in &mut self.regions {

@@ -525,6 +525,14 @@ fn broker() -> Vec<(&'static str, Break)> {
             of(evidence, "us-2").core.broker.name = "nats-eu".to_owned();
         }),
         ("BROK-010", |evidence| first(evidence).core.siblings.clear()),
+        ("BROK-040", |evidence| {
+            first(evidence).core.regions[0].troubles.lost_gateways =
+                ["ap-2".parse().unwrap()].into();
+        }),
+        ("BROK-041", |evidence| {
+            first(evidence).core.regions[0].troubles.split_servers =
+                ["nats-ap-3".to_owned()].into();
+        }),
         ("BROK-011", |evidence| {
             let server = server(evidence);
             (server.error, server.nodes) = (Some("connection refused".to_owned()), None);

@@ -1,6 +1,6 @@
 //! The units of one frame, and how their outcomes change.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use crate::{
     DropReason, Outcome,
@@ -17,6 +17,8 @@ pub(super) struct Run {
     pub(super) units: u64,
     pub(super) pending: u64,
     in_doubt: u64,
+    /// One bit for each unit that was reported as delivered. Empty until a receipt covers only some.
+    delivered: Vec<u64>,
     /// The units that only a carrier reports as dropped. Carriers drop whole frames, so one reason is
     /// enough.
     claimed: Option<(DropReason, u64)>,
@@ -69,12 +71,46 @@ impl Run {
         deadline: Duration,
         record: Option<RecordId>,
     ) -> Self {
-        Self { key, record, units, pending: units, in_doubt: 0, claimed: None, deadline }
+        Self {
+            key,
+            record,
+            units,
+            pending: units,
+            in_doubt: 0,
+            delivered: Vec::new(),
+            claimed: None,
+            deadline,
+        }
     }
 
     /// Returns true if no later report can change the outcome of a unit.
     pub(super) fn is_final(&self) -> bool {
         self.pending == 0 && self.in_doubt == 0 && self.claimed.is_none()
+    }
+
+    /// Notes that the units at these positions were delivered. Returns the number of those that no
+    /// earlier receipt has reported.
+    pub(super) fn count_new_deliveries(&mut self, units: Range<u64>) -> u64 {
+        const BITS: u64 = u64::BITS as u64;
+        if units.is_empty() {
+            return 0;
+        }
+        if self.delivered.is_empty() {
+            // The usual receipt ends the whole run, so nothing has to be remembered.
+            if units == (0..self.units) {
+                return self.units;
+            }
+            self.delivered = (0..self.units.div_ceil(BITS)).map(|_| 0).collect();
+        }
+        let lowest = |count: u64| if count < BITS { (1 << count) - 1 } else { u64::MAX };
+        let mut new = 0;
+        for (index, word) in (0_u64..).zip(&mut self.delivered) {
+            let below = |position: u64| lowest(position.saturating_sub(index * BITS));
+            let reported = below(units.end) & !below(units.start);
+            new += u64::from((reported & !*word).count_ones());
+            *word |= reported;
+        }
+        new
     }
 
     /// Moves up to `count` units to this outcome: pending ones first, then those in doubt, then those

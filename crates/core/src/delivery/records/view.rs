@@ -1,6 +1,9 @@
 //! Records as plain values, for operators.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -68,6 +71,9 @@ pub struct RequestView {
     pub published: Vec<PublishedView>,
     /// Replies of our nodes, by destination region.
     pub answered: Vec<RegionUnits>,
+    /// The regions whose answers may have been lost before a gateway could count them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub answers_in_doubt: BTreeSet<RegionId>,
     /// The callers for whom regions vouch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vouched: Vec<VouchedView>,
@@ -232,6 +238,7 @@ impl Record {
             returned: returned.collect(),
             published: published.collect(),
             answered: self.answered.iter().map(way).collect(),
+            answers_in_doubt: self.answers_in_doubt.clone(),
             vouched: self.vouched.iter().cloned().collect(),
             observed: self.observed.as_ref().map(|observed| ObservedRequest {
                 accepted: observed.accepted.iter().cloned().collect(),

@@ -10,6 +10,7 @@ use crate::{
     gateway::{
         fabric::{adverts::is_outdated, names::NameUse, stamps::is_too_far_ahead},
         message::drops::Undelivered,
+        region::troubles::reports_broken_connection,
     },
 };
 
@@ -111,7 +112,11 @@ impl Gateway {
 
     fn keep_and_flood(&mut self, advert: &Advert, from: Option<&GatewayId>) {
         let draft = &advert.draft;
+        let has_broken = reports_broken_connection(draft, self.adverts.database());
         let taken = self.adverts.take(advert, self.now);
+        if taken == Taken::Changed && has_broken {
+            self.doubt_answers_of(&draft.region);
+        }
         if taken == Taken::Changed && draft.content.kind().is_hint() {
             // Only one of two regions compares their filters, because both learn the result.
             if draft.region > self.me.region {

@@ -1,15 +1,16 @@
 //! The state of each expected region: reached, away, lost, or never joined. All views, checks, metrics
 //! and records take it from here.
 //!
-//! A *member* is expected until an operator removes it: a listed region, or a spoke of this hub. Any
-//! other region is expected until it stops in order, or has been lost for three days.
+//! A *member* is expected until an operator removes it: a listed region, one that the configuration
+//! names, or a spoke of this hub. Any other region is expected until it stops in order, or has been
+//! lost for three days.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Absence, AbsenceCause, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId,
-    RegionId,
-    fabric::roster::{Expected, LINKED_AFTER, Unreached},
+    RegionId, Release, Topology,
+    fabric::roster::{Conduct, Expected, LINKED_AFTER, Unreached},
     gateway::fabric::links::send,
 };
 
@@ -71,7 +72,9 @@ impl Gateway {
     }
 
     fn is_member(&self, region: &RegionId) -> bool {
-        self.is_listed(region) || (self.config.spokes.contains(region) && self.is_wanted(region))
+        let is_configured =
+            self.config.named_regions.contains(region) || self.config.spokes.contains(region);
+        self.is_listed(region) || (is_configured && self.is_wanted(region))
     }
 
     /// Checks that an operator may forget a region.
@@ -197,6 +200,9 @@ impl Gateway {
     /// Decides about the state of each region.
     pub(crate) fn review_roster(&mut self) {
         let before = self.absent_spokes();
+        for region in self.adverts.roster_mut().follow_names(&self.config.named_regions) {
+            self.on_forget(region);
+        }
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
         self.rules.orders.set_sites(self.adverts.review_sites());
@@ -260,7 +266,8 @@ impl Gateway {
     /// Notes which regions are spokes of other hubs. Returns the absences that these hubs advertise.
     fn follow_hubs(&mut self) -> BTreeMap<RegionId, Absence> {
         let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
-        let (mut linked, mut absent) = (Vec::new(), Vec::new());
+        let mut linked = BTreeMap::new();
+        let mut absent = Vec::new();
         for (hub, of, _) in database.topologies().filter(|(.., topology)| topology.hub) {
             let is_reached =
                 table.and_then(|it| it.gateway(hub)).is_some_and(|it| !it.is_suspect());
@@ -268,29 +275,57 @@ impl Gateway {
             let Some(report) = database.spoke_report(hub).filter(|_| is_trusted) else { continue };
             // A site that has just lost its power still advertises its link with the hub.
             let off = report.absent.iter().flat_map(|it| database.gateways_of(&it.region));
-            let spokes = report.links.keys().chain(off).filter_map(|spoke| {
-                let (region, topology) = database.topology(spoke)?;
-                // A region with a link to this gateway has to report itself that it is a spoke.
-                let is_spoke = self
-                    .peers
-                    .get(spoke)
-                    .is_none_or(|peer| self.adverts.sharing().is_our_spoke(peer));
-                topology
-                    .adjacencies
-                    .contains_key(hub)
-                    .then(|| (of.clone(), region.clone(), is_spoke))
-            });
-            linked.extend(spokes);
+            for spoke in report.links.keys().chain(off) {
+                if let Some((region, topology)) = database.topology(spoke)
+                    && topology.adjacencies.contains_key(hub)
+                {
+                    let conduct = self.conduct_of(spoke, topology);
+                    let known = linked.entry((region.clone(), of.clone())).or_insert(conduct);
+                    *known = conduct.max(*known);
+                }
+            }
             let others = report.absent.iter().filter(|it| {
                 !self.config.spokes.contains(&it.region) && self.is_wanted(&it.region)
             });
             absent.extend(others.map(|it| (of.clone(), it.clone())));
         }
         let roster = self.adverts.roster_mut();
-        for (hub, region, is_spoke) in linked {
-            roster.set_hub(&region, is_spoke.then_some(hub));
+        for ((region, hub), conduct) in linked {
+            roster.on_named_as_spoke(&region, hub, conduct);
         }
         roster.on_claims(absent)
+    }
+
+    /// Returns the behaviour of a gateway that another hub names as its spoke.
+    fn conduct_of(&self, gateway: &GatewayId, topology: &Topology) -> Conduct {
+        let takes_dials = topology.presence.as_ref().is_none_or(|presence| presence.reach.is_all());
+        if topology.spoke {
+            return Conduct::Agrees;
+        }
+        let Some(peer) = self.peers.get(gateway) else {
+            // An earlier release does not advertise that it agrees. Its sites dial only their hubs.
+            let is_old_site = topology.release() != Release::Current
+                && !takes_dials
+                && topology.adjacencies.keys().all(|other| {
+                    let known = self.adverts.database().topology(other);
+                    known.is_some_and(|(region, theirs)| {
+                        (theirs.hub && !theirs.adjacencies.contains_key(gateway))
+                            || self.region_of(gateway) == Some(region)
+                    })
+                });
+            return if is_old_site { Conduct::Agrees } else { Conduct::Unknown };
+        };
+        let listed = self.region_list().member(peer.region());
+        let listed = listed.and_then(|region| region.gateways.get(gateway));
+        let has_address = listed.is_some_and(|listed| listed.address.is_some())
+            || self.members.dialer.answered_seeds().any(|seed| seed == gateway);
+        if self.adverts.sharing().is_our_spoke(peer) {
+            Conduct::Agrees
+        } else if has_address && takes_dials && peer.is_synchronised() {
+            Conduct::ConfiguredPeer
+        } else {
+            Conduct::Peer
+        }
     }
 }
 

@@ -63,6 +63,7 @@ impl Gateway {
         self.members.dialing.wake();
         self.actions.push(Action::Suspect { gateway: gateway.clone(), suspect });
         if suspect {
+            self.local.connections.on_link_silent(gateway, now);
             let lived = peer.link_age(now);
             let region = peer.region().clone();
             let not_before = now + self.dial_delay(gateway, &region);

@@ -206,6 +206,7 @@ impl Gateway {
             Err(breach) => return self.on_breach(link, gateway, breach),
         }
         self.fabric.stale.ours = true;
+        self.repeat_receipts(Duration::ZERO, |creator| *creator == gateway);
         self.report_drain(link);
     }
 
@@ -235,6 +236,7 @@ impl Gateway {
             member.member.state = GatewayState::Left;
         }
         self.local.beacons.forget_one(&gateway);
+        self.local.connections.on_goodbye(&gateway);
         self.local.joining.wake();
     }
 

@@ -38,7 +38,9 @@ impl Gateway {
 
     /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.
     pub(crate) fn is_known_spoke(&self, region: &RegionId) -> bool {
-        self.adverts.sharing().spokes().contains(region) || self.fabric.routes.is_spoke(region)
+        self.adverts.sharing().spokes().contains(region)
+            || (self.fabric.routes.is_spoke(region)
+                && !self.adverts.roster().is_data_centre(region))
     }
 
     /// Returns the advertised topology of a gateway with all its known links.

@@ -104,6 +104,7 @@ impl Gateway {
         }
         self.local.joining.wake();
         self.local.siblings.task.wake();
+        self.local.connections.task.wake();
         let alarms = self.local.beacons.review_native(self.adverts.database(), &self.config);
         self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
         self.local.joins.review(self.adverts.database(), self.now.mono);
@@ -113,6 +114,7 @@ impl Gateway {
         if self.update_graph(&stale) || stale.paused_until.is_some() {
             let _ = self.fabric.routes.table(&self.me.gateway, &self.me.region);
             self.reroute();
+            self.traffic.recent_receipts.on_routes_changed(self.now.mono);
         }
         self.review_roster();
         let gateways = u32::try_from(self.fabric.routes.graph().vertex_count()).unwrap_or(u32::MAX);
@@ -177,6 +179,9 @@ impl Gateway {
             carriers: Carriers::of(self.policy()),
             presence: Some(self.presence()),
             hub: false,
+            spoke: self.adverts.sharing().is_spoke(),
+            troubles: self.local.troubles.clone(),
+            broken_connections: self.local.broken_connections,
         }
     }
 

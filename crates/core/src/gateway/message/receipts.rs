@@ -1,9 +1,9 @@
 //! Receipts: reports of how units ended. The gateway settles its own units at once, and sends
 //! receipts for the units of other gateways.
 //!
-//! Receipts are best effort: they travel on the control connections without sequence numbers. If a
-//! receipt is lost, its unit stays in doubt, because the gateway that created the unit cannot know
-//! more.
+//! Receipts travel on the control connections without sequence numbers, so a link that fails loses
+//! some. Those for deliveries are [repeated](super::recent_receipts). A unit without a receipt stays
+//! in doubt.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -178,19 +178,24 @@ impl Gateway {
     /// Records how units of a gateway ended. Our own are settled at once, others get a receipt.
     pub(crate) fn report_outcome(&mut self, creator: &Creator, receipt: Receipt) {
         if creator.gateway != self.me.gateway {
-            let key = BatchKey {
-                to: creator.gateway.clone(),
-                incarnation: creator.incarnation,
-                limit: self.config.limits.hops,
-                reporter: Reporter::OurRegion { creator: creator.region.clone() },
-            };
-            self.traffic.receipts.push(key, [receipt], None, self.now.mono);
+            self.traffic.recent_receipts.add(creator, receipt, self.now.mono);
+            self.queue_receipt(creator, receipt);
         } else if *creator == self.me {
             let mut idle = IDLE_MAX;
             self.traffic.account.settle(receipt, self.now.mono, &mut idle, |_| ReporterRole::End);
             let ours = &self.me.region;
             self.traffic.fallbacks.on_receipt(receipt, ours, ours, &mut idle);
         }
+    }
+
+    pub(super) fn queue_receipt(&mut self, creator: &Creator, receipt: Receipt) {
+        let key = BatchKey {
+            to: creator.gateway.clone(),
+            incarnation: creator.incarnation,
+            limit: self.config.limits.hops,
+            reporter: Reporter::OurRegion { creator: creator.region.clone() },
+        };
+        self.traffic.receipts.push(key, [receipt], None, self.now.mono);
     }
 
     pub(crate) fn send_receipts(&mut self) {

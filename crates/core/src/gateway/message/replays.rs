@@ -82,12 +82,18 @@ impl Replays {
         self.siblings.values().all(|reports| !reports.is_awaited || reports.confirmed >= needs)
     }
 
-    /// Stops waiting for the siblings that have delayed the oldest request for too long.
-    fn give_up_late(&mut self, now: Duration) {
-        let Some(held) = self.held.front().filter(|held| held.until <= now) else { return };
-        for reports in self.siblings.values_mut() {
-            reports.is_awaited &= reports.confirmed >= held.needs;
+    /// Stops waiting for the siblings that have delayed the oldest request for too long, and returns
+    /// their links.
+    fn give_up_late(&mut self, now: Duration) -> Vec<LinkId> {
+        let mut late = Vec::new();
+        let Some(held) = self.held.front().filter(|held| held.until <= now) else { return late };
+        for (link, reports) in &mut self.siblings {
+            if reports.is_awaited && reports.confirmed < held.needs {
+                reports.is_awaited = false;
+                late.push(*link);
+            }
         }
+        late
     }
 
     fn pop_confirmed(&mut self) -> Option<HeldRequest> {
@@ -194,7 +200,10 @@ impl Gateway {
     pub(crate) fn publish_reported(&mut self) {
         self.traffic.replays.siblings.retain(|link, _| self.peers.at(*link).is_some());
         loop {
-            self.traffic.replays.give_up_late(self.now.mono);
+            let late = self.traffic.replays.give_up_late(self.now.mono);
+            for sibling in late.into_iter().filter_map(|link| self.peers.at(link)) {
+                self.local.connections.on_late(&sibling.hello().gateway, self.now.mono);
+            }
             if !self.local.broker.has_room(&self.config.limits) {
                 return;
             }

@@ -23,6 +23,7 @@ impl RequestView {
         self.sent.retain(|sent| sent.region == *region);
         self.published.clear();
         self.answered.clear();
+        self.answers_in_doubt.retain(|doubted| doubted == region);
         self.kept_from.retain(|kept| kept.region == *region);
         self.returned.retain(|returned| returned.region == *region);
         self.vouched.retain(|vouched| vouched.region == *region);

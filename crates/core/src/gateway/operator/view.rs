@@ -76,6 +76,8 @@ impl Gateway {
             orders: self.orders(),
             disagreements: self.disagreements(now.mono),
             is_uncompared: self.fabric.start.is_uncompared(),
+            is_named_as_spoke: self.fabric.role.is_named_as_spoke(&self.peers, self.region()),
+            answers_in_doubt: self.traffic.account.records().count_answers_in_doubt(),
             observes: self.carries_nothing(),
             observed: self.observed_views(now),
         }
@@ -312,6 +314,7 @@ impl Gateway {
             transit: self.fabric.routes.graph().allows_transit(region),
             spoke: self.is_known_spoke(region) || self.is_away(region),
             absence: self.absence(region),
+            troubles: self.troubles(region),
         }
     }
 }

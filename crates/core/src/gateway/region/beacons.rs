@@ -35,6 +35,9 @@ pub(crate) struct Beacons {
     next: Duration,
     /// The time of our last beacon, and whether it showed that this gateway can forward.
     last: Option<(Duration, bool)>,
+    /// Since when our beacons have shown that this gateway cannot forward; `None` if the last one
+    /// showed that it can.
+    idle_since: Option<Duration>,
     /// The date of our last beacon.
     made: Duration,
     /// When a sibling last reported a route to another region.
@@ -54,6 +57,7 @@ impl Beacons {
             joined: BTreeSet::new(),
             next: now,
             last: None,
+            idle_since: Some(Duration::ZERO),
             made: Duration::ZERO,
             sibling_routed: None,
             forget: None,
@@ -123,6 +127,12 @@ impl Beacons {
         if known.is_none_or(|(known, _)| known.incarnation != beacon.incarnation) {
             // A new gateway must learn who shares its broker before it takes messages.
             self.hasten();
+        } else if beacon.region == self.ours
+            && beacon.regions == 0
+            && known.is_some_and(|(known, _)| forwards(known))
+        {
+            // The sibling has lost its routes, and waits for our beacon to leave the queue groups.
+            self.hasten();
         }
         self.heard.insert(beacon.gateway.clone(), (beacon, now.mono));
         self.review_forget();
@@ -151,6 +161,7 @@ impl Beacons {
         self.made = beacon.made;
         self.next = now + self.period;
         self.last = Some((now, forwards(&beacon)));
+        self.idle_since = if forwards(&beacon) { None } else { self.idle_since.or(Some(now)) };
         let subject =
             format!("antiphon.beacon.{}.{}.{}", config.fabric, beacon.region, beacon.gateway);
         Action::PublishBeacon { subject, beacon }
@@ -236,14 +247,13 @@ impl Beacons {
         alarms
     }
 
-    /// Returns true if a sibling has a route to another region.
+    /// Returns true if a sibling is in the queue groups and has a route to another region.
     ///
-    /// For a sibling with a link to us its adverts decide, because they are newer than its last
-    /// beacon: if two siblings were cut off at once and trusted beacons, both would leave the queue
-    /// groups in favour of the other. For other siblings the beacon decides. A sibling does not
-    /// count if it drains, or if all gateways that it reaches in other regions drain or have no
-    /// broker. Cost: a gateway that therefore stays in the queue groups takes requests that wait
-    /// for a route, and may have to drop them.
+    /// Only a beacon counts that arrived after our own has shown that this gateway cannot forward.
+    /// Two siblings therefore never leave in favour of each other. The adverts of a linked sibling
+    /// must agree, because they may be newer: it does not count if it drains, or if all gateways that
+    /// it reaches in other regions drain or have no broker. Cost: a gateway that stays in the queue
+    /// groups takes requests that wait for a route, and may have to drop them.
     pub(crate) fn sibling_is_connected(&self, database: &Database, peers: &Peers) -> bool {
         let abroad = |gateway: &GatewayId| {
             database.topology(gateway).is_some_and(|(region, topology)| {
@@ -256,18 +266,21 @@ impl Beacons {
             match database.topology(&beacon.gateway) {
                 Some((_, topology)) if peer.is_some_and(works) => {
                     let mut peers = topology.working_adjacencies().map(|(peer, _)| peer);
-                    topology.state.takes_frames() && peers.any(abroad)
+                    topology.broker && topology.state.takes_frames() && peers.any(abroad)
                 }
                 Some(_) | None => {
                     // The sibling may have lost its routes together with the link, so only a later
                     // beacon counts.
                     let lost = peer.and_then(Peer::out_since);
-                    forwards(beacon) && lost.is_none_or(|lost| lost < heard)
+                    lost.is_none_or(|lost| lost < heard)
                 }
             }
         };
         let mut siblings = self.heard.values().filter(|(beacon, _)| beacon.region == self.ours);
-        siblings.any(|(beacon, heard)| beacon.state.takes_frames() && connected(beacon, *heard))
+        siblings.any(|(beacon, heard)| {
+            let is_current = self.idle_since.is_some_and(|since| since <= *heard);
+            is_current && forwards(beacon) && connected(beacon, *heard)
+        })
     }
 
     /// Returns true if a region advertises that it hears our broker, and its beacons have not
@@ -287,7 +300,10 @@ impl Gateway {
             self.local.siblings.on_heard(&beacon.gateway, self.now.mono);
         }
         let is_new_stranger = !is_sibling && !self.local.beacons.hears(&beacon.gateway);
-        if self.local.beacons.take(beacon, &self.config, self.now) {
+        if self.local.beacons.take(beacon.clone(), &self.config, self.now) {
+            if is_sibling {
+                self.local.connections.on_beacon(&beacon, &self.config, self.now.mono);
+            }
             self.fabric.stale.ours |= is_new_stranger;
             self.local.joining.wake();
         }

@@ -1,7 +1,11 @@
 //! The connection to the region's broker: published messages that are not confirmed yet, and frames
 //! that wait to be published.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_wire::Collective;
 use bytes::Bytes;
@@ -14,6 +18,7 @@ use crate::{
         region::{
             fair_queue::{FairQueue, WaitingFrame},
             lookups::Waiter,
+            queue_groups::Intake,
             refusals::Refusals,
             subscriptions::unsubscribe,
         },
@@ -262,6 +267,7 @@ impl Gateway {
         self.actions.extend(self.local.broker.on_up(info, &self.config, self.now.mono));
         self.hints.on_broker(true, &self.config, self.now);
         self.local.beacons.hasten();
+        self.local.connections.on_broker_up(self.now.mono);
         self.local.joins.listen(self.now.mono);
     }
 
@@ -270,6 +276,14 @@ impl Gateway {
             return;
         }
         let (plain, lost) = self.local.broker.on_down(self.now.mono);
+        if self.local.queue_groups.has(&Intake::Replies) {
+            self.on_connection_broken();
+        }
+        // The unconfirmed messages may be answers for our clients, which only their senders count.
+        let senders: BTreeSet<_> = lost.iter().map(|run| &run.creator.region).collect();
+        for region in senders {
+            self.doubt_answers_of(region);
+        }
         self.actions.extend(unsubscribe(self.local.queue_groups.on_broker_lost()));
         self.actions.extend(unsubscribe(plain));
         self.hints.on_broker(false, &self.config, self.now);

@@ -141,3 +141,35 @@ fn a_gateway_reports_at_once_to_its_siblings_that_it_forwards() {
     let forwards = |action: &Action| matches!(action, Action::PublishBeacon { beacon, .. } if beacon.joined && beacon.regions == 1);
     assert!(actions.iter().any(forwards), "{actions:?}");
 }
+
+#[test]
+fn named_region_is_expected_after_its_stop_until_its_name_is_removed() {
+    let named_regions = ["eu", "us", "unseen"].map(|name| name.parse().unwrap()).into();
+    let mut bench = Bench::with(Config { named_regions, ..config("eu", "eu-1") });
+    let mut leaving = topology_of("us-1", "us", "eu-1");
+    leaving.draft.stamp.version = 2;
+    place_of(&mut leaving).state = GatewayState::Draining;
+    hear(&mut bench, vec![leaving]);
+    lose(&mut bench, 1);
+    assert_eq!(collectives_of_us(&restarted(&bench)), None, "a restart without the name");
+
+    bench.wait(30 * DAY);
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+
+    bench.handle(Event::Reconfigured { config: Box::new(config("eu", "eu-1")) });
+    assert_eq!(collectives_of_us(&bench), None);
+}
+
+#[test]
+fn explanation_fails_as_soon_as_the_region_is_lost() {
+    let mut bench = Bench::new();
+    let subject = "mcollective.broadcast.agent.rpcutil".to_owned();
+    let query = crate::ExplainQuery { subject, ..Default::default() };
+    for (silence, is_lost) in [(0, false), (9, true), (60, true)] {
+        bench.seconds += silence;
+        bench.handle(Event::Tick);
+        let regions = bench.gateway.snapshot(bench.now()).regions;
+        assert_eq!(regions.iter().any(crate::RegionView::is_lost), is_lost);
+        assert_eq!(bench.gateway.explain(&query, bench.now()).unwrap().is_deliverable(), !is_lost);
+    }
+}

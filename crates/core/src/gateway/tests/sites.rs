@@ -280,6 +280,66 @@ fn hub_excuses_only_its_own_spokes() {
     assert_eq!(["hub", "dc"].map(|at| state(&net, at, "south")), ["away", "lost"]);
 }
 
+/// Returns true if `dc` takes a region for a site, whose lifts end no halts.
+fn is_site_at_dc(net: &mut Net, name: &str) -> bool {
+    net.gateways.get_mut("dc").unwrap().adverts.review_sites().contains(&region(name))
+}
+
+/// Adds `south`, which `dc` knows as a data centre before the hub's pattern matches it.
+fn star_with_south(neighbour: &'static str) -> Net {
+    let mut net = star(hub);
+    net.start("between", |_| {});
+    net.link("dc", "between");
+    net.start("south", |_| {});
+    for peer in [neighbour, "hub"] {
+        net.link(peer, "south");
+        net.run(10);
+    }
+    net
+}
+
+#[test]
+fn data_centre_that_stops_does_not_become_the_site_of_another_hub() {
+    for neighbour in ["dc", "between"] {
+        let mut net = star_with_south(neighbour);
+        stop(&mut net, "south");
+        net.run(15);
+        assert_eq!(state(&net, "hub", "south"), "away");
+        assert_ne!(state(&net, "dc", "south"), "away");
+        assert!(!is_site_at_dc(&mut net, "south"));
+
+        let regions = net.gateways["dc"].expected_regions();
+        net.cut("dc");
+        net.start("dc", |_| {});
+        net.handle("dc", Event::RegionsRestored { regions });
+        net.link("hub", "dc");
+        net.run(10);
+        assert!(!is_site_at_dc(&mut net, "south"), "after a restart");
+    }
+}
+
+#[test]
+fn data_centre_becomes_a_site_if_it_agrees() {
+    let mut net = star_with_south("between");
+    let mut agreeing = topology_of("south-1", "south", "hub-1");
+    agreeing.draft.stamp.incarnation = Incarnation(1000);
+    place_of(&mut agreeing).spoke = true;
+    let now = net.clocks("dc");
+    let dc = net.gateways.get_mut("dc").unwrap();
+    let link = dc.peers.current_links()[0];
+    let message = Control::Adverts { adverts: vec![agreeing], answered: false };
+    dc.handle(Event::Link(LinkFact::FromPeer { link, message }), now);
+    assert!(is_site_at_dc(&mut net, "south"));
+}
+
+#[test]
+fn site_that_dials_a_data_centre_and_keeps_silent_stays_a_site() {
+    let mut net = star(hub);
+    net.link("dc", "s1");
+    net.run(10);
+    assert!(is_site_at_dc(&mut net, "s1"));
+}
+
 #[test]
 fn request_for_a_site_that_is_away_is_dropped_as_away() {
     let mut config = config("eu", "eu-1");

@@ -45,6 +45,7 @@ pub(in crate::shell) struct Troubles {
     /// The last failed attempt to connect to the broker, until an attempt succeeds.
     pub(in crate::shell) broker: Option<String>,
     pub(in crate::shell) lagged: Option<Duration>,
+    pub(in crate::shell) are_pings_denied: bool,
 }
 
 /// The novelty of a failure.
@@ -82,6 +83,7 @@ impl Troubles {
             clock: self.clock,
             broker: self.broker.clone(),
             lagged: self.lagged,
+            are_pings_denied: self.are_pings_denied,
         }
     }
 

@@ -1,0 +1,125 @@
+//! The roles of other regions: which of them are sites of other hubs, and which are data centres.
+//!
+//! A site may be away, and its lifts end no halts. So a hub's pattern must not turn a data centre into
+//! a site, and a site must not turn itself into a data centre by keeping silent.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{ExpectedRegion, RegionId, RegionRole};
+
+/// The roles. They outlast restarts, and the time for which a region is expected.
+///
+/// Limit: see [`Self::trim`].
+#[derive(Debug, Default)]
+pub(crate) struct Roles(BTreeMap<RegionId, Role>);
+
+#[derive(Debug)]
+enum Role {
+    DataCentre { is_disputed: bool },
+    Site { hub: RegionId, has_agreed: bool },
+}
+
+/// The behaviour of a region that another hub names as its spoke. The greatest among its gateways
+/// counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Conduct {
+    /// It has no link with this gateway.
+    Unknown,
+    /// It has a link with this gateway, and does not report that it is a spoke.
+    Peer,
+    /// The same, and an operator has given this gateway its address, as a seed or in the list.
+    ConfiguredPeer,
+    /// It reports that it is a spoke.
+    Agrees,
+}
+
+impl Roles {
+    pub(crate) fn is_data_centre(&self, region: &RegionId) -> bool {
+        matches!(self.0.get(region), Some(Role::DataCentre { .. }))
+    }
+
+    /// Notes a region that is reached. Unless a hub has named it, it is a data centre.
+    pub(super) fn on_reached(&mut self, region: &RegionId) {
+        if !self.0.contains_key(region) {
+            self.0.insert(region.clone(), Role::DataCentre { is_disputed: false });
+        }
+    }
+
+    /// Handles a hub that names a region as its spoke. Returns true if the region is a site.
+    pub(super) fn on_named(&mut self, region: &RegionId, hub: &RegionId, conduct: Conduct) -> bool {
+        let known = self.0.get(region);
+        let has_agreed = conduct == Conduct::Agrees
+            || matches!(known, Some(Role::Site { has_agreed: true, .. }));
+        let is_site = has_agreed
+            || match known {
+                Some(Role::DataCentre { .. }) => false,
+                // At a first start, the hub's advert may be faster than our link with a data centre.
+                Some(Role::Site { .. }) => conduct != Conduct::ConfiguredPeer,
+                None => conduct == Conduct::Unknown,
+            };
+        let role = if is_site {
+            Role::Site { hub: hub.clone(), has_agreed }
+        } else {
+            Role::DataCentre { is_disputed: true }
+        };
+        self.0.insert(region.clone(), role);
+        is_site
+    }
+
+    /// Forgets a data centre. A site stays one, because its lifts would otherwise end halts.
+    pub(super) fn forget(&mut self, region: &RegionId) {
+        if self.is_data_centre(region) {
+            self.0.remove(region);
+        }
+    }
+
+    /// Forgets the sites for which `is_peer` of the site and its hub holds.
+    pub(super) fn release_sites(&mut self, is_peer: impl Fn(&RegionId, &RegionId) -> bool) {
+        self.0
+            .retain(|region, role| !matches!(role, Role::Site { hub, .. } if is_peer(region, hub)));
+    }
+
+    /// Removes regions that are no longer expected, while there are more than `regions_max`.
+    pub(super) fn trim(&mut self, regions_max: usize, is_expected: impl Fn(&RegionId) -> bool) {
+        let excess = self.0.len().saturating_sub(regions_max);
+        self.0.extract_if(.., |region, _| !is_expected(region)).take(excess).for_each(drop);
+    }
+
+    pub(super) fn sites(&self) -> BTreeSet<RegionId> {
+        let sites = self.0.iter().filter(|(_, role)| matches!(role, Role::Site { .. }));
+        sites.map(|(site, _)| site.clone()).collect()
+    }
+
+    /// Returns the regions that a hub has named as its spokes.
+    pub(super) fn named(&self) -> impl Iterator<Item = &RegionId> {
+        let is_named = |role: &Role| !matches!(role, Role::DataCentre { is_disputed: false });
+        self.0.iter().filter(move |(_, role)| is_named(role)).map(|(region, _)| region)
+    }
+
+    /// Adds the role to the stored form of a region.
+    pub(super) fn store(&self, mut stored: ExpectedRegion) -> ExpectedRegion {
+        stored.role = match self.0.get(&stored.region) {
+            Some(Role::DataCentre { is_disputed: false }) => Some(RegionRole::DataCentre),
+            Some(Role::DataCentre { is_disputed: true }) => Some(RegionRole::Disputed),
+            Some(Role::Site { hub, has_agreed }) => {
+                stored.hubs.insert(hub.clone());
+                has_agreed.then_some(RegionRole::Site)
+            }
+            None => None,
+        };
+        stored
+    }
+
+    /// Takes the role from the stored form of a region, unless one is known.
+    pub(super) fn restore(&mut self, stored: &ExpectedRegion) {
+        let role = match (stored.role, stored.hubs.first()) {
+            (Some(RegionRole::DataCentre), _) => Role::DataCentre { is_disputed: false },
+            (Some(RegionRole::Disputed), _) => Role::DataCentre { is_disputed: true },
+            (Some(RegionRole::Site) | None, Some(hub)) => {
+                Role::Site { hub: hub.clone(), has_agreed: stored.role.is_some() }
+            }
+            (Some(RegionRole::Site) | None, None) => return,
+        };
+        self.0.entry(stored.region.clone()).or_insert(role);
+    }
+}

@@ -1,0 +1,85 @@
+//! The recent receipts for deliveries. They are sent again if a link may have lost them, because a
+//! client would otherwise doubt a request that has arrived.
+
+use std::{
+    collections::{BTreeSet, VecDeque},
+    time::Duration,
+};
+
+use crate::{Creator, Gateway, GatewayId, Outcome, RECEIPTS_MAX, Receipt, Release};
+
+/// The time for which a receipt is kept: until a silent link has been closed.
+const KEPT: Duration = Duration::from_secs(60);
+/// The age up to which a receipt may have been lost by a change of the routes.
+const AT_RISK: Duration = Duration::from_secs(10);
+/// The time for the changes of routes that follow the first one.
+const SETTLING: Duration = Duration::from_millis(500);
+
+/// The receipts, the oldest first. Limit: [`RECEIPTS_MAX`]; a further one displaces the oldest.
+#[derive(Debug, Default)]
+pub(crate) struct RecentReceipts {
+    entries: VecDeque<Entry>,
+    /// When the receipts that other gateways relay are sent again.
+    due: Option<Duration>,
+}
+
+#[derive(Clone, Debug)]
+struct Entry {
+    made: Duration,
+    creator: Creator,
+    receipt: Receipt,
+}
+
+impl RecentReceipts {
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+        self.due
+    }
+
+    /// Keeps a receipt if it reports a delivery. Accounts recognise only copies of those.
+    pub(crate) fn add(&mut self, creator: &Creator, receipt: Receipt, now: Duration) {
+        if !matches!(receipt.outcome, Outcome::Delivered | Outcome::Unlisted) {
+            return;
+        }
+        if self.entries.len() == RECEIPTS_MAX {
+            self.entries.pop_front();
+        }
+        self.entries.push_back(Entry { made: now, creator: creator.clone(), receipt });
+    }
+
+    pub(crate) fn on_routes_changed(&mut self, now: Duration) {
+        if self.entries.back().is_some_and(|entry| now < entry.made + AT_RISK) {
+            self.due.get_or_insert(now + SETTLING);
+        }
+    }
+}
+
+impl Gateway {
+    /// Sends the receipts again that were made since this time for the chosen creators.
+    pub(crate) fn repeat_receipts(&mut self, since: Duration, chosen: impl Fn(&GatewayId) -> bool) {
+        let since = since.max(self.now.mono.saturating_sub(KEPT));
+        let is_wanted = |entry: &&Entry| {
+            let creator = &entry.creator.gateway;
+            let topology = || self.adverts.database().topology(creator);
+            // Earlier releases would count a copy for other units of the same frame.
+            entry.made >= since
+                && chosen(creator)
+                && topology().is_some_and(|(_, topology)| topology.release() == Release::Current)
+        };
+        let entries = self.traffic.recent_receipts.entries.iter();
+        let repeated: Vec<Entry> = entries.filter(is_wanted).cloned().collect();
+        for Entry { creator, receipt, .. } in repeated {
+            self.queue_receipt(&creator, receipt);
+        }
+    }
+
+    /// Repeats the receipts for creators without a working link, after the routes have changed.
+    pub(crate) fn repeat_relayed_receipts(&mut self) {
+        let now = self.now.mono;
+        if self.traffic.recent_receipts.due.take_if(|due| *due <= now).is_none() {
+            return;
+        }
+        let linked = self.peers.iter().filter(|(_, peer)| peer.works());
+        let linked: BTreeSet<GatewayId> = linked.map(|(gateway, _)| gateway.clone()).collect();
+        self.repeat_receipts(now.saturating_sub(AT_RISK), |creator| !linked.contains(creator));
+    }
+}

@@ -1,0 +1,316 @@
+//! The broker connections of the region's gateways.
+//!
+//! A broker keeps the connection of a dead gateway in the queue groups until its own pings fail, which
+//! takes minutes. So a gateway pings a silent sibling through the broker. Either the sibling answers,
+//! or the broker reports that it has no such subscriber, or a dead connection swallows the ping. After
+//! it has connected, a gateway looks for its own earlier connection in the same way.
+//!
+//! No ping is sent while beacons arrive and links work.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use crate::{BrokerPing, BrokerTroubles, Config, GatewayId, gateway::task::Task};
+
+/// The interval between pings to a gateway that has not answered.
+const PING_INTERVAL: Duration = Duration::from_millis(250);
+/// The time without an answer after which a gateway is lost.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The time for which the servers of a cluster may lack the subscriptions of a new connection.
+const SPLIT_AFTER: Duration = Duration::from_secs(2);
+/// The longest time for which a broker with default settings holds a dead connection. It applies
+/// only where pings have no result.
+const HELD_MAX: Duration = Duration::from_secs(8 * 60);
+
+/// The watched connections, by gateway. Limit: [`crate::Limits::gateways_max`].
+#[derive(Debug, Default)]
+pub(crate) struct Connections {
+    watched: BTreeMap<GatewayId, Watched>,
+    /// True once the driver has subscribed to pings on the current connection.
+    can_ping: bool,
+    /// The task that reviews the connections. Depends on beacons, pings, links and adverts.
+    pub(crate) task: Task,
+}
+
+/// What its link and its adverts show about a gateway.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Signs {
+    /// When it was last heard on its link; `None` without a working link.
+    pub(crate) link_heard: Option<Duration>,
+    /// True if it advertises a broker, and does not drain.
+    pub(crate) has_broker: bool,
+    /// True if it only observes, so that it is in no queue group.
+    pub(crate) observes: bool,
+    /// True if it drains, or has left.
+    pub(crate) leaves: bool,
+    /// True if its release does not subscribe to pings.
+    pub(crate) ignores_pings: bool,
+}
+
+/// The result of [`Connections::review`].
+#[derive(Debug, Default)]
+pub(crate) struct Review {
+    /// The gateways to ping now.
+    pub(crate) pings: Vec<GatewayId>,
+    pub(crate) troubles: BrokerTroubles,
+    /// True if a connection in the queue groups has just ended in disorder.
+    pub(crate) has_broken: bool,
+}
+
+#[derive(Debug)]
+struct Watched {
+    state: State,
+    /// When it was last heard through the broker, or when the watch began.
+    heard: Duration,
+    /// Whether its last beacon showed it in the queue groups; `None` before the first one.
+    joined: Option<bool>,
+    /// True if its link has fallen silent, and its host has not closed it since.
+    has_silent_link: bool,
+    next_ping: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Alive,
+    /// It is being pinged. `handled` is when the broker handled the first ping.
+    Pinged {
+        handled: Option<Duration>,
+    },
+    /// The broker holds its dead connection, or may do so until this time.
+    Lost {
+        until: Duration,
+    },
+    /// The broker has just reported that it has no such connection.
+    Dropped {
+        was_lost: bool,
+    },
+    /// The broker does not have its connection. `since` is from when it has advertised a broker anyway.
+    Absent {
+        since: Option<Duration>,
+    },
+    /// It has left in order, or has fallen silent where pings have no result.
+    Gone,
+}
+
+impl Connections {
+    /// Begins to watch a sibling, unless it is watched already.
+    pub(crate) fn watch(&mut self, gateway: &GatewayId, config: &Config, now: Duration) {
+        if self.watched.len() < config.limits.gateways_max && !self.watched.contains_key(gateway) {
+            self.watched.insert(gateway.clone(), Watched::new(now));
+        }
+    }
+
+    pub(crate) fn on_beacon(&mut self, beacon: &crate::Beacon, config: &Config, now: Duration) {
+        self.watch(&beacon.gateway, config, now);
+        self.change(&beacon.gateway, |watched| {
+            watched.on_heard(now);
+            watched.joined = Some(beacon.joined);
+        });
+    }
+
+    /// Pings a sibling that is late on its link, without waiting for its next beacon.
+    pub(crate) fn on_late(&mut self, gateway: &GatewayId, now: Duration) {
+        self.change(gateway, Watched::begin_pings);
+        // The steps that notice this run after the review, and no further event may follow.
+        if self.watched.contains_key(gateway) {
+            self.task.due = Some(now);
+        }
+    }
+
+    pub(crate) fn on_link_silent(&mut self, gateway: &GatewayId, now: Duration) {
+        self.change(gateway, |watched| watched.has_silent_link = true);
+        self.on_late(gateway, now);
+    }
+
+    /// Handles a link that the other host has closed, as it does when a process ends.
+    pub(crate) fn on_link_closed(&mut self, gateway: &GatewayId, now: Duration) {
+        self.change(gateway, |watched| {
+            watched.has_silent_link = false;
+            watched.next_ping = now;
+            watched.begin_pings();
+            if let State::Lost { until } = &mut watched.state {
+                // The next ping extends this if the broker still has the connection.
+                *until = now + ANSWER_TIMEOUT;
+            }
+        });
+    }
+
+    pub(crate) fn on_goodbye(&mut self, gateway: &GatewayId) {
+        self.change(gateway, |watched| watched.state = State::Gone);
+    }
+
+    /// Starts all watches again, because this gateway has heard nothing while it had no broker.
+    pub(crate) fn on_broker_up(&mut self, now: Duration) {
+        self.can_ping = false;
+        for watched in self.watched.values_mut() {
+            watched.on_heard(now);
+            watched.joined = None;
+        }
+        self.task.wake();
+    }
+
+    pub(crate) fn on_ping(&mut self, ping: &BrokerPing, me: &GatewayId, now: Duration) {
+        match ping {
+            BrokerPing::Subscribed => {
+                self.can_ping = true;
+                self.watched.insert(me.clone(), Watched::new(now));
+                self.watched.values_mut().for_each(Watched::begin_pings);
+                self.task.wake();
+            }
+            // A second process with our name has an alarm of its own.
+            BrokerPing::Answered(gateway) if gateway == me => self.on_goodbye(me),
+            BrokerPing::Answered(gateway) => self.change(gateway, |watched| watched.on_heard(now)),
+            BrokerPing::NoSubscriber(gateway) => self.change(gateway, Watched::on_no_subscriber),
+            BrokerPing::Handled(gateway) => self.change(gateway, |watched| watched.on_handled(now)),
+        }
+    }
+
+    /// Advances the state of each connection, and returns what follows.
+    pub(crate) fn review(
+        &mut self,
+        signs_of: impl Fn(&GatewayId) -> Signs,
+        config: &Config,
+        now: Duration,
+    ) -> Review {
+        let mut review = Review::default();
+        let mut deadlines = Vec::new();
+        self.watched.retain(|gateway, watched| {
+            let signs = signs_of(gateway);
+            review.has_broken |= watched.advance(signs, config, now);
+            watched.report(gateway, signs, &mut review.troubles);
+            match watched.state {
+                State::Alive => deadlines.push(watched.beacon_deadline(config)),
+                State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => {
+                    if watched.next_ping <= now {
+                        watched.next_ping = now + PING_INTERVAL;
+                        if self.can_ping && !signs.ignores_pings {
+                            review.pings.push(gateway.clone());
+                        }
+                    }
+                    deadlines.push(watched.next_ping);
+                }
+                // The advert of a dead gateway would otherwise begin a new watch until it expires.
+                State::Dropped { .. } | State::Absent { since: None } | State::Gone => {
+                    return signs.has_broker;
+                }
+            }
+            true
+        });
+        self.task.due = deadlines.into_iter().min();
+        review
+    }
+
+    fn change(&mut self, gateway: &GatewayId, change: impl FnOnce(&mut Watched)) {
+        if let Some(watched) = self.watched.get_mut(gateway) {
+            change(watched);
+            self.task.wake();
+        }
+    }
+}
+
+impl Watched {
+    fn new(now: Duration) -> Self {
+        Self {
+            state: State::Alive,
+            heard: now,
+            joined: None,
+            has_silent_link: false,
+            next_ping: now,
+        }
+    }
+
+    fn beacon_deadline(&self, config: &Config) -> Duration {
+        self.heard + config.periods.beacon + ANSWER_TIMEOUT
+    }
+
+    fn takes_messages(&self, signs: Signs) -> bool {
+        self.joined != Some(false) && !signs.observes
+    }
+
+    fn on_heard(&mut self, now: Duration) {
+        self.state = State::Alive;
+        self.heard = now;
+    }
+
+    fn begin_pings(&mut self) {
+        if self.state == State::Alive {
+            self.state = State::Pinged { handled: None };
+        }
+    }
+
+    fn on_no_subscriber(&mut self) {
+        match self.state {
+            State::Pinged { .. } => self.state = State::Dropped { was_lost: false },
+            State::Lost { .. } => self.state = State::Dropped { was_lost: true },
+            State::Alive | State::Dropped { .. } | State::Absent { .. } | State::Gone => {}
+        }
+    }
+
+    /// Measures the timeout between two reports of the broker. A timer would also expire while the
+    /// answer waits behind other messages, or while this process is paused.
+    fn on_handled(&mut self, now: Duration) {
+        match self.state {
+            State::Pinged { handled: None } => self.state = State::Pinged { handled: Some(now) },
+            State::Pinged { handled: Some(first) } if now < first + ANSWER_TIMEOUT => {}
+            State::Pinged { .. } | State::Lost { .. } => {
+                self.state = State::Lost { until: now + HELD_MAX };
+            }
+            State::Alive | State::Dropped { .. } | State::Absent { .. } | State::Gone => {}
+        }
+    }
+
+    /// Follows the time and the signs. Returns true if the connection has just ended in disorder.
+    fn advance(&mut self, signs: Signs, config: &Config, now: Duration) -> bool {
+        let is_linked = signs.link_heard.is_some();
+        let claims_broker = is_linked && signs.has_broker && !signs.ignores_pings;
+        self.has_silent_link &= !is_linked;
+        match self.state {
+            State::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),
+            // Pings have no result here, so only the link shows what has happened.
+            State::Pinged { handled: None } if self.heard + config.periods.beacon_expiry <= now => {
+                if is_linked {
+                    self.on_heard(now);
+                } else if self.has_silent_link && self.joined.is_some() {
+                    self.state = State::Lost { until: self.heard + HELD_MAX };
+                } else {
+                    self.state = State::Gone;
+                }
+            }
+            State::Lost { until } if until <= now => {
+                self.state = State::Gone;
+                return self.takes_messages(signs);
+            }
+            State::Dropped { was_lost } => {
+                self.state = State::Absent { since: claims_broker.then_some(now) };
+                // A sibling that still runs reports the end of its connection itself.
+                let has_died = self.joined.is_some() && !is_linked && !signs.leaves;
+                return (was_lost || has_died) && self.takes_messages(signs);
+            }
+            State::Absent { since } => {
+                self.state = State::Absent { since: claims_broker.then(|| since.unwrap_or(now)) };
+            }
+            State::Alive | State::Pinged { .. } | State::Lost { .. } | State::Gone => {}
+        }
+        false
+    }
+
+    fn report(&self, gateway: &GatewayId, signs: Signs, troubles: &mut BrokerTroubles) {
+        let names = match self.state {
+            State::Lost { .. } if self.takes_messages(signs) => &mut troubles.lost_gateways,
+            // The link of a frozen sibling counts as working until its timeout, but is not heard.
+            State::Absent { since: Some(since) }
+                if signs.link_heard > Some(since + SPLIT_AFTER) =>
+            {
+                &mut troubles.split_gateways
+            }
+            State::Alive
+            | State::Pinged { .. }
+            | State::Lost { .. }
+            | State::Dropped { .. }
+            | State::Absent { .. }
+            | State::Gone => return,
+        };
+        if names.len() < BrokerTroubles::NAMES_MAX {
+            names.insert(gateway.clone());
+        }
+    }
+}

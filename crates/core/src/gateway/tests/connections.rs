@@ -1,0 +1,71 @@
+//! Siblings that fall silent on the broker.
+
+use super::*;
+use crate::BrokerPing;
+
+fn sibling() -> GatewayId {
+    "eu-2".parse().unwrap()
+}
+
+/// Returns `eu-1`, which has just heard `eu-2` on its link and on the broker.
+fn with_sibling() -> Bench {
+    let mut bench = Bench::unlinked(config("eu", "eu-1"));
+    bench.handle(Event::BrokerPing(BrokerPing::Subscribed));
+    bench.handle(Event::BrokerPing(BrokerPing::NoSubscriber("eu-1".parse().unwrap())));
+    bench.link("eu-2", "eu");
+    bench.handle(Event::BeaconHeard(testing::beacon("eu", "eu-2", at(0).unix)));
+    bench
+}
+
+/// Lets time pass in which the link is silent, and each ping has these results. Returns true if the
+/// sibling then counts as lost.
+fn is_lost_after(bench: &mut Bench, seconds: u64, results: &[fn(GatewayId) -> BrokerPing]) -> bool {
+    for _ in 0..seconds {
+        bench.seconds += 1;
+        if bench.handle(Event::Tick).contains(&Action::PingOnBroker { gateway: sibling() }) {
+            for result in results {
+                bench.handle(Event::BrokerPing(result(sibling())));
+            }
+        }
+    }
+    bench.gateway.troubles(&"eu".parse().unwrap()).lost_gateways.contains(&sibling())
+}
+
+#[test]
+fn healthy_sibling_gets_no_ping() {
+    let mut bench = with_sibling();
+    for _ in 0..20 {
+        let mut actions = [bench.wait(1), bench.wait(1), bench.wait(1)].concat();
+        let beacon = testing::beacon("eu", "eu-2", bench.now().unix);
+        actions.extend(bench.handle(Event::BeaconHeard(beacon)));
+        assert!(!actions.iter().any(|action| matches!(action, Action::PingOnBroker { .. })));
+    }
+}
+
+#[test]
+fn sibling_is_lost_for_as_long_as_the_broker_holds_its_connection() {
+    let mut bench = with_sibling();
+    assert!(!is_lost_after(&mut bench, 20, &[BrokerPing::Handled, BrokerPing::Answered]));
+    assert!(is_lost_after(&mut bench, 5, &[BrokerPing::Handled]));
+    assert!(is_lost_after(&mut bench, 600, &[BrokerPing::Handled]));
+    assert!(!is_lost_after(&mut bench, 1, &[BrokerPing::NoSubscriber, BrokerPing::Handled]));
+}
+
+#[test]
+fn without_pings_a_silent_sibling_is_lost_for_eight_minutes() {
+    let mut bench = with_sibling();
+    assert!(!is_lost_after(&mut bench, 9, &[]));
+    assert!(is_lost_after(&mut bench, 1, &[]));
+    assert!(is_lost_after(&mut bench, 460, &[]));
+    assert!(!is_lost_after(&mut bench, 20, &[]));
+}
+
+#[test]
+fn without_pings_a_sibling_whose_host_closes_the_link_is_not_lost() {
+    for silence in [0, 20] {
+        let mut bench = with_sibling();
+        assert_eq!(is_lost_after(&mut bench, silence, &[]), silence > 0);
+        bench.handle(Event::LinkDown { link: LINK, reason: String::new() });
+        assert!(!is_lost_after(&mut bench, 15, &[]));
+    }
+}

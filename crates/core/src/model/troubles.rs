@@ -1,0 +1,74 @@
+//! Faults of a region's broker that lose messages before any gateway can count them.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::id::GatewayId;
+
+/// The current faults of a region's broker, as its gateways advertise them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BrokerTroubles {
+    /// The gateways with a dead connection that the broker may still hold. It keeps giving them their
+    /// share of the clients' requests and of the nodes' answers.
+    pub lost_gateways: BTreeSet<GatewayId>,
+    /// The monitored servers that run without their routes.
+    pub split_servers: BTreeSet<String>,
+    /// The gateways that have a broker, but whose siblings cannot reach them through it.
+    pub split_gateways: BTreeSet<GatewayId>,
+}
+
+/// The driver's report about [`Action::PingOnBroker`](crate::Action::PingOnBroker).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BrokerPing {
+    /// The driver has subscribed to pings on a new connection.
+    Subscribed,
+    /// The gateway has answered.
+    Answered(GatewayId),
+    /// The broker has no connection of the gateway, apart from the one that sent the ping.
+    NoSubscriber(GatewayId),
+    /// The broker has handled a ping, and any [`Self::NoSubscriber`] has arrived before. This is not
+    /// reported if the broker denies pings, or if a wildcard subscription hides missing subscribers.
+    Handled(GatewayId),
+}
+
+impl BrokerTroubles {
+    /// Limit on each list in an advert. Further names are left out.
+    pub const NAMES_MAX: usize = 16;
+    /// Limit on the characters in the name of a server.
+    const SERVER_NAME_MAX: usize = 128;
+
+    /// Returns true if no fault is known.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        !self.has_lost_gateway() && !self.is_split()
+    }
+
+    /// Returns true if messages may be going to a dead gateway.
+    #[must_use]
+    pub fn has_lost_gateway(&self) -> bool {
+        !self.lost_gateways.is_empty()
+    }
+
+    /// Returns true if a request reaches only the nodes on some servers of the cluster.
+    #[must_use]
+    pub fn is_split(&self) -> bool {
+        !self.split_servers.is_empty() || !self.split_gateways.is_empty()
+    }
+
+    /// Returns the names of servers within the limits, and without control characters.
+    pub fn server_names<'a>(names: impl IntoIterator<Item = &'a String>) -> BTreeSet<String> {
+        let printable = |name: &String| {
+            name.chars().filter(|letter| !letter.is_control()).take(Self::SERVER_NAME_MAX).collect()
+        };
+        names.into_iter().take(Self::NAMES_MAX).map(printable).collect()
+    }
+
+    /// Adds what another gateway of the same region has found.
+    pub fn merge(&mut self, other: &Self) {
+        self.lost_gateways.extend(other.lost_gateways.iter().cloned());
+        self.split_servers.extend(other.split_servers.iter().cloned());
+        self.split_gateways.extend(other.split_gateways.iter().cloned());
+    }
+}

@@ -1,0 +1,58 @@
+//! Dead gateways that keep their place in the queue groups, and the pings that find them.
+
+use std::time::Duration;
+
+use antiphon_core::{BrokerPing, Event, GatewayId, Release};
+
+use super::{QueuedEvent, Slot, World};
+
+/// The time after which a broker gives up a dead connection, as with `ping_interval: "5s"`.
+const HELD_FOR: Duration = Duration::from_secs(15);
+
+impl World {
+    /// Makes the broker keep the subscriptions of a gateway that is about to die.
+    pub(super) fn keep_dead_connection(&mut self, slot: Slot) {
+        let region = self.region_of(slot);
+        if self.brokers.get_mut(&region).is_some_and(|broker| broker.keep_dead(slot)) {
+            self.after(HELD_FOR, QueuedEvent::DeadConnectionEnds(slot));
+        }
+    }
+
+    pub(super) fn end_dead_connection(&mut self, slot: Slot) {
+        let region = self.region_of(slot);
+        if let Some(broker) = self.brokers.get_mut(&region) {
+            broker.drop_dead(slot);
+        }
+    }
+
+    pub(super) fn subscribe_to_pings(&mut self, slot: Slot) {
+        if self.config(slot).release() == Release::Current {
+            self.report_ping(slot, BrokerPing::Subscribed);
+        }
+    }
+
+    pub(super) fn ping_on_broker(&mut self, slot: Slot, gateway: GatewayId) {
+        let Some(broker) = self.brokers.get(&self.region_of(slot)) else { return };
+        let is_target = |other: &Slot| {
+            self.config(*other).gateway == gateway && broker.side(*other) == broker.side(slot)
+        };
+        let mut connected = broker.connected();
+        connected.retain(|other| *other != slot && is_target(other));
+        if connected.iter().any(|other| self.process(*other).paused.is_none()) {
+            self.report_ping(slot, BrokerPing::Answered(gateway.clone()));
+        } else if connected.is_empty() && !broker.dead().iter().any(is_target) {
+            self.report_ping(slot, BrokerPing::NoSubscriber(gateway.clone()));
+        }
+        self.report_ping(slot, BrokerPing::Handled(gateway));
+    }
+
+    /// Sends a report behind the broker's earlier messages. It draws no random delay, so that pings do
+    /// not change the world that a seed stands for.
+    fn report_ping(&mut self, slot: Slot, ping: BrokerPing) {
+        let process = self.process(slot);
+        let Some(connection) = process.connection else { return };
+        let at = process.from_broker.max(self.now);
+        let event = Box::new(Event::BrokerPing(ping));
+        self.queue.add(at, QueuedEvent::FromBroker { slot, connection, event });
+    }
+}
