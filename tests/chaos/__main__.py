@@ -1,7 +1,8 @@
 """Runs real gateways and brokers through random faults, ends all faults, and verifies the fabric.
 
-There are four regions on loopback, with a signed list, audit logs, events, a bucket and a service. Clients and nodes
-are emulated. Each step is printed as --script takes it; the steps are in steps.py. Needs Linux, openssl and cc.
+There are four regions on loopback, with a signed list, audit logs, events, a bucket and a service. Nodes and most
+clients are emulated. The real client must never end with 0 while a region has missed its request.
+Each step is printed as --script takes it; the steps are in steps.py. Needs Linux, openssl and cc.
 
 Exit code 0: all holds. 1: something does not. 3: the test could not run."""
 
@@ -46,6 +47,7 @@ async def start(site: Site, seed: int) -> Steps:
     verifier = Verifier(site, fleet, halts, bucket)
     if not await verifier.until("start", verifier.disagreement, now() + START_SECONDS):
         raise Broken("the fabric did not come up")
+    verifier.users.start(seed)
     return Steps(site, fleet, halts, verifier)
 
 
@@ -89,6 +91,7 @@ def parse() -> argparse.Namespace:
     add("--without", nargs="+", default=[], choices=[*WEIGHTS, "far"], help="far: clocks that are two days off")
     add("--script", help="steps instead of the seed's, such as 'kill ap-1; sleep 9; start ap-1; verify'")
     add("--plant-double", action="store_true", help="double the requests that gateways publish, which must fail")
+    add("--plant-loss", action="store_true", help="lose requests that gateways report as delivered, which must fail")
     add("--keep", type=Path, help="a new folder for files and logs, which stays")
     return parser.parse_args()
 
@@ -105,7 +108,7 @@ def main() -> int:
             folder=folder.resolve(),
             has_hub=arguments.layout == "hub",
             has_open_spokes=arguments.open_spokes,
-            doubles=arguments.plant_double,
+            copies=2 if arguments.plant_double else 0 if arguments.plant_loss else 1,
             settings={region: Settings(poll) for region in GATEWAYS},
         )
         site = Site(Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve()), layout, report)

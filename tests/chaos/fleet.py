@@ -49,8 +49,12 @@ def read(message: Message) -> tuple[dict[str, Any], dict[str, Any]]:
 
 def answer(client: Client, name: str, message: Message) -> None:
     headers, asked = read(message)
+    # The only class of a node is the region in its name.
+    if any(f".{wanted}." not in name for wanted in asked["filter"]["cf_class"] or []):
+        return
+    body = "pong" if asked["agent"] == "discovery" else compact({"statuscode": 0, "statusmsg": "OK", "data": {}})
     envelope = {"requestid": asked["requestid"], "senderid": name, "agent": asked["agent"], "time": int(time.time())}
-    reply = compact({"protocol": "choria:reply:1", "message": "{}", "envelope": envelope})
+    reply = compact({"protocol": "choria:reply:1", "message": body, "envelope": envelope})
     digest = encoded(hashlib.sha256(reply.encode()).digest())
     secure = {"protocol": "choria:secure:reply:1", "message": reply, "hash": digest}
     echoed = {key: value for key, value in headers.items() if key == "federation"}
@@ -87,7 +91,9 @@ class Fleet:
     async def start(self) -> None:
         for region in GATEWAYS:
             self.clients[region] = await self.connect(region, "client")
-            self.clients[region].subscribe(">", functools.partial(self.count, region))
+            # A subscription to ">" would hide from gateways and clients that a subject has no subscriber.
+            for prefix in ("choria", *COLLECTIVES):
+                self.clients[region].subscribe(f"{prefix}.>", functools.partial(self.count, region))
             for number in (1, 2):
                 await self.start_node(f"n{number}.{region}.example.net", region)
         await self.start_node(MOVER, "us")
@@ -191,7 +197,8 @@ class Fleet:
                 self.report.fail("event-twice", str(key))
         elif tokens[0] in COLLECTIVES:
             envelope = read(message)[1]
-            request = self.requests[envelope["requestid"]]
+            if not (request := self.requests.get(envelope["requestid"])):
+                return  # It belongs to the real client.
             if tokens[1] == "reply":
                 self.count_answer(region, request, envelope["senderid"])
             else:

@@ -10,7 +10,7 @@ GATEWAYS = {"eu": ["eu-1", "eu-2"], "us": ["us-1", "us-2"], "ap": ["ap-1"], "sa"
 ALL = [gateway for gateways in GATEWAYS.values() for gateway in gateways]
 SPOKES = ["us", "ap"]
 SERVICE_REGIONS = ["us", "ap"]
-BROKER_PORT, DOUBLING_PORT, MONITOR_PORT, LINK_PORT, HTTP_PORT, FIRST_RELAY_PORT = (
+BROKER_PORT, DEFECT_PORT, MONITOR_PORT, LINK_PORT, HTTP_PORT, FIRST_RELAY_PORT = (
     14222,
     14223,
     18222,
@@ -56,8 +56,8 @@ class Layout:
     folder: Path
     has_hub: bool
     has_open_spokes: bool
-    # True if the gateways reach their brokers through a relay that doubles requests.
-    doubles: bool
+    # The copies of each broadcast of a gateway that reach its broker. Any number but 1 is a planted defect.
+    copies: int
     settings: dict[str, Settings]
     network: str = field(default_factory=random_network)
 
@@ -99,7 +99,7 @@ jetstream {{ store_dir: "{region}.store" }}
 region = "{region}"
 gateway = "{gateway}"
 [broker]
-servers = ["nats://{named(self.ip(region))}:{DOUBLING_PORT if self.doubles else BROKER_PORT}"]
+servers = ["nats://{named(self.ip(region))}:{BROKER_PORT if self.copies == 1 else DEFECT_PORT}"]
 monitors = ["http://{named(self.ip(region))}:{MONITOR_PORT}"]
 [link]
 listen = "{self.ip(gateway)}:{LINK_PORT}"

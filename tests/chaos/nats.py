@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .layout import Address
-from .report import Report
+from .report import Report, now
 
 RECONNECT_PAUSE = 0.5
 
@@ -34,6 +34,8 @@ class Client:
         self.address, self.name = address, name
         self.writer: asyncio.StreamWriter | None = None
         self.is_connected = asyncio.Event()
+        # When the broker confirmed the subscriptions of the current connection.
+        self.since = 0.0
         self.has_pong = asyncio.Event()
         self.subscriptions: list[Subscription] = []
         self.inbox = f"_INBOX.{os.urandom(8).hex()}"
@@ -106,5 +108,7 @@ class Client:
             elif words[0] == b"PING":
                 self.send(b"PONG\r\n")
             elif words[0] == b"PONG":
+                if not self.is_connected.is_set():
+                    self.since = now()
                 self.is_connected.set()
                 self.has_pong.set()

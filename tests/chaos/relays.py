@@ -70,8 +70,10 @@ class Line:
             sink.close()
 
 
-async def double_requests(broker: Address, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Passes a gateway's connection to its broker, and repeats each broadcast that the gateway publishes."""
+async def copy_requests(
+    copies: int, broker: Address, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """Passes a gateway's connection to its broker, with this number of copies of each broadcast."""
 
     async def copy_back(source: asyncio.StreamReader) -> None:
         while data := await source.read(65536):
@@ -81,7 +83,7 @@ async def double_requests(broker: Address, reader: asyncio.StreamReader, writer:
         while command := await reader.readline():
             if command.startswith((b"PUB ", b"HPUB ")):
                 command += await reader.readexactly(int(command.split()[-1]) + 2)
-            sink.write(command * 2 if command.startswith(b"HPUB mcollective.broadcast.agent.") else command)
+            sink.write(command * copies if command.startswith(b"HPUB mcollective.broadcast.agent.") else command)
         sink.close()
 
     with contextlib.suppress(OSError, EOFError, asyncio.CancelledError):

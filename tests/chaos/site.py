@@ -16,8 +16,8 @@ from typing import Any
 from lines.namespace import end_with_parent
 from lines.site import Programs
 
-from .layout import ALL, BROKER_PORT, DOUBLING_PORT, GATEWAYS, LINK_PORT, Layout, region_of
-from .relays import Line, double_requests
+from .layout import ALL, BROKER_PORT, DEFECT_PORT, GATEWAYS, LINK_PORT, Layout, region_of
+from .relays import Line, copy_requests
 from .report import Broken, Report, now
 
 # Certificates begin so many seconds ago, so that gateways whose clocks are behind accept them.
@@ -112,10 +112,10 @@ class Site:
                 line = self.lines[frozenset((source, target))]
                 serve = functools.partial(line.serve, (self.layout.ip(target), LINK_PORT))
                 self.relays.append(await asyncio.start_server(serve, *self.layout.relay(source, target)))
-        if self.layout.doubles:
+        if self.layout.copies != 1:
             for ip in map(self.layout.ip, GATEWAYS):
-                serve = functools.partial(double_requests, (ip, BROKER_PORT))
-                self.relays.append(await asyncio.start_server(serve, ip, DOUBLING_PORT))
+                serve = functools.partial(copy_requests, self.layout.copies, (ip, BROKER_PORT))
+                self.relays.append(await asyncio.start_server(serve, ip, DEFECT_PORT))
 
     async def start_gateways(self) -> None:
         """Starts the regions in the list, and then lets sa join."""

@@ -129,6 +129,8 @@ class Steps:
         return await self.halts.order(gateway, caller, ["resume"], is_halted=False)
 
     async def do_region(self, gateway: str, change: str, region: str = "sa") -> str:
+        if change == "remove":
+            self.verifier.users.members.discard(region)
         words = {
             "add": f"add {region}.request",
             "remove": f"remove {region}",
@@ -155,6 +157,9 @@ class Steps:
 
     async def do_probe(self) -> str:
         return await self.verifier.unreached() or "all is reached"
+
+    async def do_commands(self) -> str:
+        return await self.verifier.users.alarms() or "all end with 0"
 
     async def do_verify(self) -> None:
         await self.verifier.verify()

@@ -12,6 +12,7 @@ from .layout import ALL, GATEWAYS, region_of
 from .report import now, say
 from .rest import Rest
 from .site import Site
+from .users import Users
 
 HEAL_SECONDS = 60
 # Receipts are awaited for longer than a message lives.
@@ -53,6 +54,7 @@ class Verifier:
         # The last view of eu-1, with which the others are compared.
         self.view = View(set(), {}, set(), set())
         self.probes: list[Request] = []
+        self.users = Users(site, fleet)
 
     async def verify(self) -> None:
         began = now()
@@ -65,6 +67,8 @@ class Verifier:
             await self.site.ask("eu-1", "region", "update", region, "--yes")
         self.halts.on_agreement(self.view.halted)
         self.fleet.is_resting = True
+        self.users.members = set(filter(self.is_member, GATEWAYS))
+        await self.until("false-alarm", self.users.alarms, began + HEAL_SECONDS)
         await self.until("bucket", self.unequal_copies, began + HEAL_SECONDS)
         await self.until("check", self.findings, began + HEAL_SECONDS)
         await self.until("accounts", self.open_accounts, now() + ACCOUNT_SECONDS)
