@@ -31,8 +31,9 @@ test-regions: ## test: Follow docs/regions.md under load: change regions, gatewa
 	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && $(if $(filter dev,$(PROFILE)),RATE=20) \
 	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::regions:: --nocapture
 
-test-sites: ## test: Run a hub with SITES=50 real sites, of which twelve are off, with and without a list
-	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && SITES=$(or $(SITES),50) \
+test-sites: ## test: Run a hub with SITES=50 real sites, of which twelve are off, with and without a list; and alerts in Prometheus
+	$(WITH_NATS) && PROMETHEUS="$$(.ci/promtool prometheus)" && export PROMETHEUS \
+	  && $(CARGO) build $(COMMAND:test=$(TESTED)) && SITES=$(or $(SITES),50) \
 	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::sites:: --nocapture --test-threads 1
 
 test-network: program ## test: Test links behind firewalls, through a proxy, without IPv4 and on bad lines, in network namespaces (root)

@@ -1,18 +1,33 @@
 # Alerts for gateways. They recognise gateways by the metric antiphon_info and not by the name of a
-# job, so that they work with any scrape configuration. Set the job's scrape interval to a minute or
-# less. Each alert has a case in antiphon.tests.yaml: make test-rules.
+# job. Give the job "honor_labels: true", and a scrape interval of a minute or less. Each alert has a
+# case in antiphon.tests.yaml: make test-rules.
 groups:
   - name: antiphon
     rules:
+      # The sites whose hub allows them to be off. A hub is never among them, because the [spokes] of
+      # one of its sites could otherwise silence the alerts about it.
+      - record: region:antiphon_region_away:excused
+        expr: |-
+          group by (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info{exported_region=""})
+          unless on (fabric, region)
+          (last_over_time(antiphon_info[3d]) and on (instance, job) last_over_time(antiphon_hub[3d]) == 1)
+      - alert: AntiphonLabelsRenamed
+        expr: |-
+          group by (job) (antiphon_info{exported_region!=""} or antiphon_info{exported_gateway!=""} or antiphon_info{exported_fabric!=""})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Prometheus renames the labels of gateways in job {{ $labels.job }}'
+          description: 'Its targets have a label region, gateway or fabric, so other alerts name the wrong place or do not fire. Set honor_labels: true for the job.'
       # Three days, so that an alert from Friday evening still fires on Monday morning. A region
-      # that was taken out of service fires for as long: silence it. Here and below, "unless ...
-      # antiphon_region_away" spares the sites whose hub allows them to be off.
+      # that was taken out of service fires for as long: silence it.
       - alert: AntiphonRegionDown
         expr: |-
           group by (fabric, region) (last_over_time(antiphon_info[3d]))
           unless
           group by (fabric, region) ((antiphon_joined == 1) * on (instance, job) group_left (fabric, region) antiphon_info)
-          unless on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info)
+          unless on (fabric, region) region:antiphon_region_away:excused
         for: 1m
         labels:
           severity: critical
@@ -24,7 +39,7 @@ groups:
         expr: |-
           (antiphon_region_reachable == 0 unless on (instance, job) antiphon_observes == 1)
           * on (instance, job) group_left (fabric, gateway) antiphon_info
-          unless on (instance, job) (antiphon_info and on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info))
+          unless on (instance, job) (antiphon_info and on (fabric, region) region:antiphon_region_away:excused)
         for: 1m
         labels:
           severity: critical
@@ -40,7 +55,7 @@ groups:
           topk by (instance, job) (1,
             max by (instance, job, fabric, region, gateway) (max_over_time(timestamp(antiphon_info)[3d:1m]))
           )
-          unless on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info)
+          unless on (fabric, region) region:antiphon_region_away:excused
         for: 2m
         labels:
           severity: warning
@@ -53,6 +68,7 @@ groups:
             (antiphon_joined == 1 unless on (instance, job) antiphon_observes == 1)
             * on (instance, job) group_left (fabric, region) antiphon_info
           ) < 2
+          unless on (fabric, region) (antiphon_info and on (instance, job) antiphon_needs_spare == 0)
         for: 15m
         labels:
           severity: warning
@@ -119,7 +135,7 @@ groups:
         expr: |-
           (antiphon_link_up == 0)
           * on (instance, job) group_left (fabric) antiphon_info
-          unless on (instance, job) (antiphon_info and on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info))
+          unless on (instance, job) (antiphon_info and on (fabric, region) region:antiphon_region_away:excused)
         for: 5m
         labels:
           severity: warning
@@ -343,7 +359,7 @@ groups:
         expr: |-
           (antiphon_bucket_lag_seconds > 60)
           * on (instance, job) group_left (fabric, region, gateway) antiphon_info
-          unless on (fabric, region) (antiphon_region_away * on (instance, job) group_left (fabric) antiphon_info)
+          unless on (fabric, region) region:antiphon_region_away:excused
         for: 1m
         labels:
           severity: warning

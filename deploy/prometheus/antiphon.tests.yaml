@@ -115,6 +115,47 @@ tests:
             exp_annotations:
               summary: 'Gateway eu-2 does not answer'
               description: 'If another gateway of its region fails too, the region is lost. Messages that a killed gateway held are in doubt at the others.'
+  - name: AntiphonLabelsRenamed
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="dc-1:7442", job="antiphon", fabric="acme", region="dc", gateway="dc-1"}'
+        values: '1+0x9 stale'
+      - series: 'antiphon_info{instance="dc-1:7442", job="antiphon", fabric="acme", region="dc", gateway="dc-1", exported_region="dc"}'
+        values: '_x10 1+0x20'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AntiphonLabelsRenamed
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: AntiphonLabelsRenamed
+        exp_alerts:
+          - exp_labels: {job: antiphon, severity: critical}
+            exp_annotations:
+              summary: 'Prometheus renames the labels of gateways in job antiphon'
+              description: 'Its targets have a label region, gateway or fabric, so other alerts name the wrong place or do not fire. Set honor_labels: true for the job.'
+  - name: A site needs no spare, and cannot excuse its hub
+    interval: 1m
+    input_series:
+      - series: 'antiphon_info{instance="dc-1:7442", job="antiphon", fabric="acme", region="dc", gateway="dc-1"}'
+        values: '1+0x4 stale'
+      - series: 'antiphon_hub{instance="dc-1:7442", job="antiphon"}'
+        values: '1+0x4 stale'
+      - series: 'up{instance="dc-1:7442", job="antiphon"}'
+        values: '1+0x4 0+0x55'
+      - series: 'antiphon_info{instance="shop-1:7442", job="antiphon", fabric="acme", region="shop", gateway="shop-1"}'
+        values: '1+0x60'
+      - series: 'antiphon_joined{instance="shop-1:7442", job="antiphon"}'
+        values: '1+0x60'
+      - series: 'antiphon_needs_spare{instance="shop-1:7442", job="antiphon"}'
+        values: '0+0x60'
+      - series: 'antiphon_region_away{instance="shop-1:7442", job="antiphon", region="dc"}'
+        values: '_x5 1+0x55'
+    promql_expr_test:
+      - expr: count by (alertname, region) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="AntiphonGatewayDown", region="dc"}', value: 1}
+          - {labels: '{alertname="AntiphonRegionDown", region="dc"}', value: 1}
   - name: AntiphonNoSpare
     # One of two gateways stops.
     interval: 1m

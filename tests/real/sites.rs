@@ -1,5 +1,6 @@
 //! A hub with sites that are off. `make test-sites` runs it with 50 sites.
 
+mod alerts;
 mod star;
 
 use std::fs;

@@ -276,8 +276,11 @@ impl Star {
         }
     }
 
+    pub(super) fn http(&self, gateway: &str) -> std::net::SocketAddr {
+        ([127, 0, 0, 1], self.ports[gateway] + 2).into()
+    }
+
     pub(super) async fn metrics(&self, gateway: &str) -> String {
-        let address = ([127, 0, 0, 1], self.ports[gateway] + 2).into();
-        http::get(address, "/metrics").await.unwrap().body
+        http::get(self.http(gateway), "/metrics").await.unwrap().body
     }
 }

@@ -19,6 +19,7 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+      honorLabels: true
       interval: {{ .serviceMonitor.interval }}
 {{- end }}
 {{- if .prometheusRule.enabled }}
