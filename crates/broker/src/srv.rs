@@ -154,7 +154,8 @@ impl Srv {
     /// Reads the system's configuration each time, because machines move between networks.
     fn resolver_config(&self) -> Result<(ResolverConfig, ResolverOpts), SrvError> {
         let Some(address) = self.name_server else {
-            return read_system_conf().map_err(SrvError::System);
+            #[allow(clippy::useless_conversion, reason = "the error has another type on macOS")]
+            return read_system_conf().map_err(|error| SrvError::System(error.into()));
         };
         let mut connection = ConnectionConfig::udp();
         connection.port = address.port();

@@ -148,7 +148,7 @@ impl DiscoveryArgs {
     /// no option selects another way to find nodes.
     ///
     /// # Errors
-    /// Returns [`CommandError::NamesOnInput`] or [`CommandError::NothingOnInput`].
+    /// Returns an error if it is unclear whether the input should select the nodes.
     pub(super) async fn take_input(
         &mut self,
         filter: &Filter,
@@ -165,6 +165,8 @@ impl DiscoveryArgs {
             // command hardly wants to address all nodes.
             Piped::Names if is_empty(filter) => return Err(CommandError::NamesOnInput),
             Piped::Nothing if is_empty(filter) => return Err(CommandError::NothingOnInput),
+            // Ignoring a list would send the request to more nodes than the user meant.
+            Piped::Unknown => return Err(CommandError::UnknownInput),
             Piped::Names | Piped::Nothing | Piped::Other => {}
         }
         Ok(())

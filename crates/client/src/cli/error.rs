@@ -151,6 +151,11 @@ pub enum CommandError {
     /// Standard input was redirected from a command or file that named no nodes.
     #[error("standard input contains no nodes; add < /dev/null to ask all nodes")]
     NothingOnInput,
+    /// Standard input is a pipe, and this system cannot inspect it for a list of nodes.
+    #[error(
+        "standard input is a pipe: add --nodes - to ask the nodes in it, or < /dev/null to ignore it"
+    )]
+    UnknownInput,
     /// A file or standard input cannot be read.
     #[error("cannot read {name}")]
     Read {
@@ -201,6 +206,7 @@ impl CommandError {
             | Self::Needs { .. }
             | Self::CompoundList
             | Self::NamesOnInput
+            | Self::UnknownInput
             | Self::Read { .. }
             | Self::TaskInput(_)
             | Self::Inputs { .. }

@@ -14,7 +14,6 @@ use std::time::Duration;
 use antiphon_text::Text;
 use rustix::fs::{FileType, fstat, tell};
 use rustix::io::{Errno, pread, read};
-use rustix::pipe::{PipeFlags, SpliceFlags, pipe_with, tee};
 use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
@@ -39,6 +38,8 @@ pub(super) enum Piped {
     Names,
     /// No data, although a shell connected standard input to another command or a file.
     Nothing,
+    /// A pipe, on a system that cannot inspect one.
+    Unknown,
     /// Any other content, which is ignored.
     Other,
 }
@@ -65,6 +66,7 @@ pub(super) async fn look(console: &mut Console) -> Piped {
             Ok(Seen::Text(bytes)) => bytes,
             Ok(Seen::Silence) => Vec::new(),
             Ok(Seen::End) if is_ours => return Piped::Nothing,
+            Err(Errno::NOSYS) => return Piped::Unknown,
             Ok(Seen::End | Seen::Elsewhere) | Err(_) => return Piped::Other,
         };
         if text.iter().any(|byte| !byte.is_ascii_whitespace()) {
@@ -95,18 +97,33 @@ fn see(input: BorrowedFd<'_>) -> Result<Seen, Errno> {
     let length = if kind == FileType::RegularFile {
         pread(input, &mut *bytes, tell(input)?)?
     } else if kind == FileType::Fifo {
-        let (ours, copy) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::NONBLOCK)?;
-        match tee(input, copy, BYTES_MAX, SpliceFlags::NONBLOCK) {
+        match peek(input, &mut bytes) {
             Err(Errno::AGAIN) => return Ok(Seen::Silence),
-            Ok(0) => 0,
-            Ok(_) => read(ours, &mut *bytes)?,
-            Err(error) => return Err(error),
+            length => length?,
         }
     } else {
         return Ok(Seen::Elsewhere);
     };
     bytes.truncate(length);
     Ok(if length == 0 { Seen::End } else { Seen::Text(bytes) })
+}
+
+/// Copies the data in a pipe without consuming it, and returns its length.
+#[cfg(target_os = "linux")]
+fn peek(pipe: BorrowedFd<'_>, bytes: &mut [u8]) -> Result<usize, Errno> {
+    use rustix::pipe::{PipeFlags, SpliceFlags, pipe_with, tee};
+
+    let (ours, copy) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::NONBLOCK)?;
+    match tee(pipe, copy, bytes.len(), SpliceFlags::NONBLOCK)? {
+        0 => Ok(0),
+        _ => read(ours, bytes),
+    }
+}
+
+/// Fails, because only Linux has `tee(2)`.
+#[cfg(not(target_os = "linux"))]
+fn peek(_pipe: BorrowedFd<'_>, _bytes: &mut [u8]) -> Result<usize, Errno> {
+    Err(Errno::NOSYS)
 }
 
 /// Classifies the content of an input, of which perhaps only the beginning is available.
@@ -144,6 +161,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn an_input_that_was_looked_at_is_still_there() {
         let (ours, theirs) = io::pipe().unwrap();
         assert!(matches!(see(ours.as_fd()), Ok(Seen::Silence)));

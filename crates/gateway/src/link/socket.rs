@@ -47,6 +47,7 @@ impl LinkSocket {
     /// Selects the congestion control BBR for a distant data connection, if the system permits it.
     /// Unlike CUBIC, BBR keeps its speed over a pause and despite random loss, so a burst of answers
     /// arrives sooner. But it slows down for a round trip every 10 s, which would delay pings.
+    #[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "only Linux has BBR"))]
     pub(crate) fn tune_for(&self, connection: Connection) {
         let socket = self.untuned.lock().unwrap_or_else(PoisonError::into_inner).take();
         #[cfg(target_os = "linux")]

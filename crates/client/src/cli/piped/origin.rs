@@ -38,6 +38,10 @@ pub(super) fn wait_time() -> Duration {
 /// Returns true if a shell redirected our standard input. Other programs do not count, because they
 /// often start commands with an empty pipe.
 pub(super) fn is_redirected() -> bool {
+    // Other systems have no `/proc`. There too, an empty file of nodes must not mean all nodes.
+    if !cfg!(target_os = "linux") {
+        return true;
+    }
     let input = |process: &Path| std::fs::read_link(process.join("fd/0")).ok();
     let Some(parent) = parent() else { return false };
     let Some((ours, theirs)) = input(Path::new("/proc/self")).zip(input(&parent)) else {

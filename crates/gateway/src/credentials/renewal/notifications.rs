@@ -1,6 +1,8 @@
 //! Notifications from the system that files may have changed.
 
-use std::path::{Path, PathBuf};
+#[cfg(target_os = "linux")]
+use std::path::Path;
+use std::path::PathBuf;
 
 /// Most symbolic links that are followed from one file. Certificate stores need fewer.
 #[cfg(target_os = "linux")]

@@ -11,14 +11,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{Mode, fchmod},
-    net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType, bind, listen, socket_with},
-};
-use tokio::net::UnixListener;
+use rustix::fs::{Mode, fchmod};
+use tokio::net::{UnixListener, UnixSocket};
 
 /// Most connections that wait to be accepted.
-const BACKLOG: i32 = 64;
+const BACKLOG: u32 = 64;
 
 /// The reason why a socket could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -94,18 +91,16 @@ fn remove_stale(path: &Path) -> Result<(), SocketError> {
 }
 
 fn open(path: &Path, access: Access) -> io::Result<UnixListener> {
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    let socket = socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)?;
+    let socket = UnixSocket::new_stream()?;
     // On Linux, the file gets the mode of the socket. So without a later change of the mode, other
     // users can never open it.
     fchmod(&socket, Mode::RUSR | Mode::WUSR)?;
-    bind(&socket, &SocketAddrUnix::new(path)?)?;
+    socket.bind(path)?;
     match access {
         Access::Owner => {}
         Access::AllUsers => set_access(path, access)?,
     }
-    listen(&socket, BACKLOG)?;
-    UnixListener::from_std(socket.into())
+    socket.listen(BACKLOG)
 }
 
 #[cfg(test)]
