@@ -1,94 +1,225 @@
-//! `--admin ssh://`, with a real `sshd` on loopback and keys that exist only for this test.
+//! `--admin ssh://`, with a real `sshd` on loopback and keys that exist only for each test.
 
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Stdio, time::Duration};
+mod host;
 
-use antiphon_lab::{ports, wait};
-use antiphon_tests::{Fabric, program};
-use tokio::{
-    net::TcpStream,
-    process::{Child, Command},
-};
+use std::{fs, os::unix::process::ExitStatusExt, path::Path, process::Stdio};
 
-const SSHD: &str = "/usr/sbin/sshd";
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::{io::AsyncWriteExt, process::Child, time::timeout};
 
-/// Starts `sshd`, and writes an `ssh` to the folder that knows it under the name `gateway`. The
-/// server runs no command, and forwards no agent.
-async fn start_sshd(folder: &Path) -> Child {
-    for key in ["host", "user"] {
-        let mut keygen = Command::new("ssh-keygen");
-        keygen.args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(folder.join(key));
-        assert!(keygen.status().await.unwrap().success());
+use self::host::{Host, PATIENCE};
+
+/// A text that occurs once in each answer of [`watch`].
+const ANSWER: &str = "\"schema\"";
+
+/// Starts a watch that writes to the file `watched`, and waits for some answers.
+async fn watch(host: &Host) -> Child {
+    fs::write(host.path("watched"), "").unwrap();
+    let mut shell = host.shell("exec antiphon gateways -o json --watch=200ms >watched");
+    let child = shell.stderr(Stdio::piped()).spawn().unwrap();
+    host.until_written("watched", ANSWER, 3).await;
+    child
+}
+
+/// Restarts the gateway, and waits until the watch shows it again.
+async fn restart_watched(host: &mut Host) {
+    host.fabric.restart("eu-1").await;
+    let answers = host.read("watched").matches(ANSWER).count();
+    host.until_written("watched", ANSWER, answers + 2).await;
+}
+
+/// Sends a signal, which must end the command, close its standard error, and leave no process.
+async fn end_with(host: &Host, child: Child, signal: Signal) {
+    let pid = Pid::from_raw(child.id().unwrap().cast_signed()).unwrap();
+    kill_process(pid, signal).unwrap();
+    let output = timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
+    assert_eq!(output.status.signal(), Some(signal.as_raw()));
+    host.until_no_process().await;
+}
+
+/// A command on a terminal, whose screen is the file `screen`.
+struct OnTerminal<'a> {
+    host: &'a Host,
+    script: Child,
+}
+
+impl<'a> OnTerminal<'a> {
+    /// Starts the command, and waits for the prompt. Its process id is in the file `pid`.
+    async fn start(host: &'a Host, command: &str, prompt: &str) -> Self {
+        let lines = format!(
+            "trap : INT; stty -g >before; sh -c 'echo $$ >pid; exec {command}'; code=$?\n\
+             stty -g >after; echo \"exit $code.\"; read -r line; echo \"shell read <$line>\"\n"
+        );
+        fs::write(host.path("lines"), lines).unwrap();
+        fs::write(host.path("screen"), "").unwrap();
+        // A shell starts its background jobs, perhaps these tests, with SIGINT ignored.
+        let mut shell =
+            host.shell("exec script -qfc 'exec env --default-signal sh lines' /dev/null >screen");
+        let script = shell.stdin(Stdio::piped()).spawn().unwrap();
+        host.until_written("screen", prompt, 1).await;
+        Self { host, script }
     }
-    let (port, dir) = (ports::free().unwrap(), folder.display());
-    let host_key = fs::read_to_string(folder.join("host.pub")).unwrap();
-    for (name, text) in [
-        (
-            "sshd_config",
-            format!(
-                "ListenAddress 127.0.0.1:{port}\nHostKey {dir}/host\nAuthorizedKeysFile {dir}/user.pub\n\
-                 AuthenticationMethods publickey\nStrictModes no\nPidFile none\nMaxSessions 0\n"
-            ),
-        ),
-        (
-            "ssh_config",
-            format!(
-                "Host gateway\nHostName 127.0.0.1\nPort {port}\nIdentityFile {dir}/user\nBatchMode yes\n\
-                 IdentityAgent none\nUserKnownHostsFile {dir}/known_hosts\n"
-            ),
-        ),
-        ("known_hosts", format!("[127.0.0.1]:{port} {host_key}")),
-        (
-            "ssh",
-            format!(
-                "#!/bin/sh\necho $$ \"$@\" > {dir}/call\nexec /usr/bin/ssh -F {dir}/ssh_config \"$@\"\n"
-            ),
-        ),
-    ] {
-        fs::write(folder.join(name), text).unwrap();
+
+    async fn press(&mut self, keys: &str) {
+        self.script.stdin.as_mut().unwrap().write_all(keys.as_bytes()).await.unwrap();
     }
-    fs::set_permissions(folder.join("ssh"), fs::Permissions::from_mode(0o700)).unwrap();
-    let mut sshd = Command::new(SSHD);
-    sshd.args(["-D", "-e", "-f"]).arg(folder.join("sshd_config")).stdin(Stdio::null());
-    let log = fs::File::create(folder.join("sshd.log")).unwrap();
-    let sshd = sshd.stderr(log).kill_on_drop(true).spawn().unwrap();
-    let listens = async || TcpStream::connect(("127.0.0.1", port)).await.ok();
-    let listens = wait::until(Duration::from_secs(30), listens).await;
-    assert!(listens.is_some(), "{}", fs::read_to_string(folder.join("sshd.log")).unwrap());
-    sshd
+
+    /// Waits for the exit code. The terminal must be unchanged, and no password may have leaked.
+    async fn finish(mut self, code: i32) {
+        self.host.until_written("screen", &format!("exit {code}."), 1).await;
+        assert_eq!(self.host.read("after"), self.host.read("before"));
+        self.press("next\n").await;
+        self.host.until_written("screen", "shell read <next>", 1).await;
+        assert!(!self.host.read("screen").contains("secret"));
+        self.host.until_no_process().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_reach_a_socket_through_ssh() {
-    let lacks_folder = rustix::process::geteuid().is_root() && !Path::new("/run/sshd").exists();
-    if !Path::new(SSHD).exists() || lacks_folder {
-        return println!("skipped: needs {SSHD}, and /run/sshd for root");
+async fn commands_log_in_once_and_wait_for_a_slow_jump_host() {
+    let Some(host) = Host::start("").await else { return };
+    host.configure("Host gateway\nProxyCommand sh -c 'sleep 4; exec ssh -W %h:%p jump'\n");
+
+    let printed = host.succeed("antiphon ping --timeout 2").await;
+
+    assert!(!printed.contains("ssh://"), "{printed}");
+    assert_eq!(host.logins(), 2, "one at the jump host, and one at the gateway");
+    host.configure("");
+    let printed =
+        host.exit_with(3, "antiphon check --wait 3s --admin ssh://gateway/none.sock").await;
+    assert!(printed.contains("cannot open /none.sock there"), "{printed}");
+    assert_eq!(host.logins(), 3);
+    host.until_no_process().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_logs_in_again_after_a_break_but_not_after_a_refusal() {
+    let Some(mut host) = Host::start("").await else { return };
+    host.configure("LogLevel QUIET\n");
+    let child = watch(&host).await;
+    assert_eq!(host.logins(), 1);
+
+    restart_watched(&mut host).await;
+    assert_eq!(host.logins(), 2);
+
+    fs::write(host.path("user.pub"), "").unwrap();
+    host.fabric.restart("eu-1").await;
+    let output = timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
+    assert_eq!(output.status.code(), Some(3));
+    for line in ["antiphon status --watch", "antiphon check --wait 1h"] {
+        let printed = host.exit_with(3, line).await;
+        assert!(printed.contains("Permission denied"), "{printed}");
     }
-    let fabric = Fabric::up(|options| (options.gateways, options.nodes) = (1, 0)).await;
-    let folder = tempfile::tempdir().unwrap();
-    let _sshd = start_sshd(folder.path()).await;
-    let run = async |line: &str| {
-        let mut command = Command::new(program());
-        command.args(line.split(' ')).env("PATH", folder.path()).env_remove("ANTIPHON_ADMIN");
-        let output = command.env("XDG_CONFIG_HOME", folder.path()).output().await.unwrap();
-        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
-    };
-    let gateway = fabric.gateways().next().unwrap();
-    let address = gateway.admin().replace("unix:", "ssh://gateway");
+    assert_eq!(host.logins(), 5);
+    host.until_no_process().await;
+}
 
-    run(&format!("context add acme --admin {address}")).await;
-    let (code, printed) = run("gateways").await;
+#[tokio::test(flavor = "multi_thread")]
+async fn prompt_for_a_passphrase_leaves_the_terminal_unchanged() {
+    let Some(host) = Host::start("").await else { return };
+    host.succeed("ssh-keygen -q -p -a 1 -N secret -f user").await;
+    let prompted = async || OnTerminal::start(&host, "antiphon gateways", "passphrase").await;
 
-    assert!(code == Some(0) && printed.contains(gateway.name()), "{printed}");
-    let call = fs::read_to_string(folder.path().join("call")).unwrap();
-    assert!(call.contains(" -a ") && call.ends_with(" -- gateway\n"), "{call}");
-    let stat = format!("/proc/{}/stat", call.split(' ').next().unwrap());
-    let has_ended =
-        async || fs::read_to_string(&stat).map_or(true, |it| it.contains(") Z")).then_some(());
-    wait::until(Duration::from_secs(30), has_ended).await.expect("ssh ends with the command");
-    let missing = format!("gateways --admin ssh://gateway{}/none.sock", folder.path().display());
-    let (code, printed) = run(&missing).await;
-    assert!(code == Some(3) && printed.contains("none.sock there"), "{printed}");
-    fs::write(folder.path().join("user.pub"), "").unwrap();
-    let (code, printed) = run("gateways").await;
-    assert!(code == Some(3) && printed.contains("Permission denied"), "{printed}");
+    for (keys, code) in [("secret\n", 0), ("secret\x03", 130)] {
+        let mut terminal = prompted().await;
+        terminal.press(keys).await;
+        terminal.finish(code).await;
+    }
+    for settings in ["", "Host gateway\nProxyJump jump\n"] {
+        host.configure(settings);
+        let terminal = prompted().await;
+        host.succeed("kill $(cat pid)").await;
+        terminal.finish(143).await;
+    }
+
+    assert_eq!(host.logins(), 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shared_connection_is_used_and_keeps_running() {
+    let Some(host) = Host::start("").await else { return };
+    host.configure("Host gateway\nProxyJump jump\nControlMaster auto\nControlPath master-%r\nControlPersist 60\n");
+
+    host.succeed("antiphon gateways && antiphon gateways").await;
+    host.install(Path::new("/bin/false"));
+    host.succeed("antiphon gateways && antiphon gateways").await;
+
+    host.succeed("ssh gateway true && ssh -O exit gateway").await;
+    assert_eq!(host.logins(), 2, "one at the jump host, and one at the gateway");
+    host.until_no_process().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn interactive_settings_are_ignored_and_signals_leave_no_process() {
+    let profile = "ForceCommand echo \"<$SSH_AUTH_SOCK>\" >agent; printf Welcome; eval \"$SSH_ORIGINAL_COMMAND\"";
+    let Some(host) = Host::start(profile).await else { return };
+    host.configure("RemoteCommand exit 1\nRequestTTY force\nForwardAgent yes\n");
+
+    host.succeed("eval $(ssh-agent -s); trap 'ssh-agent -k' EXIT; antiphon gateways").await;
+    assert_eq!(host.read("agent"), "<>\n");
+    for signal in [Signal::TERM, Signal::KILL] {
+        end_with(&host, watch(&host).await, signal).await;
+    }
+
+    assert_eq!(host.logins(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hardened_server_works_with_sudo_and_the_audit_log_names_the_user() {
+    let Some(host) = Host::start("DisableForwarding yes").await else { return };
+
+    let printed = host.exit_with(3, "antiphon gateways --admin ssh://alice@gateway").await;
+    assert!(printed.contains("use ssh+sudo://"), "{printed}");
+    host.succeed("antiphon log-level warn --admin ssh+sudo://alice@gateway").await;
+    let printed =
+        host.exit_with(3, "antiphon status --watch --admin ssh+sudo://carol@gateway").await;
+    assert!(printed.contains("sudo: a password is required"), "{printed}");
+    for (keys, code) in [("secret\x03", 130), ("secret\n", 0)] {
+        let command = "antiphon log-level info --admin ssh+sudo://bob@gateway";
+        let mut terminal = OnTerminal::start(&host, command, "[sudo] password").await;
+        terminal.press(keys).await;
+        terminal.finish(code).await;
+    }
+
+    let audit = host.fabric.folder().join("eu/audit-eu-1.jsonl");
+    for user in ["sudo by alice", "sudo by bob"] {
+        host.until_written(audit.to_str().unwrap(), user, 1).await;
+    }
+    assert_eq!(host.logins(), 5);
+    host.install(Path::new("/none"));
+    let printed = host.exit_with(3, "antiphon gateways").await;
+    assert!(printed.contains("not found") && printed.contains("DisableForwarding"), "{printed}");
+    host.until_no_process().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn account_that_may_only_forward_takes_a_second_login() {
+    let Some(mut host) = Host::start("MaxSessions 0").await else { return };
+    host.configure("RemoteCommand exit 1\nRequestTTY force\n");
+    let add = format!("antiphon context add tunnel --admin ssh://gateway{}", host.socket());
+    host.succeed(&format!("{add} && antiphon context use tunnel")).await;
+
+    let child = watch(&host).await;
+    restart_watched(&mut host).await;
+
+    assert_eq!(host.logins(), 2);
+    end_with(&host, child, Signal::KILL).await;
+}
+
+mod upgrade {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs the previous release: make test-upgrade PREVIOUS=FILE"]
+    async fn gateway_of_the_previous_release_is_found_and_reached() {
+        let previous = std::env::var_os("PREVIOUS").expect("PREVIOUS is the path of a program");
+        let Some(mut host) = Host::start("").await else { return };
+        host.fabric.restart_as("eu-1", Path::new(&previous)).await;
+        host.install(Path::new(&previous));
+
+        let child = watch(&host).await;
+
+        assert!(host.logins() <= 2, "{}", host.read("sshd.log"));
+        end_with(&host, child, Signal::TERM).await;
+    }
 }

@@ -29,7 +29,7 @@ use tokio::{
 use tokio_rustls::TlsConnector;
 use tonic::{Code, Status};
 
-pub use self::ssh::SshAddress;
+pub use self::ssh::{SUDO_NAME_PREFIX, SshAddress};
 use crate::{
     Answer, PolicyOutcome, Purpose, Question, Report,
     earlier::{RELEASE, with_release},
@@ -51,7 +51,7 @@ pub enum Address {
     Unix(PathBuf),
     /// TCP with certificates on both sides.
     Tcp(Endpoint),
-    /// A Unix socket on another machine, which `ssh` forwards.
+    /// A Unix socket on another machine, which is reached through `ssh`.
     Ssh(SshAddress),
 }
 
@@ -118,10 +118,12 @@ impl From<Box<Status>> for AdminError {
 #[derive(Clone)]
 pub struct Client {
     client: AdminClient<SingleConnection>,
+    connection: SingleConnection,
 }
 
 impl Client {
-    /// Connects to a gateway. TCP requires `tls`, and a Unix socket ignores it.
+    /// Connects to a gateway. TCP requires `tls`, and a Unix socket ignores it. For `ssh://`, the
+    /// caller must log in and use [`over`](Self::over).
     pub async fn connect(
         address: &Address,
         tls: Option<&CredentialFiles>,
@@ -129,22 +131,9 @@ impl Client {
         let failed = |source| AdminError::Connect { address: address.clone(), source };
         match address {
             Address::Unix(path) => {
-                Self::over(UnixStream::connect(path).await.map_err(failed)?, address, None).await
+                Self::over(UnixStream::connect(path).await.map_err(failed)?, address).await
             }
-            Address::Ssh(remote) => {
-                let (stream, ssh) = remote.connect().await.map_err(failed)?;
-                // `ssh` accepts the connection before it knows whether it can open the socket.
-                if let Ok(mut client) = Self::over(stream, address, Some(ssh)).await
-                    && client.is_answering().await
-                {
-                    return Ok(client);
-                }
-                Err(failed(io::Error::other(format!(
-                    "cannot open {} there: add the path of the gateway's socket to the address, and \
-                     log in as a user who may open it",
-                    remote.socket()
-                ))))
-            }
+            Address::Ssh(_) => Err(failed(io::ErrorKind::Unsupported.into())),
             Address::Tcp(endpoint) => {
                 let missing = || AdminError::NoCertificate { address: address.clone() };
                 let files = tls.ok_or_else(missing)?;
@@ -155,7 +144,7 @@ impl Client {
                 let place = (endpoint.host(), endpoint.port());
                 let handshake = |tcp| connector.connect(name.clone(), tcp);
                 let connected = tcp::open_with(place, CONNECT_TIMEOUT, handshake).await;
-                Self::over(connected.map_err(failed)?.map_err(failed)?, address, None).await
+                Self::over(connected.map_err(failed)?.map_err(failed)?, address).await
             }
         }
     }
@@ -176,6 +165,26 @@ impl Client {
     pub async fn is_answering(&mut self) -> bool {
         let answer = self.client.snapshot(snapshot_request()).await;
         answer.map_or_else(|status| is_from_gateway(&status), |_| true)
+    }
+
+    /// Returns true if the connection has ended.
+    pub fn is_closed(&self) -> bool {
+        self.connection.0.is_closed()
+    }
+
+    /// Tests the connection with one request.
+    ///
+    /// Returns [`AdminError::Declined`] if the operator has no rights at all, and another error if no
+    /// gateway answers.
+    pub async fn probe(&mut self) -> Result<(), AdminError> {
+        match self.client.snapshot(snapshot_request()).await {
+            Err(status) if !is_from_gateway(&status) => Err(Box::new(status).into()),
+            // The code is the same for an operator who only lacks the right to read.
+            Err(status) if status.message().contains("has no rights") => {
+                Err(AdminError::Declined(status.message().to_owned()))
+            }
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// Returns the gateway's records of requests.
@@ -318,10 +327,10 @@ impl Client {
         Ok(serde_json::from_slice(&reply.into_inner().json)?)
     }
 
-    async fn over(
+    /// Uses a stream that leads to the gateway at `address`.
+    pub async fn over(
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         address: &Address,
-        ssh: Option<tokio::process::Child>,
     ) -> Result<Self, AdminError> {
         let (sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(stream))
             .await
@@ -332,10 +341,10 @@ impl Client {
             if let Err(error) = connection.await {
                 tracing::debug!(%error, "the connection to the gateway ended");
             }
-            drop(ssh);
         });
-        let client = AdminClient::with_origin(SingleConnection(sender), Uri::from_static(ORIGIN));
-        Ok(Self { client: client.max_decoding_message_size(REPLY_BYTES_MAX) })
+        let connection = SingleConnection(sender);
+        let client = AdminClient::with_origin(connection.clone(), Uri::from_static(ORIGIN));
+        Ok(Self { client: client.max_decoding_message_size(REPLY_BYTES_MAX), connection })
     }
 }
 
@@ -370,9 +379,10 @@ impl FromStr for Address {
         if let Some(path) = text.strip_prefix("unix:").filter(|path| !path.is_empty()) {
             return Ok(Self::Unix(path.into()));
         }
-        let parsed = match text.strip_prefix("ssh://") {
-            Some(rest) => rest.parse().ok().map(Self::Ssh),
-            None => text.parse().ok().map(Self::Tcp),
+        let parsed = if text.contains("://") {
+            text.parse().ok().map(Self::Ssh)
+        } else {
+            text.parse().ok().map(Self::Tcp)
         };
         parsed.ok_or_else(|| AddressError { text: text.to_owned() })
     }

@@ -24,7 +24,7 @@ mod topic;
 
 pub use answer::{Answer, Reply};
 pub use antiphon_buckets::{State as BucketState, Status as BucketStatus};
-pub use client::{Address, AddressError, AdminError, Client, SshAddress};
+pub use client::{Address, AddressError, AdminError, Client, SUDO_NAME_PREFIX, SshAddress};
 pub use fault::{Fault, LineFault, OUTDATED, Severity, usable_gateways};
 pub use reload::{KeyChange, ReloadOutcome, ReloadQuery};
 pub use report::*;

@@ -35,7 +35,7 @@ use crate::{
     Exit, Failure,
     command::runtime,
     output::screen::{message, print},
-    source::admin::AdminArgs,
+    source::admin::{AdminArgs, ssh},
 };
 
 /// Default port of the console. If it is taken, the system chooses a free one.
@@ -77,7 +77,7 @@ async fn serve(args: &Args) -> Result<Exit, Failure> {
     let served = server::serve(listener, access, poller);
     let ended = tokio::select! {
         served = served => served.map_err(Failure::problem),
-        interrupted = tokio::signal::ctrl_c() => interrupted.map_err(Into::into),
+        interrupted = ssh::interrupted() => interrupted.map_err(Into::into),
     };
     ended.map(|()| Exit::Good)
 }

@@ -41,7 +41,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>, commit: Option<&str>) -> E
         Ok(cli) => cli,
         Err(error) => return explain_usage(&error).into(),
     };
-    run::run(cli, commit).unwrap_or_else(|failure| {
+    let result = run::run(cli, commit);
+    source::admin::ssh::log_out();
+    result.unwrap_or_else(|failure| {
         output::screen::message(format_args!("antiphon: {failure}"));
         failure.exit.into()
     })

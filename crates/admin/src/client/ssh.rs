@@ -1,32 +1,18 @@
-//! Reaches the admin socket of another machine through the user's `ssh`.
-//!
-//! `ssh` forwards a local socket, and runs no command on that machine. The local socket exists only
-//! until the one connection is made.
+//! The address of an admin socket on another machine, which commands reach through `ssh`.
 
-use std::{
-    fmt, fs, io,
-    os::unix::fs::DirBuilderExt,
-    path::PathBuf,
-    process::Stdio,
-    str::FromStr,
-    sync::atomic::{AtomicU64, Ordering},
-    time::{Duration, SystemTime},
-};
+use std::{fmt, str::FromStr};
 
-use tokio::{
-    net::UnixStream,
-    process::{Child, Command},
-    time::sleep,
-};
+const SCHEME: &str = "ssh";
+const SCHEME_WITH_SUDO: &str = "ssh+sudo";
 
-/// The folder of a gateway's socket, unless its configuration names another.
-const FOLDER_DEFAULT: &str = "/run/antiphon";
-/// The interval at which the local socket is tried while `ssh` logs in.
-const POLL: Duration = Duration::from_millis(20);
+/// The prefix of the abstract name that a process under `sudo` gives to its end of a connection. The
+/// name continues with `PID/USER`, so that the gateway can record which user ran `sudo`.
+pub const SUDO_NAME_PREFIX: &str = "antiphon-sudo/";
 
-/// An address of the form `ssh://[USER@]HOST[:PORT][/SOCKET]`.
+/// An address of the form `ssh[+sudo]://[USER@]HOST[:PORT][/SOCKET]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SshAddress {
+    uses_sudo: bool,
     user: Option<String>,
     /// A name, or an IP address without brackets.
     host: String,
@@ -34,54 +20,46 @@ pub struct SshAddress {
     socket: Option<String>,
 }
 
-/// A folder that only the user can enter. It is removed when it is dropped.
-struct PrivateFolder(PathBuf);
-
 impl SshAddress {
-    /// Returns the path of the socket on the other machine. By default, the gateway is named like
-    /// the first part of its host.
-    pub(super) fn socket(&self) -> String {
-        let gateway = self.host.split('.').next().unwrap_or_default();
-        self.socket.clone().unwrap_or_else(|| format!("{FOLDER_DEFAULT}/{gateway}.sock"))
+    /// Returns true if the socket is opened with `sudo`.
+    pub fn uses_sudo(&self) -> bool {
+        self.uses_sudo
     }
 
-    /// Starts `ssh`, and waits until it has logged in. The connection ends with the returned process.
-    pub(super) async fn connect(&self) -> io::Result<(UnixStream, Child)> {
-        let folder = PrivateFolder::create()?;
-        let local = folder.0.join("socket");
-        let mut command = Command::new("ssh");
-        // A shared connection (-S) would keep the forwarding after this process has ended.
-        command.args(["-N", "-T", "-a", "-x", "-S", "none", "-L"]);
-        command.arg(format!("{}:{}", local.display(), self.socket()));
-        command.args(self.user.iter().flat_map(|user| ["-l", user]));
-        command.args(self.port.iter().flat_map(|port| ["-p".to_owned(), port.to_string()]));
-        command.args(["--", &self.host]).stdin(Stdio::null()).stdout(Stdio::null());
-        let spawned = command.kill_on_drop(true).spawn();
-        let mut ssh =
-            spawned.map_err(|error| io::Error::other(format!("cannot run ssh: {error}")))?;
-        loop {
-            if let Ok(stream) = UnixStream::connect(&local).await {
-                return Ok((stream, ssh));
-            }
-            if let Some(status) = ssh.try_wait()? {
-                return Err(io::Error::other(format!("ssh has ended with {status}")));
-            }
-            sleep(POLL).await;
-        }
+    /// Returns the arguments of `ssh` that name the user and the machine. No option may follow them.
+    pub fn destination(&self) -> Vec<String> {
+        let user = self.user.iter().flat_map(|user| ["-l".to_owned(), user.clone()]);
+        let port = self.port.iter().flat_map(|port| ["-p".to_owned(), port.to_string()]);
+        user.chain(port).chain(["--".to_owned(), self.host.clone()]).collect()
+    }
+
+    /// Returns the path of the socket, if the address has one. It needs no quotes in a shell.
+    pub fn socket(&self) -> Option<&str> {
+        self.socket.as_deref()
+    }
+
+    /// Returns the file name of the socket of a gateway that is named like the first part of its host.
+    pub fn socket_of_host(&self) -> String {
+        format!("{}.sock", self.host.split('.').next().unwrap_or_default())
     }
 }
 
 impl FromStr for SshAddress {
     type Err = ();
 
-    /// Parses the text after `ssh://`. No part can pass for an option of `ssh`, and none contains
-    /// a character that `ssh` expands, or that the shell of a `ProxyCommand` would interpret.
+    /// Parses the address. No part can pass for an option of `ssh`, and none contains a character
+    /// that `ssh` expands, or that a shell on either machine would interpret.
     fn from_str(text: &str) -> Result<Self, ()> {
         let checked = |part: &str, signs: &str| {
             let is_allowed = |c: char| c.is_ascii_alphanumeric() || signs.contains(c);
             let is_valid =
                 !part.is_empty() && !part.starts_with('-') && part.chars().all(is_allowed);
             is_valid.then(|| part.to_owned()).ok_or(())
+        };
+        let (uses_sudo, text) = match text.split_once("://") {
+            Some((SCHEME, rest)) => (false, rest),
+            Some((SCHEME_WITH_SUDO, rest)) => (true, rest),
+            _ => return Err(()),
         };
         let (login, socket) = text.split_at(text.find('/').unwrap_or(text.len()));
         let (user, place) = login.rsplit_once('@').map_or((None, login), |(u, p)| (Some(u), p));
@@ -94,6 +72,7 @@ impl FromStr for SshAddress {
             None => checked(host, "-._")?,
         };
         Ok(Self {
+            uses_sudo,
             user: user.map(|user| checked(user, "-._@")).transpose()?,
             host,
             port,
@@ -104,30 +83,12 @@ impl FromStr for SshAddress {
 
 impl fmt::Display for SshAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { user, host, port, socket } = self;
+        let Self { uses_sudo, user, host, port, socket } = self;
+        let scheme = if *uses_sudo { SCHEME_WITH_SUDO } else { SCHEME };
         let user = user.as_ref().map(|user| format!("{user}@")).unwrap_or_default();
         let host = if host.contains(':') { &format!("[{host}]") } else { host };
         let port = port.map(|port| format!(":{port}")).unwrap_or_default();
-        write!(f, "ssh://{user}{host}{port}{}", socket.as_deref().unwrap_or_default())
-    }
-}
-
-impl PrivateFolder {
-    /// Creates the folder. Fails if it exists, because another user may have prepared it.
-    fn create() -> io::Result<Self> {
-        static COUNT: AtomicU64 = AtomicU64::new(0);
-        let nanos = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().subsec_nanos();
-        let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("antiphon-{}-{count}-{nanos:x}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        fs::DirBuilder::new().mode(0o700).create(&path)?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for PrivateFolder {
-    fn drop(&mut self) {
-        fs::remove_dir_all(&self.0).ok();
+        write!(f, "{scheme}://{user}{host}{port}{}", socket.as_deref().unwrap_or_default())
     }
 }
 
@@ -138,20 +99,23 @@ mod tests {
     #[test]
     fn ssh_address_keeps_its_text_and_defaults_to_the_socket_of_its_host() {
         for (text, socket) in [
-            ("ssh://eu-1.example.net", "/run/antiphon/eu-1.sock"),
+            ("ssh://eu-1.example.net", "eu-1.sock"),
+            ("ssh+sudo://alice@eu-1", "eu-1.sock"),
             ("ssh://root@eu-1:2222/run/gw.sock", "/run/gw.sock"),
             ("ssh://[::1]:22/s", "/s"),
         ] {
             let Ok(Address::Ssh(address)) = text.parse() else { panic!("{text}") };
-            assert_eq!([address.to_string(), address.socket()], [text, socket]);
+            assert_eq!(address.to_string(), text);
+            assert_eq!(address.socket().unwrap_or(&address.socket_of_host()), socket);
         }
     }
 
     #[test]
     fn ssh_address_cannot_pass_for_an_option_or_a_command() {
-        for text in
-            ["", "-v", "-l@h", "u@-h", "h;x", "$(x)@h", "h:x", "h/a:b", "h/%d", "h x", "::1"]
-        {
+        for text in [
+            "", "-v", "-l@h", "u@-h", "h;x", "$(x)@h", "h:x", "h/a:b", "h/%d", "h x", "h/a'b",
+            "h/a b", "h/$x", "h/a;b", "h/*", "::1",
+        ] {
             assert!(format!("ssh://{text}").parse::<Address>().is_err(), "{text}");
         }
     }

@@ -12,7 +12,7 @@ use antiphon_client::{
         ReqArgs, TasksCommand,
     },
 };
-use tokio::time::timeout;
+use tokio::{signal::unix::SignalKind, time::timeout};
 
 use self::gateways::Gateways;
 use super::runtime;
@@ -20,7 +20,10 @@ use crate::{
     Failure,
     context::{Context, Contexts},
     resource,
-    source::{admin::AdminArgs, nodes::query},
+    source::{
+        admin::{AdminArgs, ssh},
+        nodes::query,
+    },
 };
 
 /// The time for which a ping waits for a gateway, to learn which regions exist.
@@ -136,6 +139,11 @@ pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failu
     environment.fabric = Some(Arc::new(gateways.clone()));
     environment.allow_missing_regions = allow_missing_regions.to_vec();
     let asked = async {
+        // A ping asks the gateway for the nodes that should answer. Other commands may not need it.
+        if matches!(ask, Ask::Ping(_)) {
+            admin.log_in().await;
+        }
+        ssh::leave_to_command(SignalKind::interrupt());
         let mut console = Console::of_process();
         match ask {
             Ask::Ping(args) => {

@@ -48,7 +48,7 @@ pub struct AddArgs {
     /// The name of the context: letters, digits, dots, - and _
     #[arg(value_parser = name)]
     name: String,
-    /// A gateway's admin address: unix:PATH, host:port or ssh://[USER@]HOST[:PORT][/SOCKET]
+    /// A gateway's admin address: unix:PATH, host:port or ssh[+sudo]://[USER@]HOST[:PORT][/SOCKET]
     #[arg(long, value_name = "ADDR", conflicts_with = "lab")]
     admin: Option<Address>,
     /// The client certificate for an admin address on TCP

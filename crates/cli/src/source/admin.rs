@@ -2,6 +2,7 @@
 
 mod address;
 mod silence;
+pub(crate) mod ssh;
 mod tls;
 
 use std::{path::Path, path::PathBuf, sync::Arc, time::Duration};
@@ -31,9 +32,6 @@ pub use address::{ChoiceError, LabError};
 /// The time that a gateway may take to answer. A healthy one answers at once.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The time for a login with `ssh`, which may ask the user for a password.
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// The most open questions on one connection. A gateway takes 32 calls on a connection, and the time
 /// that a further one waits would count against its timeout.
 pub(crate) const QUESTIONS_MAX: usize = 24;
@@ -48,7 +46,7 @@ const POLL: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(next_help_heading = "Which gateway")]
 pub struct AdminArgs {
-    /// The gateway's admin address, unix:PATH, host:port or ssh://[USER@]HOST[:PORT][/SOCKET]
+    /// The gateway's admin address, unix:PATH, host:port or ssh[+sudo]://[USER@]HOST[:PORT][/SOCKET]
     /// [default: $ANTIPHON_ADMIN, or the only socket in /run/antiphon]
     #[arg(long, value_name = "ADDR")]
     admin: Option<Address>,
@@ -152,18 +150,30 @@ impl AdminArgs {
         place.into_iter().chain(self.tls.options()).collect()
     }
 
-    /// Connects to the gateway at the given address.
+    /// Logs in if the gateway is reached through `ssh`. Call it before a time limit starts, because
+    /// a login may wait for the user. If it fails, [`connect`](Self::connect) returns the reason.
+    pub(crate) async fn log_in(&self) {
+        if let Ok(Address::Ssh(remote)) = self.address() {
+            ssh::connect(&remote).await.ok();
+        }
+    }
+
+    /// Connects to the gateway at the given address. All connections through `ssh` share one login.
     pub async fn connect_to(&self, address: &Address) -> Result<AdminConnection, Failure> {
+        if let Address::Ssh(remote) = address {
+            return ssh::connect(remote).await;
+        }
         let tls = self.tls.files();
-        let connecting = Box::pin(Client::connect(address, tls.as_ref()));
-        let limit = if matches!(address, Address::Ssh(_)) { LOGIN_TIMEOUT } else { ANSWER_TIMEOUT };
-        let client = within(limit, address, connecting).await?;
-        let questions = Arc::new(Semaphore::new(QUESTIONS_MAX));
-        Ok(AdminConnection { client, address: address.clone(), questions })
+        let client = in_time(address, Box::pin(Client::connect(address, tls.as_ref()))).await?;
+        Ok(AdminConnection::new(client, address.clone()))
     }
 }
 
 impl AdminConnection {
+    fn new(client: Client, address: Address) -> Self {
+        Self { client, address, questions: Arc::new(Semaphore::new(QUESTIONS_MAX)) }
+    }
+
     /// Returns the address of the gateway.
     pub fn address(&self) -> &Address {
         &self.address
@@ -284,24 +294,21 @@ pub fn absolute_path(path: &Path) -> String {
 /// not verified, because the operator's own machine supplies them.
 pub(crate) fn who() -> String {
     let user = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok());
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    format!("{}@{}", user.unwrap_or_else(|| "unknown".to_owned()), host.trim())
+    format!("{}@{}", user.unwrap_or_else(|| "unknown".to_owned()), host_name())
+}
+
+/// Returns the name of this machine, as its kernel knows it.
+pub(crate) fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
 async fn in_time<T>(
     address: &Address,
     answer: impl Future<Output = Result<T, AdminError>>,
 ) -> Result<T, Failure> {
-    within(ANSWER_TIMEOUT, address, answer).await
-}
-
-async fn within<T>(
-    limit: Duration,
-    address: &Address,
-    answer: impl Future<Output = Result<T, AdminError>>,
-) -> Result<T, Failure> {
-    let late = |_| anyhow!("{address}: no answer within {}s", limit.as_secs());
-    let answer = timeout(limit, answer).await.map_err(late).map_err(Failure::unanswered)?;
+    let late = |_| anyhow!("{address}: no answer within {}s", ANSWER_TIMEOUT.as_secs());
+    let answer =
+        timeout(ANSWER_TIMEOUT, answer).await.map_err(late).map_err(Failure::unanswered)?;
     answer.map_err(|error| failure(address, error))
 }
 

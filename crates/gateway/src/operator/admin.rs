@@ -5,6 +5,7 @@ mod connections;
 mod listener;
 mod operators;
 mod socket;
+mod sudo;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 

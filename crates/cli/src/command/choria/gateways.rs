@@ -80,6 +80,7 @@ impl Gateways {
 
     /// Asks one gateway after the other, until one answers.
     async fn ask_any(&self, query: &ReachQuery) -> Result<Vec<MissingRegion>, Failure> {
+        self.admin.log_in().await;
         let patience = query.timeout.max(PATIENCE);
         let mut result = Ok(Vec::new());
         for address in self.addresses(query.region.as_deref())? {

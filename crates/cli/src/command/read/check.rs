@@ -30,7 +30,11 @@ use crate::{
         summary::Detail,
         table::Table,
     },
-    source::{absence, admin::AdminArgs, archive::Archive},
+    source::{
+        absence,
+        admin::{AdminArgs, ssh},
+        archive::Archive,
+    },
     suggest::did_you_mean,
 };
 
@@ -167,12 +171,15 @@ async fn run_blocking(
 
 /// Runs the checks once, or until the result is good or the time of `--wait` is up.
 async fn check_until_good(args: &Args) -> Result<Checked, Failure> {
+    if !args.pre && args.archive.is_none() {
+        args.admin.log_in().await;
+    }
     let end = args.wait.map(|wait| Instant::now() + wait);
     loop {
         let looked = Box::pin(look(args)).await;
         let good = match &looked {
             Ok(checked) => check::exit(&checked.answers, args.strict) == Exit::Good,
-            Err(failure) => failure.exit == Exit::Usage,
+            Err(failure) => failure.exit == Exit::Usage || ssh::is_final(failure),
         };
         match end {
             Some(end) if !good && Instant::now() + PAUSE < end => sleep(PAUSE).await,

@@ -2,17 +2,14 @@
 
 use std::{future::pending, io};
 
-use tokio::{
-    io::{Interest, unix::AsyncFd},
-    signal::ctrl_c,
-};
+use tokio::io::{Interest, unix::AsyncFd};
 
-use crate::{Failure, output::screen};
+use crate::{Failure, output::screen, source::admin::ssh};
 
 /// Waits for Ctrl-C, or until the reader of standard output has ended, as `grep -m 1` does.
 pub(super) async fn interrupted() -> Result<(), Failure> {
     tokio::select! {
-        signal = ctrl_c() => Ok(signal?),
+        signal = ssh::interrupted() => Ok(signal?),
         () = output_closed() => Ok(()),
     }
 }

@@ -17,7 +17,11 @@ use crate::command::runtime;
 use crate::{
     Exit, Failure,
     output::screen::Screen,
-    source::{admin::AdminArgs, only, query_all, view::View},
+    source::{
+        admin::{AdminArgs, ssh},
+        only, query_all,
+        view::View,
+    },
     top::{Flow, State, draw},
 };
 
@@ -137,6 +141,7 @@ async fn keep_asking(args: Args, period: Duration, inputs: mpsc::Sender<Input>) 
 async fn await_signals(inputs: mpsc::Sender<Input>) {
     let signals = [SignalKind::terminate(), SignalKind::hangup(), SignalKind::quit()].map(signal);
     let [Ok(mut terminated), Ok(mut hung_up), Ok(mut quit)] = signals else { return };
+    ssh::leave_to_command(SignalKind::terminate());
     tokio::select! {
         _ = terminated.recv() => {}
         _ = hung_up.recv() => {}

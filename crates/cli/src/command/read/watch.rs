@@ -5,7 +5,7 @@ use std::{io::IsTerminal, time::Duration};
 use tokio::time;
 
 use super::{ReportFormat, interrupt::interrupted};
-use crate::{Exit, Failure, output::screen};
+use crate::{Exit, Failure, output::screen, source::admin::ssh};
 
 /// The default interval.
 const PERIOD_DEFAULT: &str = "2s";
@@ -31,7 +31,7 @@ impl WatchArgs {
 }
 
 /// Calls `show` repeatedly until interrupted. Continues if a gateway does not answer, because it
-/// may come back, but not after a usage error.
+/// may come back, but not after a usage error or a refused login.
 pub(super) async fn forever<F: Future<Output = Result<Exit, Failure>>>(
     period: Duration,
     output: ReportFormat,
@@ -42,15 +42,22 @@ pub(super) async fn forever<F: Future<Output = Result<Exit, Failure>>>(
     let mut last = Exit::Good;
     let mut first = true;
     loop {
-        tokio::select! {
-            _ = ticks.tick() => {}
+        let next = async {
+            ticks.tick().await;
+            begin(output, first)?;
+            Ok::<_, Failure>(show().await)
+        };
+        let shown = tokio::select! {
+            biased;
             stop = interrupted() => return stop.map(|()| last),
-        }
-        begin(output, first)?;
+            shown = Box::pin(next) => shown?,
+        };
         first = false;
-        match show().await {
+        match shown {
             Ok(exit) => last = exit,
-            Err(failure) if failure.exit == Exit::Usage => return Err(failure),
+            Err(failure) if failure.exit == Exit::Usage || ssh::is_final(&failure) => {
+                return Err(failure);
+            }
             Err(failure) => {
                 screen::message(format_args!("antiphon: {failure}"));
                 last = failure.exit;

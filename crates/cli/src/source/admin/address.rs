@@ -117,7 +117,7 @@ pub(super) fn only_socket(folder: impl AsRef<Path>) -> Result<Address, ChoiceErr
     }
 }
 
-fn sockets(folder: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn sockets(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();

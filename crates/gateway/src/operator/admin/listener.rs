@@ -15,6 +15,7 @@ use tokio_rustls::TlsAcceptor;
 use super::{
     operators::{Operators, Peer},
     socket::{self, Access, SocketError},
+    sudo,
 };
 use crate::{
     audit, config,
@@ -152,7 +153,10 @@ impl Incoming {
             Self::Unix(stream) => {
                 let peer = stream.peer_cred().ok()?;
                 let (uid, name) = (peer.uid(), users::name_of(peer.uid()));
-                let description = audit::local(&peer, name.as_deref());
+                let mut description = audit::local(&peer, name.as_deref());
+                if let Some(user) = sudo::invoking_user(&stream, uid) {
+                    description = format!("{description}, sudo by {user}");
+                }
                 Some((Box::pin(stream), Peer::User { uid, name, description }))
             }
             Self::Tcp(stream, tls) => handshake(stream, tls).await,

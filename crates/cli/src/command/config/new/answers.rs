@@ -268,7 +268,7 @@ fn from_folder(folder: &Path, file: PathBuf) -> io::Result<PathBuf> {
 /// Returns the address at which other regions can dial this host. The kernel often knows only the
 /// first part of the name, which other regions cannot resolve.
 fn this_host(certified: &[String]) -> Result<Endpoint, Failure> {
-    let short = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let short = crate::source::admin::host_name();
     let name = certified_host(certified, short.trim())
         .or_else(full_name)
         .unwrap_or_else(|| short.trim().to_owned());
