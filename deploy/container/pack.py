@@ -12,6 +12,7 @@ import io
 import json
 import os
 import platform
+import subprocess
 import sys
 import tarfile
 from pathlib import Path
@@ -65,11 +66,14 @@ def full_name(name: str) -> str:
     return name if registry == "localhost" or "." in registry or ":" in registry else f"docker.io/{name}"
 
 
-def image(files: bytes, name: str, config: dict[str, object], time: int, level: int = 9) -> bytes:
-    """Returns the archive of an image whose only layer is the tar archive `files`. `level` is that of gzip."""
+def image(files: bytes, name: str, config: dict[str, object], time: int, level: int = 9, machine: str = "") -> bytes:
+    """Returns the archive of an image whose only layer is the tar archive `files`.
+
+    `level` is that of gzip. `machine` is the architecture of its programs, if it is not that of this machine.
+    """
     description = {
         "created": strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(time)),
-        "architecture": ARCHITECTURES[platform.machine()],
+        "architecture": ARCHITECTURES[machine or platform.machine()],
         "os": "linux",
         "config": config,
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(files).hexdigest()}"]},
@@ -113,7 +117,9 @@ def main() -> None:
         sys.exit(f"{folder} does not contain usr/bin/antiphon: use make image")
     archive.parent.mkdir(parents=True, exist_ok=True)
     time = int(os.environ.get("SOURCE_DATE_EPOCH", "0"))
-    archive.write_bytes(image(layer(folder, time), name, CONFIG, time))
+    script = Path(__file__).resolve().parents[1] / "package/machine"
+    machine = subprocess.check_output([script, folder / "usr/bin/antiphon"], text=True).strip()
+    archive.write_bytes(image(layer(folder, time), name, CONFIG, time, machine=machine))
     print(archive)
 
 
