@@ -106,6 +106,8 @@ def pod_problems(objects):
         if pod["automountServiceAccountToken"] is not False:
             yield f"{name}: gets a ServiceAccount token"
         volumes = {volume["name"] for volume in pod["volumes"]}
+        claims = of_kind(objects, "StatefulSet")[name]["spec"].get("volumeClaimTemplates", [])
+        volumes |= {claim["metadata"]["name"] for claim in claims}
         used = set()
         for container in pod.get("initContainers", []) + pod["containers"]:
             yield from container_problems(name, container)

@@ -96,7 +96,7 @@ def lay_out(pod, container, objects, authority, made, folder):
         place.mkdir(parents=True, exist_ok=True)
         places[mount["name"]] = place
         files = {}
-        volume = volumes[mount["name"]]
+        volume = volumes.get(mount["name"], {})  # a claim is not among the volumes, and starts empty
         for source in volume.get("projected", {}).get("sources", [volume]):
             files.update(source_files(source, maps, made))
         if files:

@@ -13,6 +13,7 @@ import address
 import chart
 import dependency
 import fabric
+import persistence
 import pod
 import readme
 import yaml
@@ -164,6 +165,7 @@ def region_list_problems(authority: pod.Authority) -> Iterator[str]:
         (folder / "list").write_text(region("init", "eu.request", "--key", "operator.key"))
         values = HERE / "values/existing-secret.yaml"
         options = ["--set-json", f"regionList.signers={signers}", "--set-file", f"regionList.content={folder}/list"]
+        options += ["--set", "config.regions.unlisted=refuse"]
         before = chart.render(values, *options)
         yield from config_problems(before, authority)
         if "\n[regions]\n" not in chart.of_kind(before, "ConfigMap")["antiphon"]["data"]["antiphon-0.toml"]:
@@ -195,6 +197,8 @@ def main():
     for what, problems in dependency.TESTS.items():
         check(what, problems())
     check("stopping a gateway restarts no other", stopped_problems())
+    check("persistence gives each pod a claim", persistence.claim_problems())
+    check("the notes warn of an audit log that would not last", persistence.warning_problems())
     check("a list of regions reaches the gateways", region_list_problems(authority))
     for what, problems in address.TESTS.items():
         check(what, problems(ANTIPHON))

@@ -150,6 +150,11 @@ broker:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 1Gi}
 
+persistence:
+  enabled: false
+  size: 2Gi
+  storageClass: ""
+
 http:
   listen: 0.0.0.0
   port: 7442

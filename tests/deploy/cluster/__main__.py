@@ -41,6 +41,8 @@ OWN = [
 # Objects that an uninstall may leave. cert-manager keeps its secrets unless it is configured
 # otherwise (see README.md), and the operator's secret belongs to the operator.
 KEPT = {"secret/antiphon-broker-tls", "secret/antiphon-tls", "secret/gateway-approle"}
+# Kubernetes keeps the claims of a StatefulSet.
+KEPT |= {"persistentvolumeclaim/state-antiphon-0", "persistentvolumeclaim/state-antiphon-1"}
 
 # When a gateway leaves a server, nats-server may deliver a request of the next moment twice: see
 # "Maintain a broker" in docs/maintenance.md. If gateways were the cause, there would be more.

@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from cluster import nats, shown, vault
+from cluster import nats, previous, shown, storage, vault
 from cluster.node import is_ready, kubectl
 from cluster.wait import Failed, until
 
@@ -34,6 +34,7 @@ class Year:
         yield "nothing happens", self.rest, False
         yield "gateways restarted", self.restart_gateways, False
         yield "brokers restarted", self.restart_brokers, False
+        yield "upgraded from the previous chart", lambda: previous.upgrade(self.eu), False
         yield "gateways evicted", self.evict, False
         yield "invalid value, rolled back", self.bad_value, False
         yield "scaled out and in", self.scale, False
@@ -43,6 +44,8 @@ class Year:
         yield "certificate for Choria's broker", self.enrol, False
         yield "gateway killed", self.kill, True
         yield "gateway frozen", self.freeze, True
+        yield "persistence turned on", lambda: storage.turn_on([self.eu, self.us]), False
+        yield "persistence: all pods deleted at once", lambda: storage.delete_all_pods([self.eu, self.us]), True
         yield "certificates from Vault instead", self.use_vault, False
         if "NATS_CHART" in os.environ:
             yield "a third region, on NATS' chart", self.join, False

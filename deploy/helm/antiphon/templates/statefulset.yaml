@@ -1,8 +1,8 @@
 {{- $name := include "antiphon.fullname" . -}}
 {{- $waits := include "antiphon.waits" . -}}
 {{- /* True if the user mounts a volume of their own for the gateway's state. */}}
-{{- $state := false }}
-{{- range .Values.extraVolumeMounts }}{{ if eq (trimSuffix "/" .mountPath) "/var/lib/antiphon" }}{{ $state = true }}{{ end }}{{ end }}
+{{- $state := include "antiphon.userMounts" (dict "root" . "path" "/var/lib/antiphon") -}}
+{{- $persists := include "antiphon.persists" . -}}
 {{- $vault := include "antiphon.asksVault" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -18,6 +18,9 @@ spec:
     type: RollingUpdate
   selector:
     matchLabels: {{- include "antiphon.selector" . | nindent 6 }}
+  {{- if $persists }}
+  volumeClaimTemplates: {{- include "antiphon.claim" . | nindent 4 }}
+  {{- end }}
   template:
     metadata:
       labels:
@@ -155,6 +158,10 @@ spec:
             {{- if not $state }}
             - {name: state, mountPath: /var/lib/antiphon}
             {{- end }}
+            {{- if and $persists (not (include "antiphon.userMounts" (dict "root" . "path" "/var/log/antiphon"))) }}
+            # The same volume again, so that the audit log has the path that it has on other machines.
+            - {name: state, mountPath: /var/log/antiphon}
+            {{- end }}
             {{- if or .Values.certificates.trust.configMap .Values.certificates.trust.secret }}
             - {name: trust, mountPath: /etc/antiphon/trust, readOnly: true}
             {{- end }}
@@ -194,7 +201,7 @@ spec:
             name: {{ $name }}
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
-        {{- if not $state }}
+        {{- if not (or $state $persists) }}
         # The lists of nodes and regions, and halts. A new pod copies them from other gateways.
         - name: state
           emptyDir: {sizeLimit: 64Mi}
