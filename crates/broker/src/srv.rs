@@ -54,7 +54,7 @@ const SERVERS_MAX: usize = 64;
 /// The SRV records that name servers. The `Display` output is `SRV records <name>[, <name>]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Srv {
-    services: &'static [&'static str],
+    services: Vec<&'static str>,
     domain: Option<String>,
     name_server: Option<SocketAddr>,
 }
@@ -92,27 +92,34 @@ impl Srv {
     /// Selects the records for nodes, and for clients that are not federated. Without `domain`,
     /// that of the system is used.
     pub fn brokers(domain: Option<String>) -> Self {
-        Self { services: BROKERS, domain, name_server: None }
+        Self { services: BROKERS.to_vec(), domain, name_server: None }
     }
 
     /// Selects the records for federated clients. Without `domain`, that of the system is used.
     pub fn federation_brokers(domain: Option<String>) -> Self {
-        Self { services: FEDERATION_BROKERS, domain, name_server: None }
+        Self { services: FEDERATION_BROKERS.to_vec(), domain, name_server: None }
     }
 
     /// Selects the records for the servers of a cluster. Without `domain`, that of the system is used.
     pub fn cluster_peers(domain: Option<String>) -> Self {
-        Self { services: CLUSTER_PEERS, domain, name_server: None }
+        Self { services: CLUSTER_PEERS.to_vec(), domain, name_server: None }
     }
 
     /// Selects the records for Puppet Servers. Without `domain`, that of the system is used.
     pub fn puppet_servers(domain: Option<String>) -> Self {
-        Self { services: PUPPET_SERVERS, domain, name_server: None }
+        Self { services: PUPPET_SERVERS.to_vec(), domain, name_server: None }
     }
 
     /// Selects the records for PuppetDB. Without `domain`, that of the system is used.
     pub fn puppet_databases(domain: Option<String>) -> Self {
-        Self { services: PUPPET_DATABASES, domain, name_server: None }
+        Self { services: PUPPET_DATABASES.to_vec(), domain, name_server: None }
+    }
+
+    /// Also selects the records of [`Self::brokers`], which count only if the others do not exist.
+    #[must_use]
+    pub fn or_brokers(mut self) -> Self {
+        self.services.extend(BROKERS);
+        self
     }
 
     /// Queries this name server instead of the system's, and only over UDP.

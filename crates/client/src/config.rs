@@ -209,7 +209,9 @@ fn federations(
         Cluster::try_from(name)
             .map_err(|error| ConfigError::Federation { name: source.clone(), error })
     };
-    names.into_iter().map(parse).collect()
+    // Nodes would run a request once for each time that their cluster is named.
+    let mut seen = std::collections::BTreeSet::new();
+    names.into_iter().filter(|name| seen.insert(name.clone())).map(parse).collect()
 }
 
 /// Returns the name of this host, for configurations that do not set an identity.

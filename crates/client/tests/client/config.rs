@@ -248,17 +248,33 @@ fn brokers_that_are_not_named_are_left_to_dns_and_then_to_the_default() {
 }
 
 #[test]
-fn federated_clients_have_no_default_broker() {
+fn federated_client_falls_back_to_its_ordinary_brokers() {
     let files = Files::new();
-    let hosts = "plugin.choria.federation_middleware_hosts = fed.example.net:4222";
-    let without = CHORIA.replace(hosts, "");
-    assert_eq!(
-        files.problem("client.conf", &without),
-        "client.conf: plugin.choria.federation_middleware_hosts is not set, and use_srv is off"
-    );
-    let config = files.load("client.conf", &without.replace("use_srv = false", "use_srv = true"));
-    let config = config.unwrap();
-    assert_eq!((config.brokers.len(), config.srv), (0, Some(Srv::federation_brokers(None))));
+    let ordinary = ["nats://a.example.net:4222", "nats://b.example.net:4223"];
+    let text = CHORIA.replace("plugin.choria.federation_middleware_hosts", "#");
+    let config = files.load("client.conf", &text).unwrap();
+    assert_eq!(config.brokers, ordinary);
+    assert_eq!(config.srv, None);
+
+    let text = text.replace("use_srv = false", "use_srv = true");
+    let config = files.load("client.conf", &text).unwrap();
+    assert_eq!(config.brokers, ordinary);
+    assert_eq!(config.srv, Some(Srv::federation_brokers(None)));
+
+    let text = text.replace("plugin.choria.middleware_hosts", "#");
+    let config = files.load("client.conf", &text).unwrap();
+    assert_eq!(config.brokers, ["nats://puppet:4222"]);
+    let records = config.srv.unwrap().to_string();
+    assert!(records.starts_with(&Srv::federation_brokers(None).to_string()), "{records}");
+    assert!(records.contains("_mcollective-server._tcp"), "{records}");
+}
+
+#[test]
+fn federation_that_is_named_twice_is_asked_once() {
+    let files = Files::new();
+    let source = Source::File(files.write("client.conf", CHORIA));
+    let config = load(&source, &["us", "eu", "us"], &environment(&[])).unwrap();
+    assert_eq!(clusters(&config), ["us", "eu"]);
 }
 
 #[test]

@@ -8,25 +8,33 @@ use super::Reader;
 const MIDDLEWARE: &str = "plugin.choria.middleware_hosts";
 const FEDERATION_MIDDLEWARE: &str = "plugin.choria.federation_middleware_hosts";
 
-/// The broker of a client without federation, if neither a file nor DNS names one.
+/// The broker of a client, if neither a file nor DNS names one.
 const DEFAULT_BROKER: &str = "puppet:4222";
 
 impl Reader<'_> {
-    /// Returns the configured brokers, or the DNS records that name them. Federated clients have no
-    /// default broker, as in go-choria.
+    /// Returns the configured brokers, and the DNS records that take precedence over them.
+    ///
+    /// Unlike in go-choria, a federated client that finds no broker of a federation uses its
+    /// ordinary ones, because gateways take federated requests there.
     pub(super) fn brokers(&mut self, federated: bool) -> (Vec<String>, Option<Srv>) {
-        let key = if federated { FEDERATION_MIDDLEWARE } else { MIDDLEWARE };
-        let mut hosts = self.settings.list(key);
         let use_srv = self.settings.boolean("plugin.choria.use_srv", true);
-        let srv = (hosts.is_empty() && use_srv).then(|| match federated {
-            true => Srv::federation_brokers(self.srv_domain()),
-            false => Srv::brokers(self.srv_domain()),
-        });
-        if hosts.is_empty() && federated && !use_srv {
-            self.settings.problems.push(format!("{key} is not set, and use_srv is off"));
-        } else if hosts.is_empty() && !federated {
-            hosts.push(DEFAULT_BROKER.to_owned());
+        if federated {
+            let hosts = self.settings.list(FEDERATION_MIDDLEWARE);
+            if !hosts.is_empty() {
+                return (self.urls(FEDERATION_MIDDLEWARE, hosts), None);
+            }
         }
+        let mut hosts = self.settings.list(MIDDLEWARE);
+        let mut srv = federated.then(|| Srv::federation_brokers(self.srv_domain()));
+        if hosts.is_empty() {
+            hosts.push(DEFAULT_BROKER.to_owned());
+            srv = Some(srv.map_or_else(|| Srv::brokers(self.srv_domain()), Srv::or_brokers));
+        }
+        (self.urls(MIDDLEWARE, hosts), if use_srv { srv } else { None })
+    }
+
+    /// Converts the hosts of a setting to URLs, and reports those that are invalid.
+    fn urls(&mut self, key: &str, hosts: Vec<String>) -> Vec<String> {
         let mut urls = Vec::new();
         for host in hosts {
             match broker_url(&host) {
@@ -34,7 +42,7 @@ impl Reader<'_> {
                 Err(problem) => self.settings.problem(key, &format!(": {problem}")),
             }
         }
-        (urls, srv)
+        urls
     }
 
     fn srv_domain(&self) -> Option<String> {
