@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
 
 use antiphon_config::Table;
 use antiphon_core::{RegionId, policy::Pattern};
-use antiphon_identity::{CredentialFiles, OtherCas};
+use antiphon_identity::{CredentialFiles, OtherCas, vouch::NameTemplate};
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::{
@@ -37,6 +37,14 @@ enum Listed {
     Listed,
 }
 
+/// The region that vouches.
+#[derive(Clone, Copy)]
+struct OwnRegion<'a> {
+    /// `None` if the configured name is invalid.
+    name: Option<&'a RegionId>,
+    has_list: bool,
+}
+
 /// Reads the section and the files that it names. `nodes_ca` is the default for the CA of our
 /// nodes: the CA of the broker's certificates, which is the same one in Choria.
 pub(super) fn vouch(
@@ -57,6 +65,7 @@ pub(super) fn vouch(
     }
     let too_short = "must be at least 30s, because nodes reject requests with a shorter ttl";
     let ttl_max = table.duration("ttl_max").check(|ttl| *ttl >= TTL_MAX_MIN, too_short);
+    let own = OwnRegion { name: region, has_list: root.has("regions") };
     let vouch = Vouch {
         tls: certificate(&table, nodes_ca, files),
         node_privileged: table.texts("node_privileged").optional(),
@@ -64,11 +73,11 @@ pub(super) fn vouch(
         signer: table.table("signer").optional().and_then(|table| signer(&table, files)),
         rate: table.get("rate").try_map(policy::rate).optional(),
         ttl_max: ttl_max.or(VOUCH_TTL_MAX_DEFAULT),
-        callers: entries.iter().filter_map(|entry| callers(entry, &table, region, files)).collect(),
+        callers: entries.iter().filter_map(|entry| callers(entry, &table, own, files)).collect(),
     };
     match vouch.callers.iter().filter(|callers| callers.listed.is_some()).count() {
         0 => {}
-        1 if root.has("regions") => {}
+        1 if own.has_list => {}
         1 => table.problem("callers", "from = \"listed\" needs a list: add [[regions.signers]]"),
         _ => table.problem("callers", "only one entry may have from = \"listed\""),
     }
@@ -114,7 +123,7 @@ fn signer(table: &Table<'_>, files: &Files) -> Option<DelegatorFiles> {
 fn callers(
     entry: &Table<'_>,
     section: &Table<'_>,
-    region: Option<&RegionId>,
+    own: OwnRegion<'_>,
     files: &Files,
 ) -> Option<VouchedCallers> {
     let (from, is_listed): (BTreeSet<RegionId>, _) = match entry.get("from").required() {
@@ -122,12 +131,20 @@ fn callers(
         Some(Origin::Regions(names)) => (entry.parse_all("from", &names), false),
         None => (BTreeSet::new(), false),
     };
-    if region.is_some_and(|region| from.contains(region)) {
+    if own.name.is_some_and(|region| from.contains(region)) {
         entry.problem("from", "contains our own region, whose callers our nodes accept anyway");
     }
     let patterns: Vec<Pattern> = entry.each("callers").required().unwrap_or_default();
     if is_listed {
-        return listed_callers(entry, section, patterns);
+        let template: Option<RegionTemplate> = entry.parsed("as").required();
+        let trust = listed_trust(entry, section);
+        let names = entry.keep("as", template.as_ref()?.of("REGION"))?;
+        let callers = with_whole_ids(patterns);
+        return Some(VouchedCallers { from, trust, callers, names, listed: template, token: None });
+    }
+    let has_keys = ["ca", "issuers", "trusted_signers"].into_iter().any(|key| entry.has(key));
+    if own.has_list && !has_keys {
+        return callers_with_listed_cas(entry, section, from, patterns);
     }
     let names = entry.parsed("as").required();
     let token = entry.file("token").optional();
@@ -136,11 +153,10 @@ fn callers(
         entry.problem("ca", "needs [vouch] certificate and key, to sign for these callers");
     }
     let ids = CallerIds::from(&trust);
-    let complete = |pattern: Pattern| match ids {
-        CallerIds::Certificates(_) => complete_caller(pattern.as_str()).parse().unwrap_or(pattern),
-        CallerIds::Any => pattern,
+    let patterns = match ids {
+        CallerIds::Certificates(_) => with_whole_ids(patterns),
+        CallerIds::Any => patterns,
     };
-    let patterns: Vec<Pattern> = patterns.into_iter().map(complete).collect();
     for reason in patterns.iter().filter_map(|pattern| unmatched_caller(pattern, &ids)) {
         entry.warn("callers", reason);
     }
@@ -156,34 +172,45 @@ fn callers(
     Some(callers)
 }
 
-/// Reads the rest of the entry with `from = "listed"`.
-fn listed_callers(
+/// Reads the rest of an entry that names its regions, and leaves their CAs to the list.
+fn callers_with_listed_cas(
     entry: &Table<'_>,
     section: &Table<'_>,
+    from: BTreeSet<RegionId>,
     patterns: Vec<Pattern>,
 ) -> Option<VouchedCallers> {
+    let trust = listed_trust(entry, section);
+    let names: NameTemplate = entry.parsed("as").required()?;
+    if from.len() > 1 && !names.keeps_ids() {
+        let reason = "gives namesakes of these regions the same name: write an entry for each \
+                      region, or use {id} if they are the same people";
+        entry.problem("as", reason);
+    }
+    let callers = with_whole_ids(patterns);
+    Some(VouchedCallers { from, trust, callers, names, listed: None, token: None })
+}
+
+/// Reads the rules for callers whose CAs are in the list of regions.
+fn listed_trust(entry: &Table<'_>, section: &Table<'_>) -> CallerTrust {
     for key in ["ca", "crl", "issuers", "trusted_signers", "token"] {
         if entry.get::<IgnoredAny>(key).optional().is_some() {
-            entry.problem(key, "cannot be used with from = \"listed\": the list has the CAs");
+            entry
+                .problem(key, "cannot be used in this entry: the list has the CAs and revocations");
         }
     }
     if !signs_v1(section) {
         entry.problem("from", "needs [vouch] certificate and key, to sign for these callers");
     }
-    let trust = CallerTrust {
+    CallerTrust {
         other_cas: OtherCas::Rejected,
         allow: entry.texts("allow").optional(),
         privileged: entry.texts("privileged").optional(),
         ..CallerTrust::default()
-    };
+    }
+}
+
+/// Puts `choria=` before the patterns that have only the name of a certificate.
+fn with_whole_ids(patterns: Vec<Pattern>) -> Vec<Pattern> {
     let complete = |pattern: Pattern| complete_caller(pattern.as_str()).parse().unwrap_or(pattern);
-    let template: RegionTemplate = entry.parsed("as").required()?;
-    Some(VouchedCallers {
-        from: BTreeSet::new(),
-        trust,
-        callers: patterns.into_iter().map(complete).collect(),
-        names: entry.keep("as", template.of("REGION"))?,
-        listed: Some(template),
-        token: None,
-    })
+    patterns.into_iter().map(complete).collect()
 }

@@ -59,7 +59,7 @@ impl Shell {
         let NewConfig { config, loaded, names, policy } = new;
         self.config = Arc::clone(&config);
         self.answers.configure(&config);
-        self.start_verifying();
+        self.verifiers.renew(config.policy.callers.clone());
         self.configure_buckets();
         self.state.policy.file = self.policy_file();
         if let Some(policy) = policy {
@@ -75,6 +75,8 @@ impl Shell {
         let actions = self.turn(Event::Reconfigured { config: core });
         self.derive_trust();
         let loaded = self.usable_part(loaded, &names);
+        // Other threads sign meanwhile, and the new entries may need the CAs of the new list.
+        self.start_vouching();
         self.replace_trust_before(
             actions,
             loaded.credentials.clone(),
@@ -87,6 +89,10 @@ impl Shell {
     /// Verifies callers, and signs for them, as the configuration in force states.
     pub(crate) fn start_verifying(&mut self) {
         self.verifiers.renew(self.config.policy.callers.clone());
+        self.start_vouching();
+    }
+
+    fn start_vouching(&mut self) {
         let Some(vouching) = self.config.vouch.clone() else {
             self.certificates.remove(Use::Vouch);
             self.reloadable.vouch.replace(async {});

@@ -66,9 +66,14 @@ fn kind(pattern: &Pattern) -> Option<&str> {
 /// template are safe: if two of their names are equal, they belong to the same caller.
 fn shares_names(named: &Named<'_>, other: &Named<'_>) -> bool {
     let (a, b) = (named.callers, other.callers);
+    // With `{id}`, the operator states that namesakes in all these regions are one caller.
+    if a.names.keeps_ids() && b.names.keeps_ids() {
+        return false;
+    }
     let trusted = |callers: &VouchedCallers| {
         let trust = callers.trust.clone();
-        (trust.ca, trust.issuers, trust.trusted_signers)
+        let listed = callers.has_listed_cas().then(|| callers.from.clone());
+        (trust.ca, trust.issuers, trust.trusted_signers, listed)
     };
     let same_kind = !a.names.drops_kinds() || named.kind == other.kind;
     let same = a.names == b.names && same_kind && trusted(a) == trusted(b);

@@ -32,8 +32,12 @@ impl FromStr for RegionTemplate {
     fn from_str(text: &str) -> Result<Self, String> {
         let example = "as in choria={name}.{region}";
         let parts = text.split_once(REGION).filter(|(_, after)| !after.contains(REGION));
-        let (before, after) =
-            parts.ok_or_else(|| format!("{text:?} must contain {REGION} once, {example}"))?;
+        let (before, after) = parts.ok_or_else(|| {
+            format!(
+                "{text:?} must contain {REGION} once, {example}; to keep the names of callers, \
+                 name their regions, as in from = [\"eu\"]"
+            )
+        })?;
         let between = match before.rsplit_once('}') {
             Some((_, between)) => between,
             None => after.split('{').next().unwrap_or_default(),
@@ -55,10 +59,15 @@ impl Vouching {
     /// Returns these keys and callers together with those of the list. Reads no file.
     pub fn with_list(&self, list: &BTreeMap<RegionId, ListedCallers>) -> Self {
         let mut groups = Vec::new();
-        for group in &self.groups {
+        for (entry, group) in self.settings.callers.iter().zip(&self.groups) {
             for (region, listed) in group.from.iter().filter_map(|it| list.get_key_value(it)) {
                 let mut own = Group { from: [region.clone()].into(), ..group.clone() };
-                let verifier = own.known.trust.v1.take();
+                let verifier = if entry.has_listed_cas() {
+                    let lists = &group.known.trust.services;
+                    listed.cas.clone().map(|cas| v1::Verifier::new(cas, lists.clone()))
+                } else {
+                    own.known.trust.v1.take()
+                };
                 own.known.trust.v1 = verifier.map(|it| it.with_denied(listed.denied.clone()));
                 groups.push(own);
             }
@@ -94,6 +103,12 @@ impl Vouching {
             let region = group.from.first().filter(|region| self.listed.contains_key(*region))?;
             Some((region, group.known.trust.v1.as_ref()?.trust()))
         })
+    }
+
+    /// Returns the CAs that prove callers of a region.
+    pub(crate) fn cas_of(&self, region: &RegionId) -> impl Iterator<Item = &TrustBundle> {
+        let groups = self.groups.iter().filter(move |group| group.from.contains(region));
+        groups.filter_map(|group| Some(group.known.trust.v1.as_ref()?.trust()))
     }
 
     /// Returns true unless the region has an entry of its own, or our nodes know its callers' CAs.

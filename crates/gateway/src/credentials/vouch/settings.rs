@@ -109,6 +109,11 @@ impl Vouch {
 }
 
 impl VouchedCallers {
+    /// Returns true if the list of regions supplies the CAs of these callers.
+    pub fn has_listed_cas(&self) -> bool {
+        !self.trust.has_trusted_keys()
+    }
+
     /// Returns true if tokens (protocol v2) prove some of these callers.
     pub fn speaks_v2(&self) -> bool {
         self.trust.speaks_v2()

@@ -91,3 +91,54 @@ fn template_for_listed_regions_must_keep_them_apart() {
         assert!(problems.contains(expected), "{problems}");
     }
 }
+
+/// Returns settings that keep the names of the callers of `us`, and rename those of other regions.
+fn keeping_names() -> String {
+    format!(
+        "{LISTED}[[vouch.callers]]\nfrom = ['us']\ncallers = ['*.mcollective']\nas = '{{id}}'\n"
+    )
+}
+
+#[test]
+fn named_region_keeps_its_names_with_the_ca_of_the_list() {
+    let fabric = Fabric::new();
+    let payload = fabric.us.v1("alice.mcollective", ping(ALICE));
+    let ran =
+        |list: &[_]| run_in_eu(&fabric, &with_list(&fabric, &keeping_names(), list), &payload);
+    let mut us = callers_of(&fabric.us);
+    assert_eq!(ran(&[("us", us.clone())]), Ok(Some(ALICE.to_owned())));
+    assert_eq!(ran(&[("us", callers_of(&fabric.eu)), ("ap", us.clone())]), Err("untrusted"));
+    assert_eq!(ran(&[("ap", us.clone())]), Err("unbelieved"));
+
+    let later = with_list(&fabric, &keeping_names(), &[("ap", us.clone())]);
+    let proved = later.prove(&"ap".parse().unwrap(), &payload, now()).unwrap();
+    assert_eq!(proved.vouched_as.as_str(), format!("{ALICE}.ap"));
+
+    let certificate = fs::read(fabric.us.path("alice.mcollective.pem")).unwrap();
+    us.denied.keys.insert(key_of(&certificate).unwrap());
+    assert_eq!(ran(&[("us", us)]), Err("revoked"));
+}
+
+#[test]
+fn kept_names_give_no_right_to_a_privileged_certificate_of_the_other_ca() {
+    let fabric = Fabric::new();
+    fabric.us.certify(SERVICE, 4000);
+    for settings in [keeping_names(), V1.replace("choria={name}.us", "{id}")] {
+        let vouching = with_list(&fabric, &settings, &[("us", callers_of(&fabric.us))]);
+        for caller in [ALICE, &format!("choria={SERVICE}")] {
+            let payload = fabric.us.v1(SERVICE, ping(caller));
+            assert_eq!(run_in_eu(&fabric, &vouching, &payload), Err("foreign-service"));
+        }
+    }
+}
+
+#[test]
+fn callers_of_two_regions_share_names_only_if_they_keep_them() {
+    let fabric = Fabric::new();
+    let second = "[[vouch.callers]]\nfrom = ['ap']\ncallers = ['*.mcollective']\nas = '{id}'";
+    for settings in [keeping_names() + second, keeping_names().replace("'us'", "'us', 'ap'")] {
+        check(&fabric, &settings).unwrap();
+        let problems = check(&fabric, &settings.replace("{id}", "{id}.far")).unwrap_err().concat();
+        assert!(problems.contains("the same name"), "{problems}");
+    }
+}
