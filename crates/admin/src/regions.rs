@@ -3,6 +3,7 @@
 
 mod document;
 mod files;
+mod mixed;
 mod revoke;
 mod signing;
 mod view;
@@ -12,6 +13,7 @@ pub use antiphon_identity::v2::Seed;
 
 pub use self::{
     files::{ListFile, Request},
+    mixed::mixed_names_warning,
     revoke::{Revocable, bundle, denied},
     signing::{open, public_key, seal, sign},
     view::{REGIONS_SCHEMA, RegionsQuery, RegionsView, Submitted},

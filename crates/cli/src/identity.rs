@@ -114,12 +114,14 @@ impl InspectedFile {
         let rest: Vec<_> = rest.iter().map(|certificate| certificate.certificate.clone()).collect();
         let now = UnixTime::since_unix_epoch(self.at);
         let refused = |purpose: &Purpose| -> Option<IdentityError> {
-            let chain = (&first.certificate, &*rest);
-            let foreign = || {
-                let known = trust.verify_member(rules.names.as_ref()?, chain, now, *purpose);
-                known.err().filter(|error| matches!(error, IdentityError::ForeignCa { .. }))
-            };
-            trust.verify(chain.0, chain.1, now, *purpose).err().or_else(foreign)
+            let leaf = &first.certificate;
+            match &rules.names {
+                Some(names) if self.member.is_some() => {
+                    trust.verify_member(names, (leaf, &rest), now, *purpose).err()
+                }
+                // The certificate identifies no gateway, but its chain may have faults of its own.
+                Some(_) | None => trust.verify(leaf, &rest, now, *purpose).err(),
+            }
         };
         let mut reasons: Vec<_> =
             rules.purposes.iter().filter_map(refused).map(|error| error.to_string()).collect();

@@ -35,7 +35,7 @@ use antiphon_broker::MonitorUrl;
 use antiphon_config::BrokerSection;
 pub use antiphon_config::{Problem, Problems};
 use antiphon_core::{AuditSettings, Endpoint, GatewayId, Incarnation, RegionId, policy::Policy};
-use antiphon_identity::vault::VaultConfig;
+use antiphon_identity::{UriRules, vault::VaultConfig};
 
 pub(crate) use certificates::UsedCertificate;
 pub use policy::{ReadPolicy, check_policy, policy, policy_for, policy_text, require_policy};
@@ -148,13 +148,15 @@ pub struct Link {
     pub dial_only: Option<DialLimit>,
 }
 
-/// Rules for certificates that name a region without an `antiphon://` URI.
+/// Rules by which the names in a certificate admit a gateway.
 #[derive(Clone, Debug, Default)]
 pub struct NamingRules {
     /// DNS names that represent each region.
     pub names: BTreeMap<RegionId, Vec<String>>,
     /// True if the Common Name counts as a DNS name, as a last resort.
     pub common_name: bool,
+    /// The regions in which a URI is enough.
+    pub uris: UriRules,
 }
 
 /// The teams that run the regions of the fabric: `separate_teams`.

@@ -9,6 +9,7 @@ mod addresses;
 mod broker;
 mod files;
 pub mod subjects;
+mod trust;
 mod vault;
 
 use std::{
@@ -21,6 +22,7 @@ use antiphon_admin::{ProcessFacts, Settings};
 use antiphon_broker::TlsOptions;
 use antiphon_core::{GatewayId, RegionId};
 
+pub use self::trust::LocalList;
 use crate::{
     clock::Clock,
     config::{self, Config},

@@ -10,7 +10,7 @@ use std::{
 use antiphon_admin::{CertificateFacts, OwnCertificate, Report, Use};
 use antiphon_core::{Config, Gateway, Hello, Incarnation, Now};
 
-use antiphon_identity::{CommonName, CredentialFiles, Names};
+use antiphon_identity::{CommonName, CredentialFiles, Names, UriRules};
 use antiphon_testkit::pki::{self, Subject, serial_of};
 use tokio::sync::mpsc;
 
@@ -76,10 +76,11 @@ impl Authority {
 }
 
 /// Returns a notary of fabric `acme` with this certificate. The name `gw.us.example.net` represents
-/// `us`.
+/// `us`, and so does a URI.
 pub(crate) fn notary(tls: &CredentialFiles) -> Notary {
     let regions = [("us".to_owned(), vec!["gw.us.example.net".to_owned()])].into();
-    let names = Names::new("acme", &regions, CommonName::Ignored).unwrap();
+    let uris = UriRules { regions: ["us".to_owned()].into(), ..UriRules::default() };
+    let names = Names::new("acme", &regions, CommonName::Ignored).unwrap().with_uri_rules(uris);
     let credentials = tls.load().unwrap();
     Notary::new("acme".parse().unwrap(), Arc::new(names), credentials)
 }

@@ -10,6 +10,8 @@ use crate::date::Date;
 
 /// The expected name in the error of rustls that carries an [`IdentityError::UnknownRegion`].
 const ANY_REGION: &str = "region.invalid";
+/// The expected name in the error of rustls that carries an [`IdentityError::UnnamedHost`].
+const NAMED_HOST: &str = "host.invalid";
 
 /// The reason why a certificate does not prove that its holder is a member of the fabric.
 ///
@@ -116,6 +118,18 @@ pub enum IdentityError {
         /// The names that were tried, at most eight.
         presented: String,
     },
+    /// A URI names a region that admits only named hosts, and the holder is not one of them.
+    #[error(
+        "certificate has a URI of region {region}, but its host is not named as a gateway there \
+         ({presented}): if it is one, name the host, or add {region} to [identity] uri_regions at \
+         all gateways"
+    )]
+    UnnamedHost {
+        /// The region in the URI.
+        region: String,
+        /// The names in the certificate, at most eight.
+        presented: String,
+    },
     /// The certificate names a region that its CA may not issue certificates for.
     #[error(
         "certificate names region {region}, but its CA ({ca}) may not issue certificates for it"
@@ -165,6 +179,7 @@ impl IdentityError {
             Self::MalformedUri { .. } => "malformed-uri",
             Self::Ambiguous { .. } => "ambiguous",
             Self::UnknownRegion { .. } => "unknown-region",
+            Self::UnnamedHost { .. } => "unnamed-host",
             Self::ForeignCa { .. } => "foreign-ca",
             Self::RegionMismatch { .. } => "region-mismatch",
             Self::GatewayMismatch { .. } => "gateway-mismatch",
@@ -231,6 +246,14 @@ impl IdentityError {
             {
                 Self::UnknownRegion { presented: presented.concat() }
             }
+            CertificateError::NotValidForNameContext { expected, presented }
+                if expected.to_str() == NAMED_HOST =>
+            {
+                Self::UnnamedHost {
+                    region: presented.first().cloned().unwrap_or_default(),
+                    presented: presented.last().cloned().unwrap_or_default(),
+                }
+            }
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                 Self::WrongHost { detail: reason.to_string() }
             }
@@ -261,6 +284,10 @@ impl IdentityError {
             Self::UnknownRegion { presented } => CertificateError::NotValidForNameContext {
                 expected: ServerName::try_from(ANY_REGION).expect("the constant is a DNS name"),
                 presented: vec![presented],
+            },
+            Self::UnnamedHost { region, presented } => CertificateError::NotValidForNameContext {
+                expected: ServerName::try_from(NAMED_HOST).expect("the constant is a DNS name"),
+                presented: vec![region, presented],
             },
             other => CertificateError::Other(OtherError(Arc::new(other))),
         };

@@ -38,7 +38,7 @@ pub use credentials::{CredentialFiles, Credentials, CredentialsError, KeyAccess}
 pub use date::Date;
 pub use error::IdentityError;
 pub use lifetime::{ExpiryStage, Lifetime};
-pub use names::{CommonName, Names, NamesError};
+pub use names::{CommonName, Names, NamesError, UriRules};
 pub use peer::PeerIdentity;
 pub use pem::{contains_private_key, only_certificates};
 pub use rustls::pki_types::{CertificateDer, UnixTime};

@@ -1,6 +1,6 @@
 //! The rules that map certificates to regions and gateways.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustls::pki_types::CertificateDer;
 
@@ -23,6 +23,15 @@ pub enum CommonName {
     LastResort,
 }
 
+/// The rules for certificates that have only a URI to show that they belong to a gateway.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UriRules {
+    /// The regions in which a URI is always enough, even if other gateways there are named by host.
+    pub regions: BTreeSet<String>,
+    /// True if a URI admits no region that the configuration and the list of regions lack.
+    pub refuses_unnamed: bool,
+}
+
 /// The rules that map certificates to members of this fabric.
 ///
 /// The first rule that applies decides:
@@ -35,6 +44,9 @@ pub enum CommonName {
 ///
 /// A configured name with `*` is a pattern. It counts only for certificates that a CA of its region
 /// has issued, so only [`TrustBundle::identify`](crate::TrustBundle::identify) applies it.
+///
+/// A URI is only a claim. [`TrustBundle::verify_member`](crate::TrustBundle::verify_member) decides
+/// whether it admits the holder.
 #[derive(Clone, Debug)]
 pub struct Names {
     fabric: String,
@@ -43,6 +55,7 @@ pub struct Names {
     /// The names with `*`, each with its region.
     patterns: Vec<(String, String)>,
     common_name: CommonName,
+    pub(crate) uris: UriRules,
 }
 
 /// The reason why a mapping of names is invalid.
@@ -105,7 +118,19 @@ impl Names {
                 }
             }
         }
-        Ok(Self { fabric: fabric.to_owned(), regions: by_dns_name, patterns, common_name })
+        Ok(Self {
+            fabric: fabric.to_owned(),
+            regions: by_dns_name,
+            patterns,
+            common_name,
+            uris: UriRules::default(),
+        })
+    }
+
+    /// Returns these names with other rules for URIs.
+    #[must_use]
+    pub fn with_uri_rules(self, uris: UriRules) -> Self {
+        Self { uris, ..self }
     }
 
     /// Returns the name of the fabric.
@@ -152,6 +177,11 @@ impl Names {
     pub(crate) fn has_region(&self, region: &str) -> bool {
         self.regions.values().any(|named| named == region)
             || self.patterns().any(|(_, named)| named == region)
+    }
+
+    /// Returns true if a DNS name or a pattern is configured for any region.
+    pub(crate) fn has_hosts(&self) -> bool {
+        !self.regions.is_empty() || !self.patterns.is_empty()
     }
 
     /// Returns each pattern with its region.
@@ -250,7 +280,8 @@ fn parse_uri(uri: &str) -> Option<(&str, PeerIdentity)> {
     Some((fabric, identity))
 }
 
-fn presented(leaf: &Leaf) -> String {
+/// Lists the names in a certificate, for an error.
+pub(crate) fn presented(leaf: &Leaf) -> String {
     let kinds = [("DNS", &leaf.dns_names), ("URI", &leaf.uris), ("CN", &leaf.common_names)];
     let names = kinds.iter().flat_map(|(kind, names)| {
         names.iter().map(move |name| format!("{kind}:{}", name.escape_debug()))

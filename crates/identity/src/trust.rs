@@ -32,6 +32,7 @@ mod naming;
 mod purpose;
 mod regions;
 mod revocation;
+mod uris;
 
 /// The CAs of a fabric or a collective: 1 to 256 certificates, two or more during a rollover.
 ///

@@ -10,7 +10,10 @@ use std::{
 };
 
 use antiphon_core::RegionId;
-use antiphon_gateway::config::{self, Config};
+use antiphon_gateway::{
+    config::{self, Config},
+    preflight::LocalList,
+};
 
 pub(super) use self::new::regions_section;
 use crate::{
@@ -65,6 +68,15 @@ fn check(file: &Path) -> Result<Option<Config>, Failure> {
                 .warnings
                 .iter()
                 .for_each(|warning| screen::message(format_args!("{warning} (warning)")));
+            let list = LocalList::read(&config);
+            if let Some(refusal) = list.own_uri_refusal() {
+                list.warning.iter().for_each(screen::message);
+                screen::message(format_args!(
+                    "{}: link.tls.certificate: {refusal}",
+                    file.display()
+                ));
+                return Ok(None);
+            }
             screen::print(&format!("{}: {}\n", file.display(), good(&config)))?;
             Ok(Some(config))
         }

@@ -4,16 +4,25 @@
 mod dependents;
 mod enrol;
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use antiphon_gateway::{Clock, config};
-use antiphon_identity::{CommonName, Names, Purpose, TrustBundle};
+use antiphon_core::RegionId;
+use antiphon_gateway::{
+    Clock,
+    config::{self, Config},
+    preflight::LocalList,
+};
+use antiphon_identity::{Names, Purpose, TrustBundle, TrustError};
 use anyhow::anyhow;
 
 use crate::{
     Exit, Failure,
+    command::holder::Holder,
     identity::{InspectedFile, Rules, document, tables},
-    output::Format,
+    output::{Format, screen::message},
 };
 
 /// The subcommands of `antiphon identity`.
@@ -48,7 +57,7 @@ pub struct LookArgs {
     fabric: Option<String>,
     /// A DNS name that identifies a region
     #[arg(long = "name", value_name = "REGION=DNS", value_parser = name)]
-    names: Vec<(String, String)>,
+    names: Vec<(RegionId, String)>,
     /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
@@ -93,9 +102,10 @@ impl For {
     }
 }
 
-fn name(text: &str) -> Result<(String, String), String> {
+fn name(text: &str) -> Result<(RegionId, String), String> {
     let (region, name) = text.split_once('=').ok_or("expected REGION=DNS")?;
-    Ok((region.to_owned(), name.to_owned()))
+    let region = region.parse::<RegionId>().map_err(|error| error.to_string())?;
+    Ok((region, name.to_owned()))
 }
 
 /// Runs the subcommand.
@@ -121,7 +131,7 @@ pub fn run(command: Command) -> Result<Exit, Failure> {
     }
 }
 
-fn show(file: &std::path::Path, rules: &Rules, output: Format) -> Result<InspectedFile, Failure> {
+fn show(file: &Path, rules: &Rules, output: Format) -> Result<InspectedFile, Failure> {
     let now = Clock::system().now().unix;
     let inspected = InspectedFile::at(file, rules, now).map_err(Failure::usage)?;
     output.show_either(&tables(&inspected), &document(&inspected))?;
@@ -133,42 +143,56 @@ impl LookArgs {
     /// configuration. The configured region and gateway are required only of the configured
     /// certificate, because any other one may belong to another gateway.
     fn rules(&self, purpose: For) -> Result<(PathBuf, Rules), Failure> {
-        let mut rules = Rules { purposes: purpose.purposes(), ..Rules::default() };
-        let mut file = self.file.clone();
-        let (mut ca, mut crl) = (self.ca.clone(), self.crl.clone());
-        let mut cas = BTreeMap::new();
-        let mut fabric = self.fabric.clone();
-        let mut names: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        let mut common_name = CommonName::Ignored;
-        if let Some(path) = &self.config {
-            let config = config::check(path).map_err(|bad| Failure::usage(anyhow!("{bad}")))?;
-            if file.is_none() {
-                rules.region = Some(config.region.to_string());
-                rules.gateway = Some(config.gateway.to_string());
-            }
-            let files = config.link.tls.files;
-            file = file.or(Some(files.certificate));
-            ca = ca.or(Some(files.ca));
-            crl.extend(files.crl);
-            cas = files.region_cas;
-            fabric = fabric.or(Some(config.core.fabric.to_string()));
-            let known = config.naming.names;
-            names.extend(known.into_iter().map(|(region, names)| (region.to_string(), names)));
-            if config.naming.common_name {
-                common_name = CommonName::LastResort;
-            }
-        }
-        for (region, name) in &self.names {
-            names.entry(region.clone()).or_default().push(name.clone());
-        }
-        let names = fabric.map(|fabric| Names::new(&fabric, &names, common_name));
-        rules.names = names.transpose().map_err(Failure::usage)?;
-        let trust =
-            ca.map(|ca| TrustBundle::from_file(&ca)?.with_region_cas(&cas)?.with_revoked(&crl));
-        rules.trust = trust.transpose().map_err(Failure::usage)?;
+        let config = self.config.as_deref().map(config::check).transpose();
+        let config = config.map_err(|problems| Failure::usage(anyhow!("{problems}")))?;
+        let config = config.as_ref();
+        let own = config.filter(|_| self.file.is_none());
+        let file = self.file.as_ref().or(own.map(|own| &own.link.tls.files.certificate));
         let file = file.ok_or_else(|| {
             Failure::usage(anyhow!("no certificate given: name a file or add --config"))
         })?;
-        Ok((file, rules))
+        let rules = Rules {
+            names: self.naming(file, config)?,
+            trust: self.trust(config).map_err(Failure::usage)?,
+            purposes: purpose.purposes(),
+            region: own.map(|own| own.region.to_string()),
+            gateway: own.map(|own| own.gateway.to_string()),
+        };
+        Ok((file.clone(), rules))
+    }
+
+    /// Returns the rules for the names in a certificate, or `None` if no fabric is known.
+    fn naming(&self, file: &Path, config: Option<&Config>) -> Result<Option<Names>, Failure> {
+        let configured = || Some(config?.fabric.to_string());
+        let certified = || Some(Holder::read(file).ok()?.fabric?.to_string());
+        let Some(fabric) = self.fabric.clone().or_else(configured).or_else(certified) else {
+            return Ok(None);
+        };
+        let mut naming = config.map(|config| config.naming.clone()).unwrap_or_default();
+        for (region, name) in &self.names {
+            naming.names.entry(region.clone()).or_default().push(name.clone());
+        }
+        let fabric = fabric.parse::<RegionId>();
+        let fabric = fabric.map_err(|error| Failure::usage(anyhow!("--fabric: {error}")))?;
+        let names = naming.to_names(&fabric).map_err(Failure::usage)?;
+        Ok(Some(Arc::unwrap_or_clone(names)))
+    }
+
+    /// Returns the trusted CAs, with the gateway's list of regions. `None` if no CA is given.
+    fn trust(&self, config: Option<&Config>) -> Result<Option<TrustBundle>, TrustError> {
+        let Some(config) = config else {
+            let read = |ca: &Path| TrustBundle::from_file(ca)?.with_revoked(&self.crl);
+            return self.ca.as_deref().map(read).transpose();
+        };
+        let files = &config.link.tls.files;
+        let cas = TrustBundle::from_file(self.ca.as_ref().unwrap_or(&files.ca))?
+            .with_region_cas(&files.region_cas)?
+            .with_revoked(&self.crl)?
+            .with_revoked(&files.crl)?;
+        let list = LocalList::read(config);
+        if let Some(warning) = &list.warning {
+            message(format_args!("{warning} (warning)"));
+        }
+        Ok(Some(list.apply(cas)))
     }
 }

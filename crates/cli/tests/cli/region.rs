@@ -1,6 +1,7 @@
 //! Tests of `antiphon region` and `config new --join` on files, as on a machine without a gateway.
 
 mod guards;
+mod uris;
 
 use std::{
     fs,

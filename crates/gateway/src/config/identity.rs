@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeMap, str::FromStr, sync::Arc};
 
+use antiphon_admin::regions::Unlisted;
 use antiphon_config::Table;
 use antiphon_core::{GatewayId, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_identity::{
-    CommonName, Credentials, IdentityError, Names, Purpose, UnixTime, vault::VaultConfig,
+    CommonName, Credentials, IdentityError, Names, Purpose, UnixTime, UriRules, vault::VaultConfig,
 };
 use antiphon_wire::IdError;
 
@@ -31,6 +32,7 @@ pub(super) fn identity(root: &Table<'_>, link: Option<&Link>, files: &Files) -> 
     let mut naming = NamingRules {
         names: table.get::<BTreeMap<String, Vec<String>>>("names").parse_keys().or_default(),
         common_name: table.flag("common_name").or(false),
+        uris: uri_rules(&table),
     };
     if let (Some(fabric), Some(region), Some(link)) = (&fabric, &region, link) {
         naming.check_patterns(link, &table);
@@ -57,6 +59,15 @@ pub(super) fn identity(root: &Table<'_>, link: Option<&Link>, files: &Files) -> 
         names.map(|((fabric, region), gateway)| format!("antiphon://{fabric}/{region}/{gateway}"));
     let vault = table.table("vault").optional().and_then(|table| vault(&table, uri, files));
     Identity { fabric, region, gateway, naming, vault }
+}
+
+fn uri_rules(table: &Table<'_>) -> UriRules {
+    let regions: Vec<RegionId> = table.each("uri_regions").or_default();
+    let unnamed: Unlisted = table.get("unnamed").or(Unlisted::Allow);
+    UriRules {
+        regions: regions.iter().map(RegionId::to_string).collect(),
+        refuses_unnamed: !unnamed.is_allowed(),
+    }
 }
 
 /// The name of a fabric, which has the same form as the name of a region.
@@ -99,6 +110,14 @@ impl LinkCertificate<'_> {
         };
         if let Err(error) = identity.require_region(region.as_str()) {
             root.problem("region", disagreement(region.as_str(), &error));
+        }
+        // A list replaces these names, and may be outdated until the gateway has started and linked.
+        // So with a list, only `antiphon config check` applies this rule.
+        if !root.has("regions")
+            && let Err(error) = credentials.trust().check_uri(names, credentials.certificate())
+        {
+            let file = link.tls.files.certificate.display();
+            root.problem("link.tls.certificate", format_args!("{file}: {error}"));
         }
         // Only this error is reported. A chain that our own bundle does not accept is allowed,
         // because during a change of CAs only the other gateways may trust our CA.
@@ -160,6 +179,7 @@ impl NamingRules {
         } else if self.names.is_empty() && cas.contains_key(region.as_str()) {
             let bound = cas.keys().filter_map(|region| region.parse().ok());
             self.names = bound.map(|region| (region, vec!["*".to_owned()])).collect();
+            self.uris.regions.extend(cas.keys().cloned());
             let reason = "every certificate of these CAs can act as a gateway, also those of nodes: \
                           set identity.names, unless the CAs issue only certificates of gateways";
             root.warn("identity.cas", reason);
@@ -172,7 +192,8 @@ impl NamingRules {
             self.names.iter().map(|(region, names)| (region.to_string(), names.clone())).collect();
         let common_name =
             if self.common_name { CommonName::LastResort } else { CommonName::Ignored };
-        Names::new(fabric.as_str(), &regions, common_name).map(Arc::new)
+        let names = Names::new(fabric.as_str(), &regions, common_name)?;
+        Ok(Arc::new(names.with_uri_rules(self.uris.clone())))
     }
 }
 

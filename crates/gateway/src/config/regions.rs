@@ -8,17 +8,17 @@ use std::{
 
 use antiphon_admin::regions::{
     EntryRefusal, ListFile, ListSettings, OperatorKey, RegionList, SIGNATURES_MAX, SignedEntry,
-    Signers, Source, Unlisted,
+    Signers, Source, Unlisted, mixed_names_warning,
 };
 use antiphon_config::{Table, read_text};
 use antiphon_core::{Config as Core, RegionId};
-use antiphon_identity::{Credentials, CredentialsError};
+use antiphon_identity::{Credentials, CredentialsError, UriRules};
 
 use super::{Config, core_keys};
 use crate::credentials::listed::ListedTrust;
 
 /// Reads the section, and the list that it names. Returns the file of that list.
-pub(super) fn read(root: &Table<'_>, core: &mut Core) -> Option<PathBuf> {
+pub(super) fn read(root: &Table<'_>, uris: &UriRules, core: &mut Core) -> Option<PathBuf> {
     let table = root.table("regions").optional()?;
     let groups = table.tables("signers");
     if groups.is_empty() {
@@ -42,6 +42,12 @@ pub(super) fn read(root: &Table<'_>, core: &mut Core) -> Option<PathBuf> {
     for name in refuse.iter().filter(|name| list.status(name).is_none()) {
         if let Some(twin) = list.twin_of(name) {
             table.warn("refuse", format_args!("{name} refuses nothing: the list has {twin}"));
+        }
+    }
+    for region in list.regions().filter(|region| !uris.regions.contains(region.as_str())) {
+        let member = list.member(region);
+        if let Some(warning) = member.and_then(|member| mixed_names_warning(region, member)) {
+            table.warn("list", warning);
         }
     }
     let unlisted = table.get("unlisted").or(Unlisted::Allow);

@@ -36,6 +36,8 @@ const RELOADABLE: &[&str] = &[
     "identity.cas",
     "identity.common_name",
     "identity.names",
+    "identity.unnamed",
+    "identity.uri_regions",
     "limits.gateways",
     "limits.hops",
     "limits.queue_bytes",

@@ -80,7 +80,7 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     );
     core.hints.monitors = !broker.monitors.is_empty();
     core_keys::read(&root, teams, &mut core);
-    let list_file = regions::read(&root, &mut core);
+    let list_file = regions::read(&root, &identity.naming.uris, &mut core);
     let replace = super::buckets::read(&root.section("buckets"), &mut core);
     let config = Config {
         file: path.into(),

@@ -72,14 +72,22 @@ impl ListedTrust {
         if self.regions.is_empty() && self.only_unlisted.is_none() {
             return configured.clone();
         }
-        let regions = self.regions.iter().map(|(name, it)| (name.to_string(), it.gateways.clone()));
+        let trust = TrustBundle::clone(configured.trust());
+        configured.with_trust(self.apply_to_cas(trust, Some(configured)))
+    }
+
+    /// Returns the configured CAs with the trust of the list, for the gateway that holds `own`.
+    pub(crate) fn apply_to_cas(&self, cas: TrustBundle, own: Option<&Credentials>) -> TrustBundle {
+        let regions =
+            self.regions.iter().map(|(name, region)| (name.to_string(), region.gateways.clone()));
         // A removed region may have shared our CA with regions that are not listed.
-        let ours = configured.issuers().iter().map(|ca| ca.authority().fingerprint).collect();
-        let trust = TrustBundle::clone(configured.trust()).with_list(regions.collect(), &ours);
-        configured.with_trust(match &self.only_unlisted {
+        let ours: Option<BTreeSet<_>> =
+            own.map(|own| own.issuers().iter().map(|ca| ca.authority().fingerprint).collect());
+        let trust = cas.with_list(regions.collect(), &ours.unwrap_or_default());
+        match &self.only_unlisted {
             Some(own) => trust.without_unlisted(own.as_str()),
             None => trust,
-        })
+        }
     }
 
     /// Returns this trust with revocations that the list lacks.

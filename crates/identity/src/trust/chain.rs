@@ -29,7 +29,8 @@ struct Chain<'a> {
 
 impl TrustBundle {
     /// Returns the identity of the holder of `leaf`. Checks its chain as [`verify`](Self::verify)
-    /// does, and that the CA that issued it may issue certificates for its region.
+    /// does, that the CA that issued it may issue certificates for its region, and its URI as
+    /// [`check_uri`](Self::check_uri) does.
     /// Also returns the period in which the result is valid.
     pub fn verify_member(
         &self,
@@ -54,6 +55,7 @@ impl TrustBundle {
         if listed.is_some_and(|(listed, gateway)| listed.denied.gateways.contains(gateway)) {
             return Err(IdentityError::Revoked);
         }
+        self.check_uri(names, leaf)?;
         Ok((identity, validity))
     }
 

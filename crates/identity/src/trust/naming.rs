@@ -13,7 +13,7 @@ use crate::peer::PeerIdentity;
 
 /// The reason why a DNS name identifies a region. An earlier one takes precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Claim {
+pub(super) enum Claim {
     /// The configuration has the name.
     Configured,
     /// The list has the name, and a CA of the region has issued the certificate.
@@ -71,7 +71,7 @@ impl TrustBundle {
     }
 
     /// Returns the regions that one of these names of a certificate may identify.
-    fn claims<'a>(
+    pub(super) fn claims<'a>(
         &'a self,
         names: &'a Names,
         hosts: &[String],

@@ -1,9 +1,11 @@
 //! Links between gateways: accepted peers, and the reasons why others are rejected.
 
+use std::sync::Arc;
+
 use antiphon_identity::tls::{
     RejectedPeer, broker_client_config, link_client_config, link_server_config,
 };
-use antiphon_identity::{CommonName, Credentials, PeerIdentity, earliest_expiry};
+use antiphon_identity::{CommonName, Credentials, PeerIdentity, UriRules, earliest_expiry};
 use rcgen::ExtendedKeyUsagePurpose::{Any, ClientAuth, ServerAuth};
 use rustls::ProtocolVersion;
 
@@ -96,6 +98,23 @@ fn a_common_name_counts_only_where_enabled() {
     let client = ca.issue(&Subject::common_name("gw.us.example.net")).credentials();
     assert_eq!(link(&client, &server).server_refusal(), "unknown-region");
     assert!(link_with(&client, &server, CommonName::LastResort).succeeded());
+}
+
+#[test]
+fn uri_of_an_unnamed_host_is_refused() {
+    let ca = Authority::new("ca");
+    let names = Arc::unwrap_or_clone(names(CommonName::Ignored));
+    let names = Arc::new(names.with_uri_rules(UriRules::default()));
+    let server = ca.issue(&Subject::uri(EU_1)).credentials();
+    let dial_from = |host: &str| {
+        let client = ca.issue(&Subject::dns(host).and_uri(US_1)).credentials();
+        let server = link_server_config(&server, &names, RejectedPeer::default());
+        handshake(link_client_config(&client, &names), server, "anything.example.net")
+    };
+    assert!(dial_from("GW.us.example.net").succeeded());
+    for host in ["web9.us.example.net", "gw.ap.example.net", "*.us.example.net"] {
+        assert_eq!(dial_from(host).server_refusal(), "unnamed-host", "{host}");
+    }
 }
 
 #[test]

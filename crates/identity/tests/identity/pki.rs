@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antiphon_identity::{CommonName, Names, UnixTime};
+use antiphon_identity::{CommonName, Names, UnixTime, UriRules};
 pub(crate) use antiphon_testkit::pki::{Authority, Issued, SERIAL_OF_INTERMEDIATES, Subject};
 
 /// 2000-06-01, a time at which a [`Subject::long_expired`] certificate was valid.
@@ -14,11 +14,13 @@ pub(crate) fn at(seconds: u64) -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(seconds))
 }
 
-/// Returns the names of fabric `acme`, where `gw.us.example.net` identifies region `us`.
+/// Returns the names of fabric `acme`, where `gw.us.example.net` identifies region `us`. So does a
+/// URI.
 pub(crate) fn names(common_name: CommonName) -> Arc<Names> {
     let regions = BTreeMap::from([
         ("us".to_owned(), vec!["gw.us.example.net".to_owned()]),
         ("ap".to_owned(), vec!["gw.ap.example.net".to_owned()]),
     ]);
-    Arc::new(Names::new("acme", &regions, common_name).unwrap())
+    let uris = UriRules { regions: regions.keys().cloned().collect(), ..UriRules::default() };
+    Arc::new(Names::new("acme", &regions, common_name).unwrap().with_uri_rules(uris))
 }

@@ -5,7 +5,7 @@ use std::{
     str::FromStr,
 };
 
-use antiphon_admin::regions::{Description, ListedGateway, Request, bundle};
+use antiphon_admin::regions::{Description, ListedGateway, Request, bundle, mixed_names_warning};
 use antiphon_core::{Endpoint, GatewayId, RegionId};
 use antiphon_errors::with_sources;
 use antiphon_identity::{inspect::Inspected, only_certificates};
@@ -180,6 +180,9 @@ impl Facts {
             }
             let listed = description.gateways.entry(gateway.clone()).or_default();
             listed.address = Some(address.clone()).filter(|_| !self.behind_firewall);
+        }
+        if let Some(warning) = mixed_names_warning(&request.region, description) {
+            message(format_args!("{warning} (warning)"));
         }
         Ok(())
     }

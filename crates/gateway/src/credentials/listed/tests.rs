@@ -88,7 +88,8 @@ fn listed_ca_proves_only_the_listed_hosts_of_its_own_region() {
         (&us, Subject::dns("GW1.example.net"), "us"),
         (&ap, Subject::dns("gw1.example.net"), "ap"),
         (&ap, Subject::dns("gw7.ap.example.net"), "ap"),
-        (&ap, Subject::uri("antiphon://acme/ap/ap-9"), "ap"),
+        (&ap, Subject::uri("antiphon://acme/ap/ap-9"), "unnamed-host"),
+        (&ap, Subject::dns("gw7.ap.example.net").and_uri("antiphon://acme/ap/ap-9"), "ap"),
         (&ap, Subject::dns("node.ap.example.net"), "unknown-region"),
         (&us, Subject::dns("gw7.ap.example.net"), "unknown-region"),
         (&us, Subject::uri("antiphon://acme/ap/ap-1"), "untrusted"),
@@ -245,7 +246,7 @@ fn ca_of_one_region_issues_nothing_for_unlisted_regions_unless_they_are_named() 
     for region in ["a", "b"] {
         change(&mut judge.list, region, Change::Add(described(shared.pem() + &root.pem(), &[])));
     }
-    let lab = Subject::uri("antiphon://acme/lab");
+    let lab = Subject::uri("antiphon://acme/lab").and_dns("gw.lab.example.net");
     let verdicts =
         |judge: &Judge| [&us, &old, &shared, &judge.ours].map(|ca| judge.verdict(ca, &lab));
     assert_eq!(verdicts(&judge), ["foreign-ca", "foreign-ca", "lab", "lab"]);

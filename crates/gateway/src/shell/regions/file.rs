@@ -25,11 +25,19 @@ const FORMAT: &str = "antiphon.regions-file.v1";
     path.display()
 )]
 pub struct RegionsFileError {
-    pub(super) path: PathBuf,
-    pub(super) reason: String,
+    pub(crate) path: PathBuf,
+    pub(crate) reason: String,
 }
 
 impl Regions {
+    /// Returns the trust of the list with which a gateway would start. Writes nothing.
+    pub(crate) fn stored_trust(
+        folder: &Path,
+        config: &Config,
+    ) -> Result<ListedTrust, RegionsFileError> {
+        Self::open(Some(folder), config).map(|(regions, _writing)| regions.trust)
+    }
+
     /// Reads the stored list, and returns the shell's part and the task that writes. Without a
     /// folder, the list is only kept in memory.
     pub(crate) fn open(
