@@ -43,6 +43,10 @@ pub enum Fault<'a> {
     NotRenewed { lasted: Duration, left: Duration, reason: &'a str },
     /// A revocation list is overdue, so later revocations are unknown.
     RevocationListExpired { issuer: &'a str, late: Duration },
+    /// This host keeps dialling with a certificate of a trusted CA, but no region has its name.
+    UnknownHost(&'a str),
+    /// The peer at this address does not know the gateway's host, one of the `hosts` of `region`.
+    HostRejected { peer: &'a str, region: &'a RegionId, hosts: &'a [String] },
     /// These links are not up.
     LinksDown(Vec<&'a LinkView>),
     /// This gateway runs 0.2.0 or earlier, so its links and adverts are refused.
@@ -174,6 +178,8 @@ impl Fault<'_> {
             | Self::CertificateUnused { .. }
             | Self::CertificateUnverified { .. }
             | Self::RevocationListExpired { .. }
+            | Self::UnknownHost(_)
+            | Self::HostRejected { .. }
             | Self::LinksDown(_)
             | Self::Outdated(_)
             | Self::BadLine { .. }
@@ -236,6 +242,8 @@ impl Fault<'_> {
             | Self::CertificateUnverified { .. }
             | Self::NotRenewed { .. }
             | Self::RevocationListExpired { .. }
+            | Self::UnknownHost(_)
+            | Self::HostRejected { .. }
             | Self::LinksDown(_)
             | Self::BadLine { .. }
             | Self::Overflows(_)

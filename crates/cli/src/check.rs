@@ -23,6 +23,7 @@ pub mod facts;
 mod files;
 pub mod halts;
 mod host;
+mod hubs;
 mod identity;
 mod joined;
 pub mod junit;
@@ -50,6 +51,7 @@ mod shared_roots;
 pub mod show;
 mod streams;
 mod teams;
+pub(crate) mod uris;
 mod versions;
 
 use std::collections::BTreeSet;
@@ -126,6 +128,7 @@ pub const CATEGORIES: &[Category] = &[
             revocation::CHECKS,
             shared_roots::CHECKS,
             list::CHECKS,
+            uris::CHECKS,
             renewals::CHECKS,
             room::CHECKS,
         ],

@@ -1,13 +1,13 @@
 //! Finds the faults in a report. Reports of other regions may contain any values, so sums saturate,
 //! and the time taken grows only with the size of the report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::{Alarm, DropReason, GatewayState, MemberView, OrderView, Snapshot};
 use antiphon_identity::{ExpiryStage, Lifetime};
 
 use super::Fault;
-use crate::{Daemon, RegionsFacts, Report, Use};
+use crate::{Daemon, DialFacts, RefusalFacts, RegionsFacts, Report, Use};
 
 impl Report {
     /// Returns all faults, in the order in which `antiphon status` shows those of one severity.
@@ -32,6 +32,7 @@ impl Report {
         let away = core.away();
         let down = core.links.iter().filter(|it| !it.state.is_up() && !away.contains(&it.region));
         let down: Vec<_> = down.collect();
+        faults.extend(self.naming_faults());
         faults.extend((!down.is_empty()).then_some(Fault::LinksDown(down)));
         faults.extend(self.line_faults().map(|(peer, fault)| Fault::BadLine { peer, fault }));
         let overflows = daemon.link_overflows.saturating_add(daemon.broker.overflows);
@@ -123,6 +124,30 @@ impl Report {
             .as_deref()
             .map(|reason| Fault::LogNotWritten { reason, lost: host.log_lines_lost });
         [dns, disk, log].into_iter().flatten()
+    }
+
+    /// Returns the links that fail because `[identity] names` lacks a host, here or at a peer.
+    fn naming_faults(&self) -> Vec<Fault<'_>> {
+        let Daemon { settings, troubles, .. } = &self.daemon;
+        let hosts = &settings.named_hosts;
+        if hosts.is_empty() {
+            return Vec::new();
+        }
+        let refusals = troubles.refusals.iter();
+        let refused = refusals
+            .filter(|refusal| self.at.saturating_sub(refusal.last) < RefusalFacts::REPEATED)
+            .filter_map(RefusalFacts::unknown_host)
+            .map(Fault::UnknownHost);
+        // A peer may be dialled both as a seed and by its name.
+        let dials = troubles.dials.iter();
+        let rejecting: BTreeSet<&str> = dials
+            .filter(|dial| dial.reason.ends_with(DialFacts::NAME_REJECTED))
+            .map(|dial| dial.endpoint.as_str())
+            .collect();
+        let region = &self.core.region;
+        let rejected =
+            rejecting.into_iter().map(|peer| Fault::HostRejected { peer, region, hosts });
+        refused.chain(rejected).collect()
     }
 
     fn ca_faults(&self) -> impl Iterator<Item = Fault<'_>> {

@@ -43,6 +43,10 @@ pub struct Settings {
     pub costs: BTreeMap<RegionId, u32>,
     /// Regions that DNS names represent.
     pub named_regions: BTreeSet<RegionId>,
+    /// The hosts that `[identity] names` has for the gateway's own region, without patterns. Empty
+    /// with a list of regions. Since 0.4.0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub named_hosts: Vec<String>,
     /// True if other teams run the other regions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub separate_teams: bool,

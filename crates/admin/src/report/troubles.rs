@@ -17,11 +17,14 @@ pub struct TroubleFacts {
     /// Gateways that are refused because they run 0.2.0 or earlier.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outdated: Vec<GatewayId>,
-    /// The latest certificate or statement of each kind that was rejected.
+    /// The latest certificate or statement of each kind that was rejected, and of each unknown host.
     pub refusals: Vec<RefusalFacts>,
     /// The ids of the latest requests whose callers have a revoked certificate.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub revoked_requests: Vec<String>,
+    /// True if the gateway has had a link with a sibling since it started. Since 0.4.0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub had_sibling: bool,
     /// Jumps of the system's clock.
     pub clock: ClockFacts,
     /// The server and the reason of the last failed attempt to connect to the broker; `None` while
@@ -52,6 +55,11 @@ pub struct DialFacts {
     pub last: Duration,
 }
 
+impl DialFacts {
+    /// The reason if the peer trusts our CA, but no name in our certificate admits us there.
+    pub const NAME_REJECTED: &str = "it knows no region for the names in our certificate";
+}
+
 /// The latest certificate or statement of one kind that was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefusalFacts {
@@ -63,6 +71,26 @@ pub struct RefusalFacts {
     pub detail: String,
     /// Time of the refusal, since 1970-01-01 UTC.
     pub last: Duration,
+}
+
+impl RefusalFacts {
+    /// The time within which a refusal is repeated if its cause lasts, because gateways dial again
+    /// and adverts are sent again.
+    pub const REPEATED: Duration = Duration::from_secs(180);
+
+    /// Returns the host of a peer whose link was refused because no region has its name.
+    #[must_use]
+    pub fn unknown_host(&self) -> Option<&str> {
+        if self.place != "link" || self.kind != "unknown-region" {
+            return None;
+        }
+        // In all releases, the text ends with the certificate's names: `(DNS:a, DNS:b, CN:b)`.
+        let names = self.detail.split_once('(')?.1.strip_suffix(')')?.split(", ");
+        let common_name = names.clone().find_map(|name| name.strip_prefix("CN:"));
+        let mut hosts = names.filter_map(|name| name.strip_prefix("DNS:"));
+        // A Puppet Server's certificate also has aliases, such as `puppet`.
+        hosts.clone().find(|host| Some(*host) == common_name).or_else(|| hosts.next())
+    }
 }
 
 /// Jumps of the system's clock that were noticed.

@@ -34,6 +34,9 @@ pub struct TrustFacts {
     /// True if `[identity] cas` binds CAs to regions.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_region_cas: bool,
+    /// True if gateways are named by host, and a URI can still admit a further region. Since 0.4.0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub admits_invented_regions: bool,
     /// The CAs, by subject, that `[identity] cas` binds to more than one region, with these regions.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shared_cas: BTreeMap<String, BTreeSet<String>>,

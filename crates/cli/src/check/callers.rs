@@ -25,6 +25,8 @@ struct Rejected<'a> {
 enum Reason {
     /// The nodes do not trust the CA, and the gateways do not vouch for these callers.
     NoEntry,
+    /// The same, at gateways that use a list of regions.
+    NoListedEntry,
     /// The gateways vouch for callers of the region, but only with certificates of another CA.
     OtherCa,
     /// The same, if the list of regions supplies the CAs.
@@ -73,7 +75,7 @@ impl Rejected<'_> {
     fn text(&self) -> String {
         let Self { from, to, ca, reason } = self;
         match reason {
-            Reason::NoEntry => format!(
+            Reason::NoEntry | Reason::NoListedEntry => format!(
                 "nodes of region {to} do not accept callers of region {from}: they do not trust \
                  {ca}, and no [[vouch.callers]] entry is for region {from}"
             ),
@@ -98,6 +100,12 @@ impl Rejected<'_> {
                 .words("\"] at the gateways of ")
                 .value(to)
                 .words(": docs/own-ca.md"),
+            Reason::NoListedEntry => {
+                Advice::hint("add [vouch], and [[vouch.callers]] with from = \"listed\", ")
+                    .words("at the gateways of ")
+                    .value(to)
+                    .words(": docs/own-ca.md")
+            }
             Reason::OtherCa => Advice::hint("correct ca in [[vouch.callers]] for ")
                 .value(from)
                 .words(" at the gateways of ")
@@ -133,14 +141,19 @@ fn rejected(evidence: &Evidence) -> BTreeSet<Rejected<'_>> {
     let spokes = &evidence.spokes();
     let rejected = serving.flat_map(|report| {
         all.clone().filter_map(move |(from, ca)| {
-            let is_listed = report
-                .daemon
-                .regions
-                .as_ref()
-                .is_some_and(|list| list.has_list && !list.vouched_by_file.contains(from));
+            let is_listed = report.daemon.regions.as_ref().is_some_and(|list| {
+                list.has_list
+                    && !list.unlisted.contains(from)
+                    && !list.vouched_by_file.contains(from)
+            });
             let reason = match reason(report, from, ca)? {
                 Reason::OtherCa if is_listed => Reason::OtherListedCa,
+                Reason::NoEntry if is_listed && awaits_listed_ca(report, from) => {
+                    Reason::OtherListedCa
+                }
+                Reason::NoEntry if is_listed => Reason::NoListedEntry,
                 reason @ (Reason::NoEntry
+                | Reason::NoListedEntry
                 | Reason::OtherCa
                 | Reason::OtherListedCa
                 | Reason::GatewaysDiffer) => reason,
@@ -151,6 +164,14 @@ fn rejected(evidence: &Evidence) -> BTreeSet<Rejected<'_>> {
         })
     });
     rejected.collect()
+}
+
+/// Returns true if a gateway would vouch for the callers of a region once the list has their CA.
+fn awaits_listed_ca(report: &Report, from: &RegionId) -> bool {
+    report.daemon.trust.vouched.iter().any(|entry| {
+        let is_for_all_listed = entry.names.contains("{region}");
+        is_for_all_listed || (entry.from.contains(from) && entry.proved_by.issuers.is_empty())
+    })
 }
 
 /// Returns the reason why the nodes of a gateway's region reject callers of the region `from` with

@@ -5,6 +5,7 @@ use antiphon_core::RegionId;
 use antiphon_gateway::link::reasons;
 
 use super::Advice;
+use crate::resource::finding::naming;
 
 /// The start of the reason if the other gateway has refused.
 const BY_PEER: &str = "rejected by the peer: ";
@@ -56,6 +57,10 @@ pub(super) fn is_named_by_host(settings: &Settings, region: &RegionId) -> bool {
 /// Returns the advice for a failed dial in a report, if the reason shows more than that the other
 /// gateway does not answer.
 pub(super) fn of_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
+    let hosts = &report.daemon.settings.named_hosts;
+    if !hosts.is_empty() && dial.reason.ends_with(reasons::NAME_REJECTED) {
+        return Some(naming::for_rejected_host(&dial.endpoint, &report.core.region, hosts));
+    }
     let failed = FailedDial {
         from: report.core.gateway.as_str(),
         ca: &report.daemon.certificate.issuer,
@@ -134,6 +139,10 @@ pub(super) fn of_kind(kind: &str, by: &str, trust: Trust) -> Option<Advice> {
         "unknown-region" => Advice::hint("add that name to [identity] names of ")
             .value(by)
             .words(", such as us = [\"us-1.example.net\"]"),
+        "unnamed-host" => Advice::hint(
+            "if that machine is not a gateway, revoke its certificate; otherwise see [identity] \
+             uri_regions in docs/configuration.md#identity",
+        ),
         "untrusted" => {
             Advice::hint("if that CA is one of the fabric's, add it to [link] tls.ca of ")
                 .value(by)

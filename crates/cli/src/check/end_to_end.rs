@@ -92,7 +92,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "E2E-008",
         title: "The client can send requests",
         meaning: "The client's configuration was found, but the client could not send a request: \
-                  see its broker, certificate and permissions.",
+                  see its broker, certificate and permissions. Without --client, the check does \
+                  not apply to a user who has no certificate or token, such as root.",
         next: Advice::hint("run antiphon ping --config FILE, which shows the whole error"),
         test: Test::Running(client),
     },
@@ -369,6 +370,10 @@ fn window(evidence: &Evidence) -> Outcome {
 }
 
 fn client(evidence: &Evidence) -> Outcome {
+    if evidence.client.lacks_credentials {
+        let reason = "this user has no certificate or token of Choria: to ping, add --client FILE";
+        return Outcome::inapplicable(reason).independent();
+    }
     let Some(origin) = &evidence.client.origin else {
         return Outcome::inapplicable("needs a client's configuration: --client FILE")
             .independent();

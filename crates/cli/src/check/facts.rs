@@ -9,6 +9,8 @@ pub use antiphon_admin::servers::ServerFacts;
 pub struct ClientFacts {
     /// File of its configuration; `None` without a configuration.
     pub origin: Option<String>,
+    /// True if a configuration was found, but this user has no certificate or token for it.
+    pub lacks_credentials: bool,
     /// Errors that prevented pings, by region. The key is empty if the client's region is unknown.
     pub errors: BTreeMap<String, String>,
     /// The collective that it asks; empty without a configuration.

@@ -13,11 +13,10 @@ use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, authorities, callers, coverage, dial_advice,
     evidence::{LAST_HOUR, is_recent},
 };
-use crate::{output::human, resource::certificates};
-
-/// Time within which a refusal is repeated if its cause lasts, because gateways dial again and
-/// adverts are sent again.
-const REPEATED: Duration = Duration::from_secs(180);
+use crate::{
+    output::human,
+    resource::{certificates, finding::naming},
+};
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -269,7 +268,8 @@ fn refusals(evidence: &Evidence, of: fn(&str) -> bool) -> Outcome {
         if refusal.kind == IdentityError::Revoked.kind() {
             revoked.insert(&report.core.gateway);
         } else {
-            kinds.entry((&refusal.place, &refusal.kind)).or_default().push((report, refusal));
+            let kind = (&refusal.place, &refusal.kind, refusal.unknown_host());
+            kinds.entry(kind).or_default().push((report, refusal));
         }
     }
     let note = coverage::names(revoked).map(|gateways| {
@@ -299,9 +299,14 @@ fn latest_refusal(refusals: &[(&Report, &RefusalFacts)]) -> Option<Finding> {
     let ago = human::span(since);
     let finding =
         Finding::warning(format!("{gateway} refused {what} {ago} ago ({kind}): {detail}{others}"));
-    if since >= REPEATED {
+    if since >= RefusalFacts::REPEATED {
         let next = "nothing, if this has been repaired since: the finding disappears after an hour";
         return Some(finding.next(next));
+    }
+    if let Some(host) = refusal.unknown_host()
+        && !report.daemon.settings.named_hosts.is_empty()
+    {
+        return Some(finding.next(naming::for_unknown_host(host)));
     }
     let advice = dial_advice::of_kind(kind, gateway.as_str(), dial_advice::Trust::of(report));
     Some(finding.next_if_known(advice.filter(|_| refusal.place != "caller")))

@@ -37,7 +37,9 @@ pub(super) const CHECKS: &[Check] = &[
         title: "The list proves the callers of listed regions",
         meaning: "[[vouch.callers]] ca names a file for a listed region. A new CA in the list then has \
                   no effect on its callers, and the old one stays trusted.",
-        next: Advice::hint("replace that entry by one with from = \"listed\": docs/own-ca.md"),
+        next: Advice::hint(
+            "delete ca and crl in that entry, so that the list supplies them: docs/regions.md#convert-a-fabric",
+        ),
         test: Test::Running(callers_listed),
     },
 ];

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_admin::usable_gateways;
-use antiphon_core::{GatewayId, GatewayState, RegionId};
+use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
 
-use super::{Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames};
+use super::{
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames, hubs::Hubs,
+};
 use crate::{output::human, resource::Total, source::absence};
 
 /// Most versions by which an advert may be outdated without a warning. Each change of an advert
@@ -34,7 +36,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every region has two gateways",
         meaning: "Only one gateway of a region works. The region is cut off while that gateway \
                   restarts, and no other takes over when it fails. Spokes that have only one \
-                  gateway do not count.",
+                  gateway, and a single broker with its single gateway, are only noted.",
         next: Advice::hint("start a second gateway in that region"),
         test: Test::Running(single),
     },
@@ -149,25 +151,55 @@ pub(super) fn with_working(evidence: &Evidence, gateways: u64) -> BTreeSet<&str>
 }
 
 fn single(evidence: &Evidence) -> Outcome {
-    let mut spokes: BTreeMap<&str, u64> = BTreeMap::new();
-    for member in evidence.members().values().filter(|member| evidence.is_spoke(&member.region)) {
-        *spokes.entry(member.region.as_str()).or_default() += 1;
+    let mut known: BTreeMap<&str, Vec<&MemberView>> = BTreeMap::new();
+    for member in evidence.members().into_values() {
+        known.entry(member.region.as_str()).or_default().push(member);
     }
-    // One gateway is usual at a small site. A warning for each would hide those that matter.
-    let (small, single): (Vec<&str>, Vec<&str>) =
-        with_working(evidence, 1).into_iter().partition(|region| spokes.get(region) == Some(&1));
+    let mut small = Vec::new();
+    let mut with_one_server = Vec::new();
+    let mut single = Vec::new();
+    for region in with_working(evidence, 1) {
+        match known.get(region).map(Vec::as_slice) {
+            // One gateway is usual at a small site. A warning for each would hide those that matter.
+            Some([only]) if evidence.is_spoke(&only.region) => small.push(region),
+            // The region has no spare broker either.
+            Some([only]) if has_single_server(evidence, only) => with_one_server.push(region),
+            Some(_) | None => single.push(region),
+        }
+    }
     let findings = single
         .iter()
         .map(|region| Finding::warning(format!("region {region} has a single working gateway")));
     let none = with_working(evidence, 0);
-    let some = evidence.region_names().len() - none.len() - small.len();
+    let some = evidence.region_names().len() - none.len() - small.len() - with_one_server.len();
     let mut good = human::count(some as u64, "region");
     if !small.is_empty() {
         good += &format!(", besides {} with one", human::count(small.len() as u64, "spoke"));
     }
+    if let Some(regions) = coverage::regions(with_one_server) {
+        good += &format!("; a single broker with its single gateway in {regions}");
+    }
     let none =
         coverage::regions(none).map(|names| format!("no gateway works in {names}: see MEMB-013"));
     Outcome::of(findings, good).lacking(none).independent()
+}
+
+/// Returns true if a gateway's broker is a single server, and no second gateway is expected.
+fn has_single_server(evidence: &Evidence, gateway: &MemberView) -> bool {
+    let Some(report) = evidence.report_of(&gateway.gateway) else { return false };
+    let settings = &report.daemon.settings;
+    let lacks_sibling = settings.named_hosts.len() > 1 || report.daemon.troubles.had_sibling;
+    if lacks_sibling || settings.servers.len() > 1 {
+        return false;
+    }
+    let servers = evidence.servers.iter().filter(|server| server.region == gateway.region.as_str());
+    match servers.collect::<Vec<_>>().as_slice() {
+        [server] => server.error.is_none() && server.cluster_servers <= 1,
+        // One address may lead to a whole cluster, so without monitors it proves nothing. But
+        // `config new --install` names a host for each server.
+        [] => settings.named_hosts.len() == 1,
+        [_, _, ..] => false,
+    }
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {
@@ -177,12 +209,15 @@ fn none_usable(evidence: &Evidence) -> Outcome {
     let views = evidence.reports().take(1).flat_map(|report| &report.core.regions);
     let lost = views.filter(|view| view.absence.is_some());
     let lost: BTreeMap<_, _> = lost.map(|view| (view.region.as_str(), view)).collect();
+    let own = evidence.reports().next().map(|report| report.core.region.as_str());
+    let hubs = Hubs::of(evidence);
     let findings = none.iter().map(|region| {
         let state = lost.get(region).map(|view| format!(", and is {}", absence::describe(view)));
         Finding::problem(format!(
             "region {region} has no working gateway{}",
             state.unwrap_or_default()
         ))
+        .next_if_known(own.and_then(|own| hubs.transit_advice(own, region)))
     });
     let judged = human::count((evidence.region_names().len() - shut_out.len()) as u64, "region");
     let shut_out = coverage::regions(shut_out).map(|names| format!("the policy shuts out {names}"));

@@ -8,6 +8,7 @@ use antiphon_core::{RegionId, RegionView};
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, coverage,
     evidence::{accepts_frames, percent},
+    hubs::Hubs,
     quorum,
 };
 use crate::{
@@ -29,7 +30,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every region can be reached",
         meaning: "A gateway knows a region and has no route to it. What is sent there waits for some \
                   seconds and is dropped as no-route. Two regions with [link] reach = \"siblings\" \
-                  need a third one that carries their traffic.",
+                  need a third one that carries their traffic. A site reaches other data centres \
+                  only if its hub has [transit] allow = true.",
         next: Advice::run_and(
             "antiphon routes",
             " ",
@@ -113,6 +115,7 @@ fn reach(evidence: &Evidence) -> Outcome {
     });
     let closed = evidence.closed_regions();
     let observing = observing_transit(evidence, &closed);
+    let hubs = Hubs::of(evidence);
     let mut in_trial = false;
     let mut findings = Vec::new();
     for (report, region) in lost {
@@ -125,7 +128,8 @@ fn reach(evidence: &Evidence) -> Outcome {
             };
             let routes = CommandLine::new("antiphon routes").value(them);
             let next = Advice::run_line(routes, ", ", "antiphon links");
-            findings.push(Finding::problem(text).next(next));
+            let transit = hubs.transit_advice(ours.as_str(), them.as_str());
+            findings.push(Finding::problem(text).next(transit.unwrap_or(next)));
         } else if !observing.is_empty() && (report.core.observes || only_observes(region)) {
             in_trial = true;
         } else {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use antiphon_client::{
     Environment,
-    config::{ConfigError, Profile, Protocol, Source},
+    config::{ConfigError, Profile, Protocol, Security, Source},
     one_line,
 };
 
@@ -30,6 +30,20 @@ impl ClientSource<'_> {
             (None, None) => Source::Search,
         };
         Profile::load(&source, &[], &Environment::of_process())
+    }
+
+    /// Returns true if the configuration was only found, and this user has never enrolled for it.
+    /// Choria's Puppet module writes `client.conf` for all users, and root has no certificate.
+    pub(super) fn lacks_credentials(&self, profile: &Profile) -> bool {
+        if self.lab.is_some() || self.file.is_some() {
+            return false;
+        }
+        let credential = match (&profile.config.remote_signer, &profile.config.security) {
+            (Some(signer), _) => &signer.token,
+            (None, Security::V1 { certificate, .. }) => certificate,
+            (None, Security::V2 { token, .. }) => token,
+        };
+        credential.try_exists().is_ok_and(|exists| !exists)
     }
 }
 

@@ -3,6 +3,7 @@
 mod advice;
 mod brief;
 mod host;
+pub(crate) mod naming;
 
 use antiphon_admin::{
     Fault, LineFault, ListFault, OUTDATED, Report, Severity, UnappliedConfig, Use,
@@ -121,6 +122,10 @@ fn describe(fault: &Fault<'_>) -> String {
         }
         Fault::RevocationListExpired { issuer, late } => {
             format!("the revocation list of {issuer} in [link] tls.crl is {} overdue", span(late))
+        }
+        Fault::UnknownHost(host) => format!("refuses {host}: {}", naming::for_unknown_host(host)),
+        Fault::HostRejected { peer, region, hosts } => {
+            format!("is refused by a peer: {}", naming::for_rejected_host(peer, region, hosts))
         }
         Fault::LinksDown(ref links) => {
             let peers = human::list(links.iter().map(|link| &link.gateway));

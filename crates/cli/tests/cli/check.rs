@@ -11,6 +11,7 @@ mod closed;
 mod coverage;
 pub(crate) mod good;
 mod halts;
+mod named_hosts;
 mod preflight;
 mod quiet;
 mod shown;
@@ -150,7 +151,7 @@ fn a_lost_message_is_reported_with_the_gateway_that_dropped_it() {
 #[test]
 fn no_check_is_without_a_case() {
     let mut covered: BTreeSet<&str> = cases::running().into_iter().map(|(code, _)| code).collect();
-    covered.insert(UNPROVEN);
+    covered.extend([UNPROVEN, named_hosts::INVENTED]);
     covered.extend(preflight::cases().into_iter().map(|(code, _)| code));
     let known: BTreeSet<&str> = check::all().map(|check| check.code).collect();
     assert_eq!(covered, known);

@@ -12,7 +12,7 @@ use rustls::AlertDescription;
 /// same alert for a host name that it does not know.
 pub const CERTIFICATE_REJECTED: &str = "it does not accept our certificate";
 /// The peer trusts our CA, but no name in our certificate identifies a region there.
-pub const NAME_REJECTED: &str = "it knows no region for the names in our certificate";
+pub const NAME_REJECTED: &str = antiphon_admin::DialFacts::NAME_REJECTED;
 /// The peer has a revocation list that contains our certificate or its CA.
 pub const CERTIFICATE_REVOKED: &str = "our certificate is revoked";
 /// Our certificate has expired, by our own clock too.

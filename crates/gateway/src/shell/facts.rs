@@ -39,6 +39,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
         broker_tls: broker.tls.is_some(),
         dial: link.dial.iter().map(|(name, at)| (name.clone(), at.to_string())).collect(),
         named_regions: config.naming.names.keys().cloned().collect(),
+        named_hosts: named_hosts(config),
         common_name: config.naming.common_name,
         intake_bytes_max: config.intake_bytes,
         drain_grace: config.drain_grace,
@@ -46,6 +47,14 @@ pub(crate) fn settings(config: &Config) -> Settings {
         separate_teams: config.policy.teams == Teams::Separate,
         ..Settings::from(config.core.clone())
     }
+}
+
+fn named_hosts(config: &Config) -> Vec<String> {
+    if config.regions.is_some() {
+        return Vec::new();
+    }
+    let names = config.naming.names.get(&config.region).into_iter().flatten();
+    names.filter(|name| !name.contains('*')).cloned().collect()
 }
 
 /// Collects the CAs and keys at the time `now`. If the file with the broker's CAs cannot be
@@ -61,6 +70,7 @@ pub(super) fn trust(
     let broker = files.and_then(|files| TrustBundle::from_file(&files.ca).ok());
     let own = files.and_then(|files| files.load().ok());
     let issuer = own.as_ref().and_then(|own| own.issuer(now));
+    let names = config.naming.to_names(&config.fabric);
     TrustFacts {
         link: link_cas(credentials.trust()),
         broker: broker.as_ref().map(AuthorityFacts::of_bundle).unwrap_or_default(),
@@ -70,6 +80,8 @@ pub(super) fn trust(
         vouched: vouching.into_iter().flat_map(all_vouched).collect(),
         shared_cas: credentials.trust().shared_cas(),
         has_region_cas: has_region_cas(credentials.trust()),
+        admits_invented_regions: names
+            .is_ok_and(|names| credentials.trust().admits_invented_regions(&names)),
     }
 }
 
@@ -92,6 +104,10 @@ fn all_vouched(vouching: &Vouching) -> impl Iterator<Item = VouchedFacts> {
             let cas: BTreeSet<_> = cas.into_iter().flat_map(AuthorityFacts::of_bundle).collect();
             facts.proved_by.authorities = cas.into_iter().collect();
             (facts.from, facts.names) = (from, template.to_string());
+        } else if callers.has_listed_cas() {
+            let cas = callers.from.iter().flat_map(|region| vouching.cas_of(region));
+            let cas: BTreeSet<_> = cas.flat_map(AuthorityFacts::of_bundle).collect();
+            facts.proved_by.authorities = cas.into_iter().collect();
         }
         facts
     })

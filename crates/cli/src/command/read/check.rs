@@ -242,6 +242,8 @@ fn checked(evidence: Evidence, answers: Vec<check::Answer>) -> Checked {
     let mut notes = core.map(absence::lines).unwrap_or_default();
     notes.extend(core.and_then(crate::check::halts::advice_for_hub));
     notes.extend(check::room::early_warnings(&evidence));
+    // A terminal shows only the checks that found a fault.
+    notes.extend(check::uris::note(&evidence));
     Checked {
         absent: core.map(absence::absent).unwrap_or_default(),
         notes,

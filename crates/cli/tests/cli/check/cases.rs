@@ -335,6 +335,9 @@ fn membership() -> Vec<(&'static str, Break)> {
         ("MEMB-010", |evidence| evidence.expect_regions = Some(4)),
         ("MEMB-011", |evidence| evidence.expect_gateways = Some(7)),
         ("MEMB-012", |evidence| {
+            for asked in &mut evidence.asked {
+                asked.report.daemon.troubles.had_sibling = true;
+            }
             evidence.expect_gateways = None;
             evidence.asked.retain(|asked| asked.report.core.gateway.as_str() != "us-2");
             for asked in &mut evidence.asked {

@@ -19,6 +19,8 @@ const ADDRESSES_MAX: usize = 16_384;
 const REVOKED_REQUESTS_MAX: usize = 64;
 /// Limit for the kinds of refusals that are remembered.
 const REFUSALS_MAX: usize = 256;
+/// Limit for the refused hosts that are remembered. Beyond it, the oldest is forgotten.
+const UNKNOWN_HOSTS_MAX: usize = 16;
 /// Limit for the outdated gateways that are remembered. Further ones are refused without a report.
 const OUTDATED_MAX: usize = 256;
 /// Time for which such a gateway is reported after its last link or advert. It spans several dials.
@@ -35,11 +37,14 @@ pub(in crate::shell) struct Troubles {
     /// seeds.
     answered: BTreeMap<Target, GatewayId>,
     refusals: BTreeMap<(String, String), RefusalFacts>,
+    /// The latest refusal of each host that no region has, the newest first.
+    unknown_hosts: Vec<RefusalFacts>,
     /// The outdated gateways, and until when they are reported.
     outdated: BTreeMap<GatewayId, Duration>,
     /// The addresses of the last two processes that have had a link under each name.
     addresses: BTreeMap<GatewayId, Vec<(Incarnation, String)>>,
     revoked_requests: VecDeque<String>,
+    pub(in crate::shell) had_sibling: bool,
     clock: ClockFacts,
     clock_before: Option<Now>,
     /// The last failed attempt to connect to the broker, until an attempt succeeds.
@@ -78,8 +83,9 @@ impl Troubles {
             dials: self.dials.values().cloned().collect(),
             one_way: Vec::new(),
             outdated: Vec::new(),
-            refusals: self.refusals.values().cloned().collect(),
             revoked_requests: self.revoked_requests.iter().cloned().collect(),
+            refusals: self.refusals.values().chain(&self.unknown_hosts).cloned().collect(),
+            had_sibling: self.had_sibling,
             clock: self.clock,
             broker: self.broker.clone(),
             lagged: self.lagged,
@@ -194,13 +200,23 @@ impl Troubles {
         detail: &str,
         now: Duration,
     ) {
-        let key = (place.to_owned(), kind.to_owned());
-        if self.refusals.len() >= REFUSALS_MAX && !self.refusals.contains_key(&key) {
+        let refusal = RefusalFacts {
+            place: place.to_owned(),
+            kind: kind.to_owned(),
+            detail: detail.to_owned(),
+            last: now,
+        };
+        // The operator has to name each of these hosts, so the latest one is not enough.
+        if let Some(host) = refusal.unknown_host() {
+            self.unknown_hosts.retain(|known| known.unknown_host() != Some(host));
+            self.unknown_hosts.insert(0, refusal);
+            self.unknown_hosts.truncate(UNKNOWN_HOSTS_MAX);
             return;
         }
-        let (place, kind) = key.clone();
-        self.refusals
-            .insert(key, RefusalFacts { place, kind, detail: detail.to_owned(), last: now });
+        let key = (place.to_owned(), kind.to_owned());
+        if self.refusals.len() < REFUSALS_MAX || self.refusals.contains_key(&key) {
+            self.refusals.insert(key, refusal);
+        }
     }
 
     /// Remembers that a gateway runs 0.2.0 or earlier.
@@ -225,7 +241,9 @@ impl Troubles {
 
     /// Forgets that certificates were unknown, because they may be trusted now.
     pub(in crate::shell) fn trust_changed(&mut self) {
-        self.refusals.retain(|(_, kind), _| !["untrusted", "unknown-region"].contains(&&**kind));
+        let unknown = ["untrusted", "unknown-region", "unnamed-host"];
+        self.refusals.retain(|(_, kind), _| !unknown.contains(&kind.as_str()));
+        self.unknown_hosts.clear();
     }
 
     /// Compares both clocks with their previous values, and remembers a jump of the system's clock.
@@ -329,6 +347,22 @@ mod tests {
         troubles.check_clock(at(5, 50));
         let clock = troubles.facts().clock;
         assert_eq!((clock.jumps, clock.last, clock.last_millis), (1, Some(seconds(50)), -54_400));
+    }
+
+    #[test]
+    fn each_unknown_host_is_kept_once_until_trust_changes() {
+        let mut troubles = Troubles::default();
+        for (port, number) in (0..100).chain([98]).enumerate() {
+            let presented = format!("DNS:puppet, DNS:b{number}, CN:b{number}");
+            let error = antiphon_identity::IdentityError::UnknownRegion { presented };
+            troubles.refused("link", error.kind(), &format!("[::1]:{port}: {error}"), seconds(1));
+        }
+        let refusals = troubles.facts().refusals;
+        let hosts: Vec<_> = refusals.iter().filter_map(RefusalFacts::unknown_host).collect();
+        assert_eq!(hosts.len(), UNKNOWN_HOSTS_MAX);
+        assert_eq!(hosts[..3], ["b98", "b99", "b97"]);
+        troubles.trust_changed();
+        assert_eq!(troubles.facts().refusals, []);
     }
 
     #[test]

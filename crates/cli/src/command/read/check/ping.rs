@@ -145,6 +145,9 @@ fn no_client(region: &str, facts: &ClientFacts, quiet: bool) -> String {
     match (quiet, failed, &facts.origin) {
         (true, ..) => "--no-ping was given".to_owned(),
         (false, Some(error), _) => format!("the client cannot send requests: {error}"),
+        (false, None, None) if facts.lacks_credentials => {
+            "this user has no certificate or token of Choria (use --client FILE)".to_owned()
+        }
         (false, None, None) => "no client's configuration was found (use --client FILE)".to_owned(),
         (false, None, Some(_)) => format!("no client in region {region}"),
     }
@@ -240,6 +243,7 @@ fn clients(
     };
     for region in places {
         match who.load(&region) {
+            Ok(profile) if who.lacks_credentials(&profile) => facts.lacks_credentials = true,
             Ok(profile) => {
                 let config = &profile.config;
                 facts.origin = Some(config.origin.display().to_string());
