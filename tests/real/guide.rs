@@ -20,6 +20,14 @@ pub(crate) fn blocks(page: &str, marks: &[&str]) -> String {
     wanted.map(|(_, rest)| rest.split("```").next().unwrap_or_default()).collect()
 }
 
+/// Returns the first example of a gateway's file on a page that contains this text.
+pub(crate) fn settings(page: &str, containing: &str) -> toml::Table {
+    let text = fs::read_to_string(workspace_root().join("docs").join(page)).unwrap();
+    let parts = text.split("```toml gateway.toml").skip(1);
+    let mut examples = parts.filter_map(|part| part.split("```").next());
+    examples.find(|example| example.contains(containing)).unwrap().parse().unwrap()
+}
+
 /// Runs every command with the mark `run` at gateway eu-1. Each must succeed.
 pub(crate) async fn works(fabric: &Fabric) {
     let gateway = fabric.gateways().find(|one| one.name() == "eu-1").unwrap();

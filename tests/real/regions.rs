@@ -1,7 +1,9 @@
 //! Tests that follow `docs/regions.md` under load: `make test-regions`.
 
+mod named_hosts;
 mod operator;
 mod replace;
+mod site;
 
 use std::{collections::BTreeMap, fs, time::Duration};
 

@@ -43,7 +43,7 @@ pub(crate) struct Operator {
     /// The brokers and nodes.
     pub(crate) fabric: Fabric,
     /// The port for links of each machine.
-    ports: BTreeMap<&'static str, u16>,
+    pub(crate) ports: BTreeMap<&'static str, u16>,
     /// The machine that the manual calls the old gateway.
     pub(crate) old: &'static str,
 }
@@ -56,15 +56,21 @@ pub(crate) struct Gateway {
 }
 
 impl Operator {
-    /// Starts the gateways of `eu` and `us`.
-    pub(crate) async fn with_two_regions() -> Self {
+    /// Starts the brokers and nodes, and issues the certificates for gateways.
+    pub(crate) async fn without_gateways() -> Self {
         let fabric = Fabric::up(|options| {
             (options.gateways, options.nodes, options.own_cas) = (0, 1, true);
         })
         .await;
         let ports = HOSTS.into_iter().map(|host| (host, links_and_http())).collect();
-        let mut operator = Self { gateways: BTreeMap::new(), fabric, ports, old: "" };
+        let operator = Self { gateways: BTreeMap::new(), fabric, ports, old: "" };
         operator.issue_certificates();
+        operator
+    }
+
+    /// Starts the gateways of `eu` and `us`.
+    pub(crate) async fn with_two_regions() -> Self {
+        let mut operator = Self::without_gateways().await;
         operator.follow("key").await;
         operator.follow("start").await;
         let section = blocks("regions.md", &["add-region"]).replace("\\\n", " ");
@@ -160,13 +166,29 @@ impl Operator {
         // The command chooses /run/antiphon where it may, which other tests would share.
         let mut file: toml::Table = fs::read_to_string(&config).unwrap().parse().unwrap();
         let admin = format!("unix:{}/{host}.sock", folder.display());
-        file["admin"]["listen"] = admin.clone().into();
+        file["admin"]["listen"] = admin.into();
         // The broker keeps its CA when that of the links is replaced.
         for (key, end) in [("certificate", ".pem"), ("key", "-key.pem")] {
             self.copy(&folder.join(format!("{host}{end}")), &format!("{host}-broker{end}"));
             file["broker"]["tls"][key] = format!("{host}-broker{end}").into();
         }
+        self.start(host, &file);
+    }
+
+    /// Changes the configuration file of a gateway.
+    pub(crate) fn edit(&self, host: &str, change: impl FnOnce(&mut toml::Table)) {
+        let config = &self.gateways[host].config;
+        let mut file = fs::read_to_string(config).unwrap().parse().unwrap();
+        change(&mut file);
+        fs::write(config, file.to_string()).unwrap();
+    }
+
+    /// Starts the gateway of a machine with this configuration.
+    pub(crate) fn start(&mut self, host: &str, file: &toml::Table) {
+        let folder = self.fabric.folder();
+        let config = folder.join(format!("{host}.toml"));
         fs::write(&config, file.to_string()).unwrap();
+        let admin = file["admin"]["listen"].as_str().unwrap().to_owned();
         let http = file["http"]["listen"].as_str().unwrap().parse().unwrap();
         let arguments =
             vec!["gateway".into(), "run".into(), "--config".into(), config.clone().into()];
@@ -198,6 +220,17 @@ impl Operator {
         let output = self.shell(at, line).await;
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.success(), "{line}: {}\n{printed}", output.status);
+        printed
+    }
+
+    /// Repeats a line until it prints all these words. Returns all that it printed then.
+    pub(crate) async fn until_printed(&self, at: &str, line: &str, words: &[&str]) -> String {
+        let mut printed = String::new();
+        let found = wait::until(PATIENCE, async || {
+            printed = self.succeed(at, &format!("{line} || true")).await;
+            words.iter().all(|word| printed.contains(word)).then_some(())
+        });
+        assert!(found.await.is_some(), "{at}: {line}: expected {words:?} in {printed}");
         printed
     }
 

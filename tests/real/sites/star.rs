@@ -168,6 +168,8 @@ impl Star {
         let block = blocks("sites.md", &["add-site"]).replace("\\\n", " ");
         for line in block.lines().filter(|line| !line.starts_with('#')) {
             if line.contains("config new") {
+                // All regions have one CA here.
+                let (line, _) = line.split_once("--vouch-certificate").unwrap();
                 self.run_install(&format!("{WALKER}-1"), line).await;
             } else {
                 self.succeed(line).await;
