@@ -6,6 +6,7 @@
 //	choria CONFIG tool event
 //	choria CONFIG scout watch
 //	choria CONFIG server run
+//	choria CONFIG federation run
 //	choria CONFIG kv changed
 //
 // They call the same functions as the commands of the whole program, which needs more modules.
@@ -72,6 +73,8 @@ func run(ctx context.Context, args []string) error {
 		return watch(ctx, fw)
 	case "server run":
 		return serve(ctx, fw)
+	case "federation run":
+		return federate(ctx, fw)
 	case "kv changed":
 		return changed(ctx, fw, args[0]+".revision")
 	default:

@@ -1,6 +1,7 @@
 //! Tests with Choria's own server and tools: events of all regions, a region that joins, signed
 //! targets, and agents that read a bucket.
 
+mod federation;
 mod walk;
 
 use std::{
