@@ -70,6 +70,8 @@ async fn assert_a_node_is_confined(lab: &Lab) {
         "mcollective.node.n1.us.example.net",
         "choria.federation.us.federation",
         "antiphon.beacon.lab.us.us-1",
+        "antiphon.broadcast.service.reach",
+        "antiphon.reply.forged",
     ] {
         node.publish(subject, "{}".into()).await.unwrap();
         assert_denied(&mut errors, subject).await;

@@ -49,6 +49,9 @@ pub struct Report {
 pub struct Daemon {
     /// Its release.
     pub version: String,
+    /// True if the broker's permissions keep it from answering the questions of clients.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_denied_clients: bool,
     /// Its process id.
     pub pid: u32,
     /// Time since it started.

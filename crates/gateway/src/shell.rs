@@ -9,6 +9,7 @@ mod beacons;
 mod broker;
 mod broker_pings;
 mod buckets;
+mod clients;
 mod copies;
 mod expected;
 mod expiry;
@@ -30,6 +31,7 @@ mod report;
 mod slot;
 mod statements;
 mod stored;
+mod time_share;
 mod trust;
 mod verifiers;
 
@@ -45,7 +47,7 @@ use tokio::{
 };
 
 use self::{
-    beacons::BeaconShare,
+    clients::ClientQuestions,
     expiry::Expiry,
     facts::{Troubles, TrustReader},
     inputs::Input,
@@ -56,6 +58,7 @@ use self::{
     rates::Rates,
     reach::Reach,
     report::{ReportCounters, RouteCache},
+    time_share::TimeShare,
     trust::Reverification,
 };
 use crate::{
@@ -149,7 +152,8 @@ pub(crate) struct State {
     /// The content of the policy file when it was last read; `None`: it is invalid or was not read.
     policy_on_disk: Option<antiphon_core::policy::Policy>,
     open_links: OpenLinks,
-    beacons: BeaconShare,
+    beacons: TimeShare,
+    clients: ClientQuestions,
     counters: ReportCounters,
     troubles: Troubles,
     one_way: OneWayPeers,

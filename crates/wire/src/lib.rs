@@ -31,6 +31,7 @@ mod id;
 mod json;
 mod lifecycle;
 mod node_change;
+pub mod reach;
 mod registration;
 mod reply;
 mod request;

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_admin::{Fault, Report};
 use antiphon_core::{Alarm, DropReason};
+use antiphon_wire::reach;
 
 use super::{
     Advice, Check, Evidence, Finding, Outcome, Test, coverage,
@@ -277,7 +278,21 @@ fn denied(evidence: &Evidence, wanted: &str) -> Outcome {
     });
     let findings =
         alarms.chain(dropped).chain(unlisted.map(|drops| Finding::problem(drops.text())));
-    Outcome::of(findings, "nothing was denied").lacking(coverage::without_broker(evidence))
+    // Requests pass without the subjects for clients' questions, so their denial is only noted.
+    let mute = evidence.reports().filter(|report| report.daemon.is_denied_clients);
+    let mute: Vec<_> = mute.map(|report| &report.core.gateway).collect();
+    let summary = if wanted == "subscribe" && !mute.is_empty() {
+        format!(
+            "note: {} may not answer clients, which then cannot name missing regions: allow \
+             subscribing to {} and publishing on {}>",
+            human::list(mute),
+            reach::SUBJECT,
+            reach::REPLY_PREFIX
+        )
+    } else {
+        "nothing was denied".to_owned()
+    };
+    Outcome::of(findings, summary).lacking(coverage::without_broker(evidence))
 }
 
 fn slow(evidence: &Evidence) -> Outcome {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use antiphon_client::away_line;
-use antiphon_core::{AbsenceCause, RegionId, RegionView, Snapshot};
+use antiphon_core::{RegionId, RegionView, Snapshot};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -57,16 +57,7 @@ pub(crate) fn state(view: &RegionView) -> String {
 
 /// Returns the [`state`] with its cause.
 pub(crate) fn describe(view: &RegionView) -> String {
-    let cause = match view.absence.map(|absence| absence.cause) {
-        Some(AbsenceCause::Stopped) => "its gateways have stopped",
-        Some(AbsenceCause::Unseen) => "not reached since this gateway started",
-        Some(AbsenceCause::Running) => "its gateways run, but have no broker or no usable link",
-        Some(AbsenceCause::Refused) => "its links are refused",
-        Some(AbsenceCause::Together) => "all sites were lost within a minute",
-        Some(AbsenceCause::Unreachable) | None if view.suspect => "the links to it do not answer",
-        Some(AbsenceCause::Unreachable) | None => "there is no route to it",
-    };
-    format!("{}: {cause}", state(view))
+    format!("{}: {}", state(view), view.cause_of_absence())
 }
 
 /// Returns a line for the sites that are away, and one for the listed regions that have never joined.

@@ -14,6 +14,7 @@
 mod audit;
 mod content;
 mod doubts;
+mod evidence;
 mod outcome;
 mod unread;
 mod view;
@@ -24,7 +25,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_wire::RequestHead;
+use antiphon_wire::{Collective, RequestHead};
 use bytes::Bytes;
 
 use crate::{
@@ -35,6 +36,7 @@ use crate::{
 use audit::{Audit, OpenEntry};
 use content::ParsedMessage;
 pub use content::{RequestContent, RequestedNodes};
+pub(crate) use evidence::Evidence;
 pub(crate) use outcome::{MessageOutcome, Units};
 use unread::{Content, Unread};
 pub use view::{
@@ -81,6 +83,8 @@ pub(crate) struct Records {
     audit: Option<Audit>,
     /// The messages whose content is read at the next tick.
     unread: Unread,
+    /// The regions from which answers have come, with their collectives. They outlast the records.
+    answering: BTreeSet<(RegionId, Collective)>,
 }
 
 /// The kind of a record, by the messages that this gateway has seen.
@@ -199,6 +203,7 @@ impl Records {
             bounds,
             audit: None,
             unread: Unread::default(),
+            answering: BTreeSet::new(),
         }
     }
 

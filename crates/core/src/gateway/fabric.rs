@@ -4,6 +4,7 @@ mod addresses;
 pub(crate) mod advertising;
 pub(crate) mod adverts;
 mod agreement;
+pub(crate) mod clocks;
 pub(crate) mod comparisons;
 mod destroyed;
 pub(crate) mod drain;
@@ -44,6 +45,7 @@ pub(crate) struct Fabric {
     pub(crate) role: spokes::Role,
     pub(crate) routes: Routes,
     pub(crate) damping: Damping,
+    pub(crate) clocks: clocks::Clocks,
     /// Changes that the routes do not include yet.
     pub(crate) stale: StaleTopology,
 }
@@ -57,6 +59,7 @@ impl Fabric {
             role: spokes::Role::default(),
             routes: Routes::default(),
             damping: Damping::new(&config.limits, &config.periods),
+            clocks: clocks::Clocks::default(),
             stale: StaleTopology::at_start(),
         }
     }

@@ -8,4 +8,5 @@ pub(crate) mod node_changes;
 pub(crate) mod probes;
 pub(crate) mod questions;
 mod traces;
+mod reach;
 pub(crate) mod view;

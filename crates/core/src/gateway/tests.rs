@@ -50,6 +50,7 @@ mod probes;
 mod questions;
 mod quiet;
 mod random;
+mod reach;
 mod reconfigured;
 mod records;
 mod relay;

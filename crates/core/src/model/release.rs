@@ -22,6 +22,12 @@ impl Release {
         version.starts_with("0.2.")
     }
 
+    /// Returns true if a gateway with this version answers the questions of clients.
+    #[must_use]
+    pub fn answers_clients(version: &str) -> bool {
+        !["0.1.", "0.2.", "0.3."].iter().any(|older| version.starts_with(older))
+    }
+
     /// Returns the release that the version in a hello or an advert belongs to.
     #[must_use]
     pub fn of(version: &str) -> Self {

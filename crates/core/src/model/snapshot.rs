@@ -9,8 +9,8 @@ use antiphon_wire::Collective;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Alarm, DropReason, Dropped, GatewayId, GatewayState, Incarnation, OrderView, Priority, Reach,
-    RegionId, Route, Stamp, Tally, TallyKey,
+    AbsenceCause, Alarm, DropReason, Dropped, GatewayId, GatewayState, Incarnation, OrderView,
+    Priority, Reach, RegionId, Route, Stamp, Tally, TallyKey,
     model::policy::{Change, Direction, Policy},
 };
 
@@ -382,6 +382,22 @@ impl RegionView {
     #[must_use]
     pub fn is_away(&self) -> bool {
         self.absence.is_some_and(|absence| absence.is_away)
+    }
+
+    /// Returns, for people, why a region that is away or lost is not reached.
+    #[must_use]
+    pub fn cause_of_absence(&self) -> &'static str {
+        match self.absence.map(|absence| absence.cause) {
+            Some(AbsenceCause::Stopped) => "its gateways have stopped",
+            Some(AbsenceCause::Unseen) => "not reached since this gateway started",
+            Some(AbsenceCause::Running) => "its gateways run, but have no broker or no usable link",
+            Some(AbsenceCause::Refused) => "its links are refused",
+            Some(AbsenceCause::Together) => "all sites were lost within a minute",
+            Some(AbsenceCause::Unreachable) | None if self.suspect => {
+                "the links to it do not answer"
+            }
+            Some(AbsenceCause::Unreachable) | None => "there is no route to it",
+        }
     }
 
     /// Returns true if it is another region that is neither reached nor away.

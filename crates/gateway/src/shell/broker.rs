@@ -8,6 +8,7 @@ use antiphon_broker::{
     RefusedPublish, ServerInfo, Stats, SubscriptionId,
 };
 use antiphon_core::{Alarm, BrokerInfo, DropReason, Event, FromBroker, MARK};
+use antiphon_wire::reach;
 use bytes::Bytes;
 use prometheus_client::metrics::histogram::Histogram;
 use tokio::{
@@ -15,7 +16,7 @@ use tokio::{
     time::Instant,
 };
 
-use super::{Shell, broker_pings, lifecycle};
+use super::{Shell, broker_pings, clients, lifecycle};
 
 /// Prefix of the subjects of all beacons. No other subject that the gateway subscribes to has it.
 pub(crate) const BEACON_PREFIX: &str = "antiphon.beacon.";
@@ -100,11 +101,10 @@ impl BrokerOut {
         self.submit(BrokerCommand::Barrier { id })
     }
 
-    /// Publishes a beacon. It carries no mark, because gateways ignore marked messages.
-    pub(super) fn publish_beacon(&mut self, subject: String, payload: Bytes) {
-        let beacon = Publication { subject, headers: Vec::new(), payload };
-        // A lost beacon does no harm, because the next one follows.
-        self.submit(BrokerCommand::Publish(beacon));
+    /// Publishes a beacon, or an answer to a client. Neither came from another region, so it carries no
+    /// mark. Its loss does no harm, because both are repeated.
+    pub(super) fn publish_unmarked(&mut self, subject: String, payload: Bytes) {
+        self.submit(BrokerCommand::Publish(Publication { subject, headers: Vec::new(), payload }));
     }
 
     pub(super) fn close(&mut self) {
@@ -180,6 +180,17 @@ impl Shell {
                 self.broker.connect_failed(&server, &reason);
                 self.state.troubles.broker = Some(format!("{server}: {reason}"));
             }
+            BrokerEvent::Message(delivery)
+                if delivery.subscription.0 == clients::SUBSCRIPTION.0 =>
+            {
+                self.on_client_question(delivery);
+            }
+            BrokerEvent::PermissionDenied { operation, subject } if reach::is_subject(&subject) => {
+                self.state.clients.on_denied(operation);
+            }
+            BrokerEvent::SubscriptionAllowed { subject } if reach::is_subject(&subject) => {
+                self.state.clients.on_subscription_allowed();
+            }
             BrokerEvent::Message(delivery) => self.on_delivery(delivery),
             BrokerEvent::Unsubscribed { id } if lifecycle::is_own(id) => {}
             BrokerEvent::Unsubscribed { id } => {
@@ -225,6 +236,7 @@ impl Shell {
         self.drive(Event::BrokerUp(server));
         self.subscribe_to_pings();
         self.subscribe_to_lifecycle();
+        self.listen_to_clients();
     }
 
     /// Handles a message. Its share of the memory budget is released once the core is done with it.

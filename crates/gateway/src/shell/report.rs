@@ -127,6 +127,7 @@ impl Shell {
         let links = self.links.counters();
         Daemon {
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            is_denied_clients: self.state.clients.is_denied(),
             pid: std::process::id(),
             uptime,
             config: self.config.file.display().to_string(),

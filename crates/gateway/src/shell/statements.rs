@@ -48,7 +48,7 @@ impl Shell {
 
     pub(super) fn publish_beacon(&mut self, subject: String, beacon: Beacon) {
         match self.notary.sign_beacon(beacon) {
-            Ok(sealed) => self.broker.publish_beacon(subject, sealed),
+            Ok(sealed) => self.broker.publish_unmarked(subject, sealed),
             Err(error) => tracing::error!(%error, "cannot sign a beacon"),
         }
     }

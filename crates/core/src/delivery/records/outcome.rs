@@ -93,6 +93,12 @@ impl Records {
             MessageOutcome::Returned(from, units) => add_units(&mut record.returned, from, units),
         };
         self.grow(id, grown);
+        // The record grows only at the first reply of each region.
+        if let MessageOutcome::Returned(from, _) = outcome
+            && grown > 0
+        {
+            self.note_answering(id, from);
+        }
         if let MessageOutcome::Decided { message, .. } | MessageOutcome::Undecided(message) =
             outcome
         {

@@ -8,7 +8,7 @@ use crate::{
     GatewayId, LinkId, Presence, Stamp,
     fabric::database::Taken,
     gateway::{
-        fabric::{adverts::is_outdated, names::NameUse, stamps::is_too_far_ahead},
+        fabric::{adverts::is_outdated, clocks::Arrival, names::NameUse, stamps::is_too_far_ahead},
         message::drops::Undelivered,
         region::troubles::reports_broken_connection,
     },
@@ -42,6 +42,7 @@ impl Gateway {
 
     pub(crate) fn on_adverts(&mut self, link: LinkId, adverts: Vec<Advert>, answered: bool) {
         let Some((gateway, peer)) = self.peers.of(link) else { return };
+        let is_news = peer.is_synchronised() && !answered;
         if answered {
             peer.on_synchronised();
             self.local.joining.wake();
@@ -86,6 +87,10 @@ impl Gateway {
             } else {
                 self.assign_name(name, region);
                 self.keep_and_flood(&advert, Some(&gateway));
+                let is_fresh = is_news && *name == gateway;
+                let arrival = if is_fresh { Arrival::Fresh } else { Arrival::Stored };
+                let database = self.adverts.database();
+                self.fabric.clocks.on_advert(&advert.draft, arrival, database, self.now.mono);
             }
         }
     }

@@ -25,6 +25,8 @@ impl Gateway {
         self.actions.push(Action::Link(LinkOrder::Pong { link, connection, nonce }));
         let Some(peer) = self.peers.at_mut(link) else { return };
         peer.on_ping(&self.me.gateway, connection, nonce, self.now.mono);
+        let their_mono = std::time::Duration::from_micros(nonce);
+        self.fabric.clocks.on_ping(&peer.hello().gateway, their_mono, self.now.mono);
     }
 
     pub(crate) fn on_pong(&mut self, link: LinkId, connection: Connection, nonce: u64) {

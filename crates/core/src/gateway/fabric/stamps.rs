@@ -82,6 +82,9 @@ impl Stamps {
 impl Gateway {
     /// Repairs what depends on the wall clock, if that has jumped since the event at `before`.
     pub(crate) fn follow_clock(&mut self, before: Now) {
+        if self.fabric.clocks.take_own_step(self.now) {
+            self.adverts.advertise_again();
+        }
         if self.now.date_of(before).abs_diff(before.unix) <= CLOCK_STEP_MAX {
             return;
         }

@@ -185,7 +185,7 @@ impl Gateway {
 
     /// Returns true if there are signs of other regions, even if no advert of theirs has arrived: a
     /// seed has never answered, or a sibling has reported a route.
-    fn expects_other_regions(&self) -> bool {
+    pub(crate) fn expects_other_regions(&self) -> bool {
         self.members.dialer.has_silent_seed() || self.local.beacons.has_shown_routes(self.now.mono)
     }
 

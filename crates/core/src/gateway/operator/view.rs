@@ -261,7 +261,7 @@ impl Gateway {
         if is_there { topology.state } else { GatewayState::Left }
     }
 
-    fn region_views(&self) -> Vec<RegionView> {
+    pub(super) fn region_views(&self) -> Vec<RegionView> {
         let mut views: BTreeMap<&RegionId, RegionView> = BTreeMap::new();
         for (gateway, region, topology) in self.adverts.database().topologies() {
             let view = views.entry(region).or_insert_with(|| self.empty_region(region));

@@ -91,6 +91,11 @@ impl Beacons {
         self.forget = self.heard.values().map(|(_, at)| *at + self.expiry).min();
     }
 
+    /// Returns the gateways on our broker, each with the time of its last beacon.
+    pub(crate) fn heard_at(&self) -> impl Iterator<Item = (&GatewayId, Duration)> {
+        self.heard.iter().map(|(gateway, (_, at))| (gateway, *at))
+    }
+
     fn hears(&self, gateway: &GatewayId) -> bool {
         self.heard.contains_key(gateway)
     }

@@ -208,6 +208,13 @@ impl Peer {
         self.link.as_ref().is_some_and(|link| link.health.silent)
     }
 
+    /// Returns true if the peer has missed a ping, and its link is not suspect yet.
+    pub(crate) fn is_overdue(&self, periods: &Periods, now: Duration) -> bool {
+        self.link.as_ref().is_some_and(|Link { health, .. }| {
+            !health.silent && health.last_heard() + health.pace(periods).ping * 3 / 2 < now
+        })
+    }
+
     /// Returns the link if it has to be closed, with the limit that its silence has reached.
     pub(crate) fn dead_link(&self, periods: &Periods, now: Duration) -> Option<(LinkId, Duration)> {
         let link = self.link.as_ref()?;

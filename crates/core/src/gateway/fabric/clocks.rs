@@ -1,0 +1,116 @@
+//! Estimates of other gateways' wall clocks. Nodes silently drop a request whose time differs too much
+//! from theirs, and the clock of a region's gateway is the only sign of that.
+//!
+//! The estimates cost no traffic. Each begins with the date of a gateway's newest advert. Pings carry
+//! a peer's monotonic clock, and so show how far it has drifted since. A gateway whose clock is set
+//! advertises again. The drift of a gateway without a link to this one shows only in its next advert.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use antiphon_wire::reach::ClockRange;
+
+use crate::{AdvertContent, AdvertDraft, GatewayId, Now, Stamp, fabric::database::Database};
+
+/// The sum of the steps of our wall clock after which other gateways get a new date.
+const STEPS_MAX: Duration = Duration::from_secs(10);
+
+/// The way on which an advert arrived, which limits its age.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Arrival {
+    /// Its creator sent it as news.
+    Fresh,
+    /// It may be from the answer to a digest, which has adverts of the last minute.
+    Stored,
+}
+
+/// The readings of other gateways' clocks. Limit: the gateways in the database, and one more.
+#[derive(Debug, Default)]
+pub(crate) struct Clocks {
+    readings: BTreeMap<GatewayId, Reading>,
+    /// Our own time when the wall clock was last set.
+    set: Option<Now>,
+}
+
+#[derive(Debug)]
+struct Reading {
+    stamp: Stamp,
+    arrival: Arrival,
+    /// The other gateway's wall clock at our monotonic time `at`.
+    theirs: Duration,
+    at: Duration,
+    /// Its monotonic clock at that time; `None` before the first ping.
+    their_mono: Option<Duration>,
+}
+
+impl Clocks {
+    pub(crate) fn on_advert(
+        &mut self,
+        draft: &AdvertDraft,
+        arrival: Arrival,
+        database: &Database,
+        now: Duration,
+    ) {
+        let Some(theirs) = draft.made else { return };
+        // Filters are passed on at any age.
+        if matches!(draft.content, AdvertContent::HintsPart(_)) {
+            return;
+        }
+        match self.readings.get(&draft.gateway) {
+            // A gateway whose clock was far ahead continues with a lower stamp.
+            Some(known) if known.stamp >= draft.stamp && arrival == Arrival::Stored => return,
+            Some(_) => {}
+            None => self.readings.retain(|gateway, _| database.region_of(gateway).is_some()),
+        }
+        let reading = Reading { stamp: draft.stamp, arrival, theirs, at: now, their_mono: None };
+        self.readings.insert(draft.gateway.clone(), reading);
+    }
+
+    /// Advances a reading by the time that has passed at the peer, which may differ from ours.
+    pub(crate) fn on_ping(&mut self, peer: &GatewayId, their_mono: Duration, now: Duration) {
+        let Some(reading) = self.readings.get_mut(peer) else { return };
+        let passed = match reading.their_mono {
+            // Pings on the two connections can overtake each other.
+            Some(before) if their_mono <= before => return,
+            Some(before) => their_mono - before,
+            None => now.saturating_sub(reading.at),
+        };
+        reading.theirs = reading.theirs.saturating_add(passed);
+        reading.at = now;
+        reading.their_mono = Some(their_mono);
+    }
+
+    /// Returns true if our wall clock has been set by so much that other gateways need a new date.
+    pub(crate) fn take_own_step(&mut self, now: Now) -> bool {
+        let set = *self.set.get_or_insert(now);
+        let has_stepped = now.date_of(set).abs_diff(set.unix) > STEPS_MAX;
+        if has_stepped {
+            self.set = Some(now);
+        }
+        has_stepped
+    }
+
+    /// Returns a range that includes the clocks of all these gateways. So one gateway with a wrong
+    /// clock does not put a region in doubt whose other gateway is right.
+    pub(crate) fn range<'a>(
+        &self,
+        gateways: impl Iterator<Item = &'a GatewayId>,
+        now: Duration,
+    ) -> Option<ClockRange> {
+        let ranges = gateways.filter_map(|gateway| Some(self.readings.get(gateway)?.range(now)));
+        ranges.reduce(|all, range| ClockRange {
+            earliest: all.earliest.min(range.earliest),
+            latest: all.latest.max(range.latest),
+        })
+    }
+}
+
+impl Reading {
+    fn range(&self, now: Duration) -> ClockRange {
+        let earliest = self.theirs.saturating_add(now.saturating_sub(self.at)).as_secs();
+        let age_seconds_max = match self.arrival {
+            Arrival::Fresh => 3,
+            Arrival::Stored => 63,
+        };
+        ClockRange { earliest, latest: earliest.saturating_add(age_seconds_max) }
+    }
+}

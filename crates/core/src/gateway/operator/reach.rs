@@ -1,0 +1,283 @@
+//! The answer to a client that asks which regions got its request.
+//!
+//! The gateway reports what it remembers, and sends nothing to other regions. The client decides,
+//! because only it sees the nodes' replies and the answers of all gateways.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use antiphon_wire::reach::{
+    ClockRange, Delivery, Nodes, Obstacle, ObstacleKind, ReachAnswer, ReachQuestion, RegionReport,
+    Sibling,
+};
+
+use crate::{
+    Gateway, GatewayId, Now, RegionId, RegionView, Release,
+    delivery::records::Evidence,
+    model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
+};
+
+/// Round trips of the slowest link for which a client waits for receipts. A request may cross several
+/// links, and TCP may have to repeat it.
+const RECEIPT_TRIPS: u32 = 8;
+
+impl Gateway {
+    /// Answers a client's question. The work grows with the number of gateways, not with that of nodes.
+    #[must_use]
+    pub fn reach(&self, question: &ReachQuestion, now: Now) -> ReachAnswer {
+        let evidence = self.traffic.account.records().evidence(question.request.as_str());
+        Answering { gateway: self, question, evidence, now }.answer()
+    }
+
+    /// Returns true if a message of this request has been here.
+    #[must_use]
+    pub fn knows_request(&self, request: &str) -> bool {
+        self.traffic.account.records().knows(request)
+    }
+}
+
+/// The inputs of one answer.
+struct Answering<'a> {
+    gateway: &'a Gateway,
+    question: &'a ReachQuestion,
+    evidence: Evidence<'a>,
+    now: Now,
+}
+
+impl Answering<'_> {
+    fn answer(&self) -> ReachAnswer {
+        let Self { gateway, question, .. } = *self;
+        let mut answer = ReachAnswer {
+            sequence: question.sequence,
+            gateway: gateway.me.gateway.to_string(),
+            is_ready: gateway.is_ready(),
+            carried: self.evidence.carried,
+            receipt_wait_ms: millis(self.receipt_wait()),
+            siblings: self.siblings(),
+            ..ReachAnswer::default()
+        };
+        let never_joined = gateway.never_joined();
+        let mut views = gateway.region_views();
+        views.retain(|view| !never_joined.contains(&view.region));
+        if self.is_federated() {
+            self.add_federated(&views, &mut answer);
+        } else if gateway.config.export.contains(&question.collective)
+            && gateway.forwards(&question.collective)
+        {
+            for view in views.iter().filter(|view| view.gateways > 0 && self.is_meant(view)) {
+                answer.regions.insert(view.region.to_string(), self.report(view));
+            }
+            answer.is_cut_off = views.iter().all(|view| view.ours)
+                && never_joined.is_empty()
+                && gateway.expects_other_regions();
+        }
+        let known = views.iter().map(|view| &view.region).chain(&never_joined);
+        let others = known.filter(|region| !answer.regions.contains_key(region.as_str()));
+        answer.other_regions = others.map(ToString::to_string).collect();
+        answer
+    }
+
+    fn is_federated(&self) -> bool {
+        !self.question.federations.is_empty()
+    }
+
+    /// Adds the regions that a federated client has named.
+    fn add_federated(&self, views: &[RegionView], answer: &mut ReachAnswer) {
+        // Such a gateway leaves all federated requests to Choria's Federation Broker.
+        if self.gateway.observes_any() {
+            return;
+        }
+        let mut named = BTreeSet::new();
+        for name in &self.question.federations {
+            if let Some(region) = self.gateway.config.federation.get(name.as_str()) {
+                named.insert(region);
+            } else {
+                answer.unknown_federations.push(name.to_string());
+            }
+        }
+        for view in views {
+            if named.remove(&view.region) && self.is_meant(view) {
+                answer.regions.insert(view.region.to_string(), self.report(view));
+            }
+        }
+        for region in named {
+            let obstacle = Some(blocked("it is not in the fabric"));
+            let report = RegionReport { obstacle, ..RegionReport::default() };
+            answer.regions.insert(region.to_string(), report);
+        }
+    }
+
+    /// Returns true if a region may have the collective, and our rules let the command go there.
+    fn is_meant(&self, view: &RegionView) -> bool {
+        // A gateway may not know the collectives of a region that was lost before it started.
+        let is_unknown =
+            view.usable == 0 && view.collectives.is_empty() && view.observed.is_empty();
+        let collective = self.question.collective.as_str();
+        let may_hold = is_unknown || view.collectives.iter().any(|name| name == collective);
+        may_hold && (view.ours || !self.is_excluded(&view.region))
+    }
+
+    fn is_excluded(&self, region: &RegionId) -> bool {
+        let ReachQuestion { collective, intent, .. } = self.question;
+        let request = PolicyRequest {
+            direction: Direction::Export,
+            from: self.gateway.region(),
+            to: region,
+            collective: collective.as_str(),
+            agent: &intent.agent,
+            action: intent.action.as_deref().map_or(Action::Absent, Action::Is),
+            caller: &intent.caller,
+            alias: None,
+            // A client that names another caller misleads only itself.
+            proof: CallerProof::Verified,
+        };
+        let policy = self.gateway.policy();
+        policy.shut_out.contains(region)
+            || matches!(policy.judge(&request), Verdict::Ruled(Effect::Deny, _))
+    }
+
+    fn report(&self, view: &RegionView) -> RegionReport {
+        let mut report = RegionReport {
+            is_local: (view.ours || view.native) && !self.is_federated(),
+            nodes: self.nodes(&view.region),
+            clock: self.clock(view),
+            ..RegionReport::default()
+        };
+        if !report.is_local {
+            report.obstacle = self.obstacle(view);
+            report.delivery = self.delivery(&view.region);
+            report.doubt = self.lost_answers(view);
+            report.overdue_gateway = self.overdue_gateway(view).map(ToString::to_string);
+        }
+        if view.troubles.is_split() {
+            report.doubt = Some("its broker cluster is split".to_owned());
+        }
+        report
+    }
+
+    fn delivery(&self, region: &RegionId) -> Option<Delivery> {
+        if let Some(delivery) = self.evidence.deliveries.get(region) {
+            return Some(delivery.clone());
+        }
+        let elsewhere = self.evidence.elsewhere.clone()?;
+        if let Delivery::Dropped(reason) = &elsewhere
+            && self.is_federated()
+        {
+            // Each name gets a message of its own, and a sibling may have carried this region's.
+            return Some(Delivery::Refused(reason.clone()));
+        }
+        Some(elsewhere)
+    }
+
+    fn lost_answers(&self, view: &RegionView) -> Option<String> {
+        match view.troubles.lost_gateways.first() {
+            Some(lost) => Some(format!("answers may be going to its lost gateway {lost}")),
+            None => self.evidence.lost_answers.get(&view.region).cloned(),
+        }
+    }
+
+    /// Returns a gateway that may have died a moment ago. It takes longer to give up a link than to
+    /// discover nodes, and in that time the gateway would swallow its share of the answers.
+    fn overdue_gateway<'a>(&'a self, view: &'a RegionView) -> Option<&'a GatewayId> {
+        if view.usable < 2 {
+            return None;
+        }
+        let Gateway { adverts, peers, config, .. } = self.gateway;
+        adverts.database().gateways_of(&view.region).find(|gateway| {
+            peers.get(gateway).is_some_and(|peer| peer.is_overdue(&config.periods, self.now.mono))
+        })
+    }
+
+    fn obstacle(&self, view: &RegionView) -> Option<Obstacle> {
+        if view.is_away() || view.is_lost() {
+            let kind = if view.is_away() {
+                ObstacleKind::Away
+            } else if view.suspect {
+                ObstacleKind::Suspect
+            } else {
+                ObstacleKind::Blocked
+            };
+            let since = view.absence.map(|absence| absence.since.as_secs());
+            return Some(Obstacle { kind, since, cause: view.cause_of_absence().to_owned() });
+        }
+        let halts = self.gateway.rules.orders.in_force();
+        let is_halted = halts.stops_collective(self.question.collective.as_str()).is_some()
+            || halts.stops_caller(&self.question.intent.caller).is_some()
+            || halts.stops_pair(self.gateway.region(), &view.region).is_some();
+        is_halted.then(|| blocked("requests are halted: see antiphon halt list"))
+    }
+
+    fn nodes(&self, region: &RegionId) -> Nodes {
+        let Gateway { adverts, fabric, me, traffic, .. } = self.gateway;
+        let collective = &self.question.collective;
+        let mut is_complete = false;
+        let mut had_nodes = traffic.account.records().has_answered(region, collective);
+        for (gateway, hints) in adverts.hints().of_region(region) {
+            let Some(index) = hints.get(collective) else { continue };
+            let is_live = *gateway == me.gateway || adverts.is_live(gateway, &fabric.routes);
+            if is_live && index.hints.identities > 0 {
+                return Nodes::Present;
+            }
+            had_nodes |= index.hints.identities > 0;
+            // A region without nodes still takes the requests for one whose broker is joined to it.
+            let topology = adverts.database().topology(gateway);
+            let is_joined = topology.is_some_and(|(_, topology)| !topology.native.is_empty());
+            is_complete |= is_live && index.complete && !is_joined;
+        }
+        if is_complete {
+            Nodes::Absent
+        } else if had_nodes {
+            Nodes::Present
+        } else {
+            Nodes::Unknown
+        }
+    }
+
+    fn clock(&self, view: &RegionView) -> Option<ClockRange> {
+        let Gateway { adverts, fabric, .. } = self.gateway;
+        let gateways = adverts.database().gateways_of(&view.region);
+        let live = gateways.filter(|gateway| adverts.is_live(gateway, &fabric.routes));
+        let others = fabric.clocks.range(live, self.now.mono);
+        if !view.ours {
+            return others;
+        }
+        let ours = self.now.unix.as_secs();
+        Some(ClockRange {
+            earliest: others.map_or(ours, |range| range.earliest.min(ours)),
+            latest: others.map_or(ours, |range| range.latest.max(ours)),
+        })
+    }
+
+    fn siblings(&self) -> Vec<Sibling> {
+        let Gateway { local, members, peers, .. } = self.gateway;
+        let lost = self.gateway.troubles(self.gateway.region()).lost_gateways;
+        let mut heard: BTreeMap<_, _> = lost.iter().map(|gateway| (gateway, None)).collect();
+        heard.extend(local.beacons.heard_at().map(|(gateway, at)| (gateway, Some(at))));
+        let sibling = |(gateway, heard): (&GatewayId, Option<Duration>)| {
+            let linked = peers.get(gateway).map(|peer| &peer.hello().version);
+            let version = linked.or_else(|| Some(&members.get(gateway)?.member.version));
+            // A dead gateway of an older release must not make the client trust routes.
+            let is_older = !lost.contains(gateway)
+                && version.is_some_and(|version| !Release::answers_clients(version));
+            let heard_ms = heard.map(|at| millis(self.now.mono.saturating_sub(at)));
+            Sibling { gateway: gateway.to_string(), is_older, heard_ms }
+        };
+        heard.into_iter().map(sibling).collect()
+    }
+
+    fn receipt_wait(&self) -> Duration {
+        let Gateway { peers, config, .. } = self.gateway;
+        let slowest = peers.values().filter_map(|peer| peer.line().rtt()).max();
+        config.periods.hold + slowest.unwrap_or_default() * RECEIPT_TRIPS
+    }
+}
+
+fn blocked(cause: &str) -> Obstacle {
+    Obstacle { kind: ObstacleKind::Blocked, since: None, cause: cause.to_owned() }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,109 @@
+//! Answers to clients that ask which regions got a request.
+
+use antiphon_wire::reach::{Delivery, Intent, ReachAnswer, ReachQuestion};
+
+use super::*;
+use crate::model::policy::{Effect, Policy};
+
+/// Asks about the recorded ping.
+fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
+    let head = Transport::decode(golden("v1-ping.json", 0).1).unwrap().request_head().unwrap();
+    let question = ReachQuestion {
+        sequence: 0,
+        request: head.id,
+        collective: head.collective,
+        intent: Intent::default(),
+        federations: federations.iter().map(|name| name.parse().unwrap()).collect(),
+    };
+    bench.gateway.reach(&question, bench.now())
+}
+
+fn from_peer(bench: &mut Bench, message: Control) {
+    bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
+}
+
+#[test]
+fn answer_follows_the_receipt_and_names_no_caller() {
+    for (outcome, delivery) in [
+        (Outcome::Delivered, Delivery::Confirmed),
+        (Outcome::InDoubt, Delivery::InDoubt),
+        (Outcome::Dropped(DropReason::PolicyAccept), Delivery::Dropped("policy-accept".into())),
+    ] {
+        let mut bench = Bench::new();
+        assert_eq!(ask(&bench, &[]).regions["us"].delivery, None, "a route is no evidence");
+        let (subject, payload) = golden("v1-ping.json", 0);
+        bench.publish(&subject, payload);
+        assert_eq!(ask(&bench, &[]).regions["us"].delivery, Some(Delivery::Pending));
+
+        let receipts = vec![Receipt { unit: UnitId(1), count: 1, outcome }];
+        let to = "eu-1".parse().unwrap();
+        let receipts =
+            Receipts { to, incarnation: Incarnation(1), limit: 3, said_by: None, receipts };
+        from_peer(&mut bench, Control::Receipts(receipts));
+
+        let answer = ask(&bench, &[]);
+        assert_eq!(answer.regions["us"].delivery, Some(delivery));
+        assert!(!serde_json::to_string(&answer).unwrap().contains("alice"));
+    }
+}
+
+#[test]
+fn region_behind_an_export_rule_is_not_expected() {
+    let mut bench = Bench::new();
+    let mut policy = Policy::default();
+    policy.export.otherwise = Effect::Deny;
+    bench.handle(Event::PolicyApplied { policy: Box::new(policy) });
+    assert_eq!(ask(&bench, &[]).other_regions, ["us"]);
+}
+
+#[test]
+fn observed_collective_expects_no_region() {
+    let mut settings = config("eu", "eu-1");
+    settings.observe = Some(settings.export.clone());
+    assert_eq!(ask(&Bench::with(settings), &[]).regions, [].into());
+}
+
+#[test]
+fn federated_client_learns_of_its_regions_and_of_unknown_names() {
+    let mut settings = config("eu", "eu-1");
+    settings.federation = [("boston".to_owned(), "us".parse().unwrap())].into();
+    let answer = ask(&Bench::with(settings), &["boston", "bostno"]);
+    assert_eq!(Vec::from_iter(answer.regions.keys()), ["us"]);
+    assert_eq!(answer.unknown_federations, ["bostno"]);
+}
+
+#[test]
+fn clock_of_a_region_follows_adverts_and_the_drift_of_pings() {
+    let mut bench = Bench::new();
+    let lead = |bench: &Bench| {
+        ask(bench, &[]).regions["us"].clock.unwrap().earliest - bench.now().unix.as_secs()
+    };
+    assert_eq!(lead(&bench), 0);
+
+    let mut advert = offer_of("us-1", "us");
+    advert.draft.stamp.version = 2;
+    advert.draft.made = Some(at(180).unix);
+    from_peer(&mut bench, Control::Adverts { adverts: vec![advert], answered: false });
+    assert_eq!(lead(&bench), 180);
+
+    for nonce in [1_000_000, 21_000_000] {
+        bench.handle(Event::Link(LinkFact::Ping {
+            link: LINK,
+            connection: Connection::Control,
+            nonce,
+        }));
+    }
+    assert_eq!(lead(&bench), 200);
+}
+
+#[test]
+fn small_steps_of_our_clock_add_up_to_a_new_advert() {
+    let mut bench = Bench::new();
+    bench.wait(1);
+    let advertises = [6, 12].map(|seconds| {
+        let now = Now { unix: bench.now().unix + Duration::from_secs(seconds), ..bench.now() };
+        let actions = bench.gateway.handle(Event::Tick, now);
+        actions.iter().any(|action| matches!(action, Action::Originate { .. }))
+    });
+    assert_eq!(advertises, [false, true]);
+}

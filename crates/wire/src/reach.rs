@@ -1,0 +1,192 @@
+//! A client's question to the gateways on its broker: which regions got this request?
+//!
+//! These messages are Antiphon's own, in JSON. The client publishes a [`ReachQuestion`] on
+//! [`SUBJECT`], with a [`reply_subject`]. Every gateway sends a [`ReachAnswer`] from its memory.
+//! Readers ignore unknown fields, so later releases may add fields, but no variants.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{CallerId, Cluster, Collective, IdError, ReplySubject, RequestId};
+
+/// The subject of questions. Choria's broker allows it to clients of both protocols, because it looks
+/// like that of a service.
+pub const SUBJECT: &str = "antiphon.broadcast.service.reach";
+/// The start of the subjects on which gateways answer.
+pub const REPLY_PREFIX: &str = "antiphon.reply.";
+/// The size of the largest question that a gateway reads.
+pub const QUESTION_BYTES_MAX: usize = 16 << 10;
+
+/// Returns the subject on which a caller expects the answers about a request.
+///
+/// # Errors
+/// Returns an error if the request id does not have the usual format of v1 or v2.
+pub fn reply_subject(caller: &CallerId, request: &RequestId) -> Result<ReplySubject, IdError> {
+    ReplySubject::for_caller(&Collective::try_from("antiphon")?, caller, request)
+}
+
+/// Returns true for the subject of a question or of an answer.
+pub fn is_subject(subject: &str) -> bool {
+    subject == SUBJECT || subject.starts_with(REPLY_PREFIX)
+}
+
+/// A question about one request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReachQuestion {
+    /// A number that the answers repeat, because a client asks several times.
+    pub sequence: u32,
+    /// The id of a request that the client has published.
+    pub request: RequestId,
+    /// The collective of that request.
+    pub collective: Collective,
+    /// The caller, agent and action that export rules are checked for. After a discovery, they are
+    /// those of the request that is to follow.
+    pub intent: Intent,
+    /// The names to which a federated client has sent the request.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub federations: Vec<Cluster>,
+}
+
+/// The work that a command has for nodes. Nothing in it is verified.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Intent {
+    /// The id of the caller, such as `choria=alice.mcollective`.
+    pub caller: String,
+    /// The agent; `discovery` if the command only looks for nodes.
+    pub agent: String,
+    /// The action; `None` if the command only looks for nodes.
+    pub action: Option<String>,
+}
+
+/// One gateway's knowledge of a request, and of the regions that should get it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReachAnswer {
+    /// The number of the question.
+    pub sequence: u32,
+    /// The name of the gateway that answers.
+    pub gateway: String,
+    /// True if the gateway takes requests from its broker. One that starts or drains does not.
+    pub is_ready: bool,
+    /// True if the gateway knows no other region, although there should be some.
+    pub is_cut_off: bool,
+    /// The number of messages of the request that entered the fabric at this gateway.
+    pub carried: u64,
+    /// The time after a request's publication in which receipts may still be expected.
+    pub receipt_wait_ms: u64,
+    /// The other gateways that may have taken the request.
+    pub siblings: Vec<Sibling>,
+    /// The regions that should get the request, by name.
+    pub regions: BTreeMap<String, RegionReport>,
+    /// The other regions that the gateway knows.
+    pub other_regions: Vec<String>,
+    /// The names in the question that stand for no region.
+    pub unknown_federations: Vec<String>,
+}
+
+/// Another gateway on the client's broker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sibling {
+    /// The name of the gateway.
+    pub gateway: String,
+    /// True if its release answers no questions.
+    pub is_older: bool,
+    /// The age of its last beacon; `None` if it has fallen silent.
+    pub heard_ms: Option<u64>,
+}
+
+/// The state of one region, and the outcome of the request there. Defaults are left out, because a
+/// hub may have a thousand sites.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RegionReport {
+    /// True if its nodes hear the client without a gateway, so that their replies name no region.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_local: bool,
+    /// The gateway's knowledge of its nodes in the collective.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nodes: Nodes,
+    /// The reason why requests do not get there at present.
+    #[serde(skip_serializing_if = "is_default")]
+    pub obstacle: Option<Obstacle>,
+    /// The outcome of the request; `None` if this gateway has made no decision about the region.
+    #[serde(skip_serializing_if = "is_default")]
+    pub delivery: Option<Delivery>,
+    /// The reason, for people, why nodes or answers may be missing although the request arrived.
+    #[serde(skip_serializing_if = "is_default")]
+    pub doubt: Option<String>,
+    /// One of its several gateways that has missed a ping, but does not count as lost yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub overdue_gateway: Option<String>,
+    /// The time that the clocks of its gateways show.
+    #[serde(skip_serializing_if = "is_default")]
+    pub clock: Option<ClockRange>,
+}
+
+/// A gateway's knowledge of the nodes that a region has in a collective.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Nodes {
+    /// The region lists nodes, or nodes have answered from there.
+    #[default]
+    Present,
+    /// All servers of its broker were read, and have no nodes.
+    Absent,
+    /// Its broker is not monitored, and no node has answered from there.
+    Unknown,
+}
+
+/// The reason why requests do not get to a region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Obstacle {
+    /// The state of the region.
+    pub kind: ObstacleKind,
+    /// The time when it was last reached, in seconds since 1970-01-01 UTC.
+    pub since: Option<u64>,
+    /// The cause, for people.
+    pub cause: String,
+}
+
+/// The state of a region to which requests do not get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ObstacleKind {
+    /// It is a site that is off, and its hub allows that.
+    Away,
+    /// Its links are silent, but may recover.
+    Suspect,
+    /// There is no route to it, or requests are halted.
+    Blocked,
+}
+
+/// The outcome of a request for one region. If gateways differ, the later variant counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Delivery {
+    /// A message of a federated client was refused for this reason. It may have been meant for another
+    /// region.
+    Refused(String),
+    /// The region has none of the named nodes, or the client's region keeps the request from it.
+    NotNeeded,
+    /// The region's broker has confirmed the request.
+    Confirmed,
+    /// The request is on its way, or its receipt is.
+    Pending,
+    /// No receipt is expected any more. The request may have arrived.
+    InDoubt,
+    /// The request was dropped for this reason.
+    Dropped(String),
+}
+
+/// The bounds of a time that is only estimated, in seconds since 1970-01-01 UTC.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockRange {
+    /// The time that the clocks have certainly reached.
+    pub earliest: u64,
+    /// The time that they have not passed.
+    pub latest: u64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
