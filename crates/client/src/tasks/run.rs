@@ -92,11 +92,15 @@ pub async fn run_in_batches(
         if client.stop.is_cancelled() {
             break;
         }
-        let refused = asked.start(client, batch, progress).await?;
+        let Start { refused, unconfirmed } = asked.start(client, batch, progress).await?;
         let started = without(batch, &refused);
         outcomes.extend(refused);
         let followed = follow(client, &run.id, run.collective, &started, run.timeout, progress);
-        outcomes.extend(followed.await?);
+        for outcome in followed.await? {
+            // The question for the state may have overtaken a start that waits at another gateway.
+            let may_start = outcome.state == State::NotRun && unconfirmed.contains(&outcome.node);
+            outcomes.push(if may_start { unconfirmed_start(outcome.node) } else { outcome });
+        }
     }
     Ok(in_order(nodes, outcomes))
 }
@@ -116,7 +120,9 @@ pub async fn start_all(
     let mut outcomes = asked.download(client, nodes, progress).await?;
     if !client.stop.is_cancelled() {
         let ready = without(nodes, &outcomes);
-        outcomes.extend(asked.start(client, &ready, progress).await?);
+        let Start { refused, unconfirmed } = asked.start(client, &ready, progress).await?;
+        outcomes.extend(refused);
+        outcomes.extend(unconfirmed.into_iter().map(unconfirmed_start));
         let started = without(&ready, &outcomes).into_iter();
         outcomes.extend(started.map(|node| Outcome::bare(node, State::Running, String::new())));
     }
@@ -156,7 +162,18 @@ pub async fn start(
     nodes: &[Identity],
     progress: &mut dyn FnMut(Event<'_>),
 ) -> Result<Vec<Outcome>, TaskError> {
-    Asked::new(run)?.start(client, nodes, progress).await
+    Ok(Asked::new(run)?.start(client, nodes, progress).await?.refused)
+}
+
+/// The nodes that did not confirm the start of a task.
+struct Start {
+    refused: Vec<Outcome>,
+    /// The nodes that did not answer. They may have started the task, or may still start it.
+    unconfirmed: BTreeSet<Identity>,
+}
+
+fn unconfirmed_start(node: Identity) -> Outcome {
+    Outcome::bare(node, State::Silent, "no answer to the start: the task may still run".to_owned())
 }
 
 impl Asked<'_> {
@@ -210,9 +227,10 @@ impl Asked<'_> {
         client: &mut Client,
         nodes: &[Identity],
         progress: &mut dyn FnMut(Event<'_>),
-    ) -> Result<Vec<Outcome>, TaskError> {
+    ) -> Result<Start, TaskError> {
         let run = self.run;
         let mut refused = Vec::new();
+        let mut unconfirmed = BTreeSet::new();
         for (features, nodes) in self.by_features(client, nodes, progress).await? {
             if client.stop.is_cancelled() {
                 refused.extend(not_run(nodes, INTERRUPTED, progress));
@@ -232,6 +250,8 @@ impl Asked<'_> {
             if !silent.is_empty() && !client.stop.is_cancelled() {
                 replies.extend(self.ask(client, request, id, &silent, progress).await?.replies);
             }
+            let senders: BTreeSet<_> = replies.iter().map(|reply| reply.sender.as_str()).collect();
+            unconfirmed.extend(silent.into_iter().filter(|node| !senders.contains(node.as_str())));
             let refusals = replies.into_iter().filter(|reply| !reply.status.is_ok());
             let refusals: BTreeMap<_, _> =
                 refusals.map(|reply| (reply.sender.clone(), error_message(&reply))).collect();
@@ -241,7 +261,7 @@ impl Asked<'_> {
                 refused.extend(not_run(vec![node], &reason, progress));
             }
         }
-        Ok(refused)
+        Ok(Start { refused, unconfirmed })
     }
 }
 

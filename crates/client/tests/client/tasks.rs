@@ -436,3 +436,22 @@ async fn inputs_that_a_task_marks_as_sensitive_are_masked_in_its_output() {
         assert!(!format!("{ended:?}").contains("sesame"), "{ended:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn unanswered_start_is_neither_running_nor_not_run() {
+    fn misses_starts(identity: &str, body: &Value) -> Vec<String> {
+        let unknown = json!({"statuscode": 3, "statusmsg": "Task x have not been run",
+            "data": {"completed": false, "exitcode": 127}});
+        match body["action"].as_str() {
+            Some("run_no_wait") => Vec::new(),
+            Some("task_status") => vec![unknown.to_string()],
+            _ => good(identity, body),
+        }
+    }
+    let (mut client, _, folder) = with_modules(&[("n1", misses_starts)]).await;
+    for option in ["", "--background"] {
+        let line = format!("tasks run shop::deploy version=1 --modules MODULES {option}");
+        let ended = tasks(&mut client, &line, &folder).await;
+        assert!(ended.code() != 0 && ended.out.contains("may still run"), "{ended:?}");
+    }
+}
