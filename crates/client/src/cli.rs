@@ -49,6 +49,7 @@ use crate::connect::connect;
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::one_line;
+use crate::reach::Memory;
 use crate::render::Style;
 
 /// Connects, runs `work` with the client, disconnects and returns the exit code.
@@ -113,6 +114,10 @@ async fn connected(
         // A configuration in a pipe cannot be read again, which is no reason to stop.
         let region = options.configured_region(&client.config, environment).ok().flatten();
         client.set_fabric(fabric.clone(), region);
+    }
+    // A lab's ports are soon used again, and its admin API shows whether gateways should answer.
+    if options.lab.is_none() {
+        client.memory = Memory::of(&client.config, environment);
     }
     client.allow_missing_regions(&environment.allow_missing_regions);
     Ok(client)

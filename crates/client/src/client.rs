@@ -1,5 +1,6 @@
 //! A client: the caller's identity and a broker connection.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +16,11 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::config::sources::SourceSettings;
-use crate::config::{Config, Profile};
+use crate::config::{AskGateways, Config, Profile};
 use crate::connection::{Connection, ConnectionError, ConnectionEvent};
 use crate::fabric::Fabric;
 use crate::groups::{groups, only_for};
+use crate::reach::{Memory, Sent};
 use crate::regions::Regions;
 use crate::request::{Ask, RequestError, Route, SignedRequest, new_request_id, reply_subject};
 use crate::signer::Signer;
@@ -36,9 +38,15 @@ pub struct Client {
     /// The client's own region, if it has a fabric and its configuration names the region.
     pub(crate) own_region: Option<String>,
     pub(crate) allow_missing_regions: Vec<String>,
+    pub(crate) ask_gateways: AskGateways,
+    pub(crate) memory: Memory,
+    /// The request of the latest exchange, once it is published.
+    pub(crate) last_sent: Option<Sent>,
+    /// The notes about regions that were printed, because a playbook looks for nodes several times.
+    pub(crate) notes: BTreeSet<String>,
     require_filter: bool,
     signer: Signer,
-    connection: Connection,
+    pub(crate) connection: Connection,
     regions: Regions,
     /// Cancelled when the user interrupts the command.
     pub stop: CancellationToken,
@@ -115,7 +123,9 @@ impl Client {
         connection: Connection,
         stop: CancellationToken,
     ) -> Self {
-        let Profile { config, sources, require_filter, allow_missing_regions, .. } = profile.into();
+        let Profile {
+            config, sources, require_filter, allow_missing_regions, ask_gateways, ..
+        } = profile.into();
         let regions = Regions::default();
         Self {
             config,
@@ -123,6 +133,10 @@ impl Client {
             fabric: None,
             own_region: None,
             allow_missing_regions,
+            ask_gateways,
+            memory: Memory::default(),
+            last_sent: None,
+            notes: BTreeSet::new(),
             require_filter,
             signer,
             connection,
@@ -197,7 +211,24 @@ impl Client {
                 (subject.clone(), Some(self.connection.subscribe(subject).await?))
             }
         };
+        self.last_sent = None;
         Ok(Exchange { client: self, id, reply_to, subscription })
+    }
+
+    /// Decodes the reply of a node, and notes the region that it came from.
+    pub(crate) fn read_reply(
+        &mut self,
+        at: Instant,
+        payload: Bytes,
+        region: Option<String>,
+    ) -> Next {
+        match Transport::decode(payload) {
+            Ok(transport) => {
+                self.regions.record(transport.sender().unwrap_or_default(), region);
+                Next::Answer { at, transport: Box::new(transport) }
+            }
+            Err(error) => Next::Trouble(format!("a reply is not a Choria message: {error}")),
+        }
     }
 
     /// Flushes and closes the connection.
@@ -237,6 +268,14 @@ impl Exchange<'_> {
             requests = self.sign(ask, &groups) => requests?,
         };
         let begin = Instant::now();
+        let earlier = self.client.last_sent.as_ref().map_or(0, |sent| sent.messages);
+        let messages = groups.iter().map(|group| group.len().max(1) as u64).sum::<u64>();
+        self.client.last_sent = Some(Sent {
+            id: self.id.clone(),
+            collective: ask.collective.clone(),
+            messages: earlier + messages,
+            at: begin,
+        });
         for (request, group) in requests.iter().zip(&groups) {
             let targets = if group.is_empty() { targets } else { Targets::Nodes(group) };
             let subjects = subjects(ask.collective, ask.agent, targets);
@@ -310,17 +349,13 @@ impl Exchange<'_> {
             };
             match heard {
                 ConnectionEvent::Trouble(trouble) => return Ok(Next::Trouble(trouble)),
+                ConnectionEvent::QuestionDenied => {}
                 // Without this check, a continuous flood of messages would keep the client
                 // listening past the deadline.
                 ConnectionEvent::Message { at, .. } if at > deadline => return Ok(Next::TimedOut),
                 ConnectionEvent::Message { at, subscription, payload, region } => {
                     if Some(subscription) == self.subscription {
-                        let answer = answer(at, payload);
-                        if let Next::Answer { transport, .. } = &answer {
-                            let node = transport.sender().unwrap_or_default();
-                            self.client.regions.record(node, region);
-                        }
-                        return Ok(answer);
+                        return Ok(self.client.read_reply(at, payload, region));
                     }
                 }
             }
@@ -355,6 +390,11 @@ impl Exchange<'_> {
         }
     }
 
+    /// Returns the subscription for replies, which the caller then reads and ends.
+    pub(crate) fn into_subscription(self) -> Option<SubscriptionId> {
+        self.subscription
+    }
+
     fn transport(&self, request: &SignedRequest, federation: Option<&Federation>) -> Bytes {
         request.transport(&Route {
             reply_to: &self.reply_to,
@@ -380,13 +420,6 @@ pub(crate) fn is_empty(filter: &Filter) -> bool {
 pub(crate) fn deadline(start: Instant, duration: Duration) -> Instant {
     const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
     start + duration.min(YEAR)
-}
-
-fn answer(at: Instant, payload: Bytes) -> Next {
-    match Transport::decode(payload) {
-        Ok(transport) => Next::Answer { at, transport: Box::new(transport) },
-        Err(error) => Next::Trouble(format!("a reply is not a Choria message: {error}")),
-    }
 }
 
 fn subjects(collective: &Collective, agent: &Agent, targets: Targets<'_>) -> Vec<String> {

@@ -18,7 +18,7 @@ use antiphon_wire::{Cluster, Collective};
 
 pub use antiphon_config::TlsFiles;
 pub use error::ConfigError;
-pub use profile::Profile;
+pub use profile::{AskGateways, Profile};
 pub(crate) use settings::read_values;
 
 use crate::environment::Environment;

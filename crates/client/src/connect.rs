@@ -87,6 +87,8 @@ fn broker_config(profile: &Profile, signer: &Signer) -> Result<BrokerConfig, Con
     };
     let tls = tls.map(|config| TlsOptions::fixed(Arc::new(config)));
     let mut broker = section.connection(signer.caller().as_str(), tls).spread();
+    // The client then need not wait for gateways where there are none.
+    broker.no_responders = true;
     broker.srv = config.srv.clone();
     broker.connect_timeout = config.connect_timeout;
     Ok(broker)

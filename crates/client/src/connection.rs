@@ -9,6 +9,7 @@ use antiphon_broker::{
     BarrierId, BrokerCommand, BrokerEvent, Operation, Publication, RefusedPublish, SubscriptionId,
 };
 use antiphon_https::dns;
+use antiphon_wire::reach;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
@@ -48,6 +49,8 @@ pub enum ConnectionEvent {
     },
     /// Replies may have been lost.
     Trouble(String),
+    /// The broker denies a subject of the question to gateways. Requests still work.
+    QuestionDenied,
 }
 
 /// The reason why a broker connection cannot be used.
@@ -132,10 +135,29 @@ impl Connection {
     /// Returns an error if the client may not subscribe to the subject, or if the connection has
     /// closed.
     pub async fn subscribe(&mut self, subject: String) -> Result<SubscriptionId, ConnectionError> {
-        let id = SubscriptionId(self.fresh_id());
-        self.send(BrokerCommand::Subscribe { id, subject, group: None }).await?;
+        let id = self.begin_subscription(subject).await?;
         self.flush().await?;
         Ok(id)
+    }
+
+    /// Subscribes to a subject without waiting. The server processes this before any later message.
+    pub(crate) async fn begin_subscription(
+        &mut self,
+        subject: String,
+    ) -> Result<SubscriptionId, ConnectionError> {
+        let id = SubscriptionId(self.fresh_id());
+        self.send(BrokerCommand::Subscribe { id, subject, group: None }).await?;
+        Ok(id)
+    }
+
+    /// Publishes a message with a NATS reply subject.
+    pub(crate) async fn request(
+        &mut self,
+        subject: String,
+        reply: String,
+        payload: Bytes,
+    ) -> Result<(), ConnectionError> {
+        self.send(BrokerCommand::Request { subject, reply, payload }).await
     }
 
     /// Ends a subscription. Messages that still arrive on it are ignored.
@@ -189,6 +211,8 @@ impl Connection {
                     self.send(BrokerCommand::Barrier { id }).await?;
                 }
                 BrokerEvent::Moved(server) => self.broker = server.url,
+                // The denial of a question can arrive after the client has stopped asking.
+                BrokerEvent::PermissionDenied { subject, .. } if reach::is_subject(&subject) => {}
                 BrokerEvent::PermissionDenied { operation, subject } => {
                     return Err(denied(operation, subject));
                 }
@@ -254,6 +278,11 @@ impl Connection {
                 Ok(Some(ConnectionEvent::Trouble(format!(
                     "{count}messages were lost because the client read too slowly"
                 ))))
+            }
+            // The client repeats a question that gets no answer.
+            BrokerEvent::PublishRefused { subject, .. } if reach::is_subject(&subject) => Ok(None),
+            BrokerEvent::PermissionDenied { subject, .. } if reach::is_subject(&subject) => {
+                Ok(Some(ConnectionEvent::QuestionDenied))
             }
             BrokerEvent::PublishRefused { subject, reason } => {
                 Err(ConnectionError::Refused { subject, reason: refusal(reason) })

@@ -1,5 +1,5 @@
-//! The regions that a request does not reach. A broker does not report them, so the program that
-//! uses the client asks a gateway.
+//! The regions that a request does not reach, and the program's way to ask for them if no gateway
+//! answers on the broker.
 
 use std::fmt::Debug;
 use std::pin::Pin;
@@ -8,6 +8,8 @@ use std::time::Duration;
 use antiphon_wire::Collective;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::text::clean_line;
 
 /// The source of knowledge about other regions.
 pub trait Fabric: Debug + Send + Sync {
@@ -23,6 +25,12 @@ pub trait Fabric: Debug + Send + Sync {
 
     /// Returns the names of all regions at the time of the last answer; `None` if they are not known.
     fn regions(&self) -> Option<Vec<String>> {
+        None
+    }
+
+    /// Returns true if, by the last answer, the gateways of the client's region answer questions on
+    /// their broker, and false if one is too old or is denied that. `None` if it is not known.
+    fn answers_clients(&self) -> Option<bool> {
         None
     }
 }
@@ -72,6 +80,33 @@ pub struct MissingRegion {
     pub is_in_doubt: bool,
 }
 
+/// The start of the reason for a region in doubt. Documents and stored runs have no field for that.
+const IN_DOUBT: &str = "in doubt: ";
+
+impl MissingRegion {
+    pub(crate) fn new(region: &str, reason: &str) -> Self {
+        Self {
+            region: region.to_owned(),
+            reason: clean_line(reason).into_owned(),
+            is_in_doubt: false,
+        }
+    }
+
+    pub(crate) fn in_doubt(region: &str, reason: &str) -> Self {
+        Self { is_in_doubt: true, ..Self::new(region, &format!("{IN_DOUBT}{reason}")) }
+    }
+
+    /// Returns the line for people.
+    pub(crate) fn sentence(&self) -> String {
+        let Self { region, reason, .. } = self;
+        if reason.starts_with(IN_DOUBT) {
+            format!("region {region} is {reason}")
+        } else {
+            format!("region {region} was not reached: {reason}")
+        }
+    }
+}
+
 /// The parts that a result lacks. Documents have these fields only if something is missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub(crate) struct Missing {
@@ -106,6 +141,11 @@ impl Missing {
         self.sources.append(&mut other.sources);
     }
 
+    /// Adds the reason why it is not known which regions are missing.
+    pub(crate) fn add_unknown(&mut self, why: &str) {
+        self.sources.push(format!("cannot find out whether regions are missing: {why}"));
+    }
+
     /// Returns the names of the regions, with a separator between them.
     pub(crate) fn region_names(&self, separator: &str) -> String {
         let names: Vec<_> = self.regions.iter().map(|missing| missing.region.as_str()).collect();
@@ -117,6 +157,8 @@ impl Missing {
         if self.regions.is_empty() {
             return String::new();
         }
-        format!("\nRegions not reached: {}\n", self.region_names(", "))
+        let has_doubt = self.regions.iter().any(|missing| missing.reason.starts_with(IN_DOUBT));
+        let state = if has_doubt { "not reached or in doubt" } else { "not reached" };
+        format!("\nRegions {state}: {}\n", self.region_names(", "))
     }
 }

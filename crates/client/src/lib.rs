@@ -1,7 +1,7 @@
 //! A Choria client: finds nodes, sends them requests, and shows their replies.
 //!
 //! The client sends requests to one broker, and accepts replies from any node. It needs no gateway.
-//! With a [`Fabric`], its commands also name the regions that they did not reach.
+//! If gateways run on that broker, its commands ask them which regions got each request.
 
 #![warn(clippy::missing_errors_doc)]
 
@@ -24,6 +24,7 @@ mod limit;
 mod openbolt;
 pub mod playbook;
 mod program;
+mod reach;
 mod regions;
 pub mod render;
 mod request;

@@ -69,11 +69,10 @@ impl Ask {
     }
 }
 
-/// Returns the arguments for a gateway of the client's fabric: the lab's, or the one that the saved
-/// context names beside this client. Other clients use the gateway of this host.
+/// Returns the arguments for a gateway of the client's fabric: the lab's, or that of the saved
+/// context, unless another client is named. Other clients use the gateway of this host.
 fn gateway_of(connect: &ConnectArgs, context: Option<&Context>) -> AdminArgs {
-    let context =
-        context.filter(|context| context.client.is_some() && context.client == connect.config);
+    let context = context.filter(|context| context.client == connect.config);
     match context {
         Some(context) if connect.lab.is_none() => AdminArgs::of_context(context),
         _ => AdminArgs::of_lab(connect.lab.clone()),
@@ -148,6 +147,12 @@ pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failu
         match ask {
             Ask::Ping(args) => {
                 let expected = expected_regions(admin.clone(), &gateways);
+                // A login with ssh would delay every ping, so the user must have saved this client.
+                let admin = if args.connect.config.is_some() {
+                    admin
+                } else {
+                    AdminArgs::of_lab(args.connect.lab.clone())
+                };
                 let explain = async |pinged| missing_nodes(admin, &gateways, pinged).await;
                 Box::pin(args.run_explaining(&mut console, &environment, expected, explain)).await
             }
@@ -189,5 +194,13 @@ mod tests {
         };
         assert_eq!(gateway("client.toml"), [("--admin", "unix:/run/acme.sock".to_owned())]);
         assert_eq!(gateway("other.toml"), [], "a client of another fabric");
+    }
+
+    #[test]
+    fn context_without_a_client_serves_the_client_in_the_usual_place() {
+        let context =
+            Context { admin: Some("unix:/run/acme.sock".to_owned()), ..Context::default() };
+        let gateway = gateway_of(&ConnectArgs::default(), Some(&context));
+        assert_eq!(gateway.options(), [("--admin", "unix:/run/acme.sock".to_owned())]);
     }
 }

@@ -1,12 +1,13 @@
-//! The regions that a client's request does not reach, as a gateway knows them.
+//! The regions that a client's request does not reach, as a gateway's routes predict them. This serves
+//! clients whose gateways do not answer on the broker.
 
 use std::time::Duration;
 
-use antiphon_admin::{AdvertQuery, usable_gateways};
+use antiphon_admin::{AdvertQuery, Report, usable_gateways};
 use antiphon_client::{MissingRegion, ReachQuery};
 use antiphon_core::{
     CandidateView, DropReason, ExplainQuery, Explanation, NextStep, RegionId, RegionView,
-    Rejection, Snapshot,
+    Rejection, Release, Snapshot,
 };
 use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
@@ -42,6 +43,23 @@ pub fn question(core: &Snapshot, query: &ReachQuery) -> ExplainQuery {
         action: query.action.clone(),
         ..ExplainQuery::default()
     }
+}
+
+/// Returns true if the gateways of the client's region `from` answer questions on their broker, and
+/// false if one cannot. `None` if the client may be on another broker than this gateway.
+pub(crate) fn answers_clients(
+    report: &Report,
+    from: &RegionId,
+    query: &ReachQuery,
+) -> Option<bool> {
+    let Report { core, daemon, .. } = report;
+    let is_mute = daemon.is_denied_clients || !Release::answers_clients(&daemon.version);
+    let has_older = usable_gateways(core)
+        .any(|member| member.region == *from && !Release::answers_clients(&member.version));
+    if has_older || (is_mute && core.region == *from) {
+        return Some(false);
+    }
+    query.region.as_ref()?.eq_ignore_ascii_case(core.region.as_str()).then_some(true)
 }
 
 /// Sorts the regions that should get a request to all nodes of a collective.

@@ -12,18 +12,20 @@ use tokio::time::Instant;
 use super::answering::answering;
 use super::options::seconds;
 use super::piped::{self, Piped};
-use super::reach::{Inquiry, Purpose, Reach};
+use super::reach::{Purpose, Reach};
 use super::{CommandError, Verdict};
 use crate::client::{Client, is_empty};
 use crate::config::Config;
 use crate::config::sources::{SourceSettings, command_line};
 use crate::console::Console;
 use crate::discovery::{
-    Discovered, GROUP, ListFormat, Method, Source, Validation, Wanted, discover,
+    Continue, Discovered, DiscoveryError, GROUP, ListFormat, Method, Source, Validation, Wanted,
+    discover,
 };
 use crate::environment::Environment;
 use crate::fabric::Missing;
 use crate::filter::literal_identities;
+use crate::reach::{Audience, Finding, Search, search};
 
 /// The options for discovery.
 #[derive(Clone, Debug, Default, Args)]
@@ -87,6 +89,26 @@ impl Found {
         if is_partial { Verdict::Partial } else { self.reach.verdict(verdict) }
     }
 
+    /// Adds the regions that did not get the client's last request, to which these nodes have not
+    /// replied. If all nodes reply, no region is missing.
+    pub(super) async fn explain_silence(
+        &mut self,
+        silent: Vec<&str>,
+        purpose: Purpose<'_>,
+        client: &mut Client,
+        console: &mut Console,
+    ) {
+        let regions: BTreeSet<_> =
+            silent.iter().filter_map(|node| client.region(node)).map(str::to_owned).collect();
+        // Nodes that answered the search without a gateway are in the client's own region.
+        if silent.is_empty() || (self.have_answered && regions.is_empty()) {
+            return;
+        }
+        let audience =
+            if self.have_answered { Audience::InRegions(regions) } else { Audience::Selected };
+        self.reach.examine_last_request(audience, purpose, client, console).await;
+    }
+
     /// Returns what the result lacks.
     pub(super) fn lacks(&self) -> Missing {
         let mut lacks = self.reach.missing.clone();
@@ -96,7 +118,7 @@ impl Found {
 
     /// Returns the error for the case that there are no nodes.
     pub(super) fn no_nodes(&self) -> CommandError {
-        self.reach.nothing(CommandError::NoNodes)
+        self.reach.empty_result(CommandError::NoNodes)
     }
 }
 
@@ -199,13 +221,27 @@ impl DiscoveryArgs {
         let mut found = way.named(wanted, console).await?;
         let Wanted { collective, filter, agent, .. } = wanted;
         let is_broadcast = way.asks_nodes(wanted) && literal_identities(filter, agent).is_none();
-        let mut inquiry = is_broadcast.then(|| self.inquire(client, wanted));
+        let purpose = self.purpose(client, wanted);
+        let mut finding = Finding::Unneeded;
         let mut heard = Vec::new();
         if way.asks_nodes(wanted) {
-            let broadcast = self.broadcast(&client.config);
-            let answered = discover(client, &broadcast, collective, filter, agent).await?;
-            if have_all_answered(found.as_ref(), filter, &answered) {
-                inquiry = None;
+            let timeout = purpose.timeout;
+            let window = self.discovery_window || client.config.discovery_window;
+            let mut answered = Discovered::default();
+            if is_broadcast {
+                let listed = found.as_ref().map(|named| named.nodes.as_slice());
+                let intent = purpose.intent(client);
+                let wanted = Search { collective, filter, listed, intent, timeout, window };
+                let mut add = |pong| {
+                    answered.add_pong(pong);
+                    Continue::Yes
+                };
+                finding =
+                    search(client, &wanted, &mut add).await.map_err(DiscoveryError::from)?.finding;
+            } else {
+                // The filter names the nodes, so this sends nothing.
+                let method = Method::Broadcast { timeout, window };
+                answered = discover(client, &method, collective, filter, agent).await?;
             }
             heard.clone_from(&answered.nodes);
             match &mut found {
@@ -221,9 +257,8 @@ impl DiscoveryArgs {
         }
         found.duplicates = copies.filter(|_| selects_by_name_only(wanted));
         found.have_answered = is_broadcast;
-        if let Some(inquiry) = inquiry {
-            found.reach = inquiry.finish(heard.iter().map(Identity::as_str), client, console).await;
-        }
+        let heard: Vec<_> = heard.iter().map(Identity::as_str).collect();
+        found.reach = Reach::of_search(finding, purpose, &heard, client, console).await;
         // After an interrupt during discovery, the nodes must not be asked.
         if client.stop.is_cancelled() {
             return Err(CommandError::Interrupted);
@@ -231,25 +266,10 @@ impl DiscoveryArgs {
         Ok(found)
     }
 
-    /// Starts to ask the gateway which regions do not get the request.
-    pub(super) fn inquire(&self, client: &Client, wanted: &Wanted) -> Inquiry {
+    pub(super) fn purpose<'a>(&self, client: &Client, wanted: &'a Wanted) -> Purpose<'a> {
         let action = wanted.action.as_deref().map(|action| (wanted.agent.as_str(), action));
         let timeout = self.discovery_timeout.unwrap_or(client.config.discovery_timeout);
-        Inquiry::begin(client, Purpose { collective: &wanted.collective, action, timeout })
-    }
-
-    /// Adds the regions that were not reached, after some of the nodes did not answer. For nodes that
-    /// were only named, the gateway is not asked earlier: if all of them answer, nothing is missing.
-    pub(super) async fn explain_silence(
-        &self,
-        found: &mut Found,
-        wanted: &Wanted,
-        (client, console): (&Client, &mut Console),
-    ) {
-        if !found.have_answered {
-            let inquiry = self.inquire(client, wanted);
-            found.reach = inquiry.finish(std::iter::empty(), client, console).await;
-        }
+        Purpose { collective: &wanted.collective, action, timeout }
     }
 
     /// Finds nodes like [`Self::nodes`], and pings those that were only named. Returns the nodes that
@@ -269,9 +289,8 @@ impl DiscoveryArgs {
         let named = std::mem::take(&mut found.nodes);
         let (here, silent) = answering(named, &wanted.collective, client, console).await?;
         found.nodes = here;
-        if !silent.is_empty() {
-            self.explain_silence(&mut found, wanted, (client, console)).await;
-        }
+        let names = silent.iter().map(Identity::as_str).collect();
+        found.explain_silence(names, self.purpose(client, wanted), client, console).await;
         Ok((found, silent))
     }
 
@@ -326,13 +345,6 @@ impl DiscoveryArgs {
             other => return Err(CommandError::Method { method: other.to_owned() }),
         };
         Ok(Way { method: name.to_owned(), source })
-    }
-
-    fn broadcast(&self, config: &Config) -> Method {
-        Method::Broadcast {
-            timeout: self.discovery_timeout.unwrap_or(config.discovery_timeout),
-            window: self.discovery_window || config.discovery_window,
-        }
     }
 
     fn external(
@@ -390,20 +402,6 @@ impl DiscoveryArgs {
             .content;
         Ok(Source::List { text, format: ListFormat::of_file(&path), origin: path })
     }
-}
-
-/// Returns true if a list or the filter names the only nodes that can match, and all of them have
-/// answered. No region can then add a node.
-fn have_all_answered(named: Option<&Discovered>, filter: &Filter, answered: &Discovered) -> bool {
-    let answered: BTreeSet<_> = answered.nodes.iter().map(Identity::as_str).collect();
-    named.is_some_and(|named| named.nodes.iter().all(|node| answered.contains(node.as_str())))
-        || names_only(filter, &answered)
-}
-
-/// Returns true if the filter selects nodes by name, and all of them are among `answered`.
-pub(super) fn names_only(filter: &Filter, answered: &BTreeSet<&str>) -> bool {
-    let has_answered = |name: &String| !name.starts_with('/') && answered.contains(name.as_str());
-    !filter.identity.is_empty() && filter.identity.iter().all(has_answered)
 }
 
 fn stdin(console: &mut Console) -> Result<Source, CommandError> {

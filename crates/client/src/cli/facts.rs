@@ -74,7 +74,7 @@ impl FactsArgs {
     ) -> Result<Verdict, CommandError> {
         let (results, found) = self.gather(client, console).await?;
         if results.stats.responses() == 0 {
-            return Err(found.reach.nothing(CommandError::NoResponses));
+            return Err(found.reach.empty_result(CommandError::NoResponses));
         }
         for reply in results.replies.iter().filter(|reply| !reply.status.is_ok()) {
             console.warn(&format!("{} failed: {}", reply.sender, reply.message));
@@ -116,9 +116,10 @@ impl FactsArgs {
         let bar = !self.format.is_document();
         let mut results = call_with_bar(client, &request, bar, console).await?;
         results.stats.discover_time = found.duration;
-        if !results.stats.no_responses.is_empty() {
-            self.discovery.explain_silence(&mut found, &wanted, (client, console)).await;
-        }
+        let silent = results.stats.no_responses.iter().map(String::as_str).collect();
+        found
+            .explain_silence(silent, self.discovery.purpose(client, &wanted), client, console)
+            .await;
         Ok((results, found))
     }
 }

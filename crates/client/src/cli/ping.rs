@@ -7,19 +7,19 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::Instant;
 
-use super::discovery::names_only;
 use super::names::plain_names;
 use super::options::seconds;
-use super::reach::{Inquiry, Purpose, Reach};
+use super::reach::{Purpose, Reach};
 use super::{
     CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
     conclude, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
-use crate::discovery::{Continue, Pong, WINDOW, ping};
+use crate::discovery::{Continue, Pong, WINDOW};
 use crate::environment::Environment;
 use crate::fabric::{Missing, MissingRegion};
+use crate::reach::{Finding, NO_NODE_ANSWERED, Search, Searched, search};
 use crate::render::{PingAnswer, PingOutcome, ping_document, ping_line, ping_summary};
 use crate::text::{clean_line, is_plain_name};
 
@@ -56,7 +56,7 @@ impl PingArgs {
     }
 
     /// Like [`run`](Self::run), but also fails if no node of an expected region answers. Awaits the
-    /// expected regions after the ping, and only if all nodes were asked.
+    /// expected regions after the ping, and only if all nodes were asked and no gateway has receipts.
     pub async fn run_expecting(
         self,
         console: &mut Console,
@@ -92,12 +92,16 @@ impl PingArgs {
             let region = |answer: &PingAnswer| client.region(&answer.sender).map(str::to_owned);
             let senders = outcome.answers.iter().map(region).collect();
             let collective = client.config.collective(self.filter.target.as_deref())?;
-            let mut expected = expected.await;
-            let own = self.connect.configured_region(&client.config, environment);
-            expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
-            let silent = expected.missing(&collective, &senders);
-            reach.missing.add(without_answers(&silent));
+            // Gateways that answer on the broker report which regions have nodes.
+            if reach.is_predicted {
+                let mut expected = expected.await;
+                let own = self.connect.configured_region(&client.config, environment);
+                expected.nearest = own.ok().flatten().unwrap_or(expected.nearest);
+                reach.missing.add(without_answers(&expected.missing(&collective, &senders)));
+            }
             let verdict = self.conclude(&outcome, &reach, console)?;
+            let silent = reach.missing.regions.iter().filter(|missing| !missing.is_in_doubt);
+            let silent: Vec<_> = silent.map(|missing| missing.region.as_str()).collect();
             if !silent.is_empty() {
                 let regions = if silent.len() == 1 { "region" } else { "regions" };
                 let silent = silent.join(", ");
@@ -139,18 +143,17 @@ impl PingArgs {
     ) -> Result<(PingOutcome, Reach), CommandError> {
         let collective = &client.config.collective(self.filter.target.as_deref())?;
         let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
-        let inquiry = Inquiry::begin(client, Purpose { collective, action: None, timeout });
-        let outcome = self.collect(client, console, start).await?;
-        let answered = outcome.answers.iter().map(|answer| answer.sender.as_str()).collect();
-        let is_enough = self.expect.is_some_and(|expected| outcome.answers.len() >= expected);
-        let filter = self.filter.filter(None)?;
-        if is_enough || names_only(&filter, &answered) {
-            return Ok((outcome, Reach::default()));
-        }
+        let purpose = Purpose { collective, action: None, timeout };
+        let filter = &self.filter.filter(None)?;
+        let intent = purpose.intent(client);
+        let wanted = Search { collective, filter, listed: None, intent, timeout, window: false };
+        let (outcome, finding) = self.collect(&wanted, client, console, start).await?;
+        let answered: Vec<_> =
+            outcome.answers.iter().map(|answer| answer.sender.as_str()).collect();
         let is_silent =
-            |name: &&String| !name.starts_with('/') && !answered.contains(name.as_str());
+            |name: &&String| !name.starts_with('/') && !answered.contains(&name.as_str());
         let lacking: Vec<_> = filter.identity.iter().filter(is_silent).collect();
-        let mut reach = inquiry.finish(answered.into_iter(), client, console).await;
+        let mut reach = Reach::of_search(finding, purpose, &answered, client, console).await;
         reach.needs_away = !lacking.is_empty();
         for name in lacking.into_iter().filter(|_| !reach.missing.away.is_empty()) {
             console.warn(&format!("{name} did not answer, and may be in a site that is away"));
@@ -161,16 +164,14 @@ impl PingArgs {
     /// Pings the nodes. Prints each answer at once, unless a document is wanted.
     async fn collect(
         &self,
+        wanted: &Search<'_>,
         client: &mut Client,
         console: &mut Console,
         start: Instant,
-    ) -> Result<PingOutcome, CommandError> {
-        let filter = self.filter.filter(None)?;
-        let collective = client.config.collective(self.filter.target.as_deref())?;
-        let timeout = self.timeout.unwrap_or(client.config.discovery_timeout);
+    ) -> Result<(PingOutcome, Finding), CommandError> {
         let mut answers = Vec::new();
         let mut printed = Ok(());
-        let published = ping(client, &collective, &filter, (timeout, false), &mut |pong| {
+        let Searched { published, finding } = search(client, wanted, &mut |pong| {
             match pong {
                 Pong::Trouble(trouble) => console.warn(&trouble),
                 Pong::Answer { sender, delay } => {
@@ -185,7 +186,7 @@ impl PingArgs {
         .await?;
         printed?;
         let overhead = published.saturating_duration_since(start);
-        Ok(PingOutcome { answers, overhead })
+        Ok((PingOutcome { answers, overhead }, finding))
     }
 
     fn show(&self, answer: &PingAnswer, console: &mut Console) -> std::io::Result<()> {
@@ -215,7 +216,7 @@ impl PingArgs {
             console.print(&ping_summary(outcome))?;
         }
         if outcome.answers.is_empty() {
-            return Err(reach.nothing(CommandError::NoResponses));
+            return Err(reach.empty_result(CommandError::NoResponses));
         }
         Ok(verdict)
     }
@@ -223,10 +224,6 @@ impl PingArgs {
 
 /// Returns the entries for regions that were reached, but whose nodes did not answer.
 fn without_answers(regions: &[&str]) -> Missing {
-    let missing = |region: &&str| MissingRegion {
-        region: (*region).to_owned(),
-        reason: "none of its nodes answered".to_owned(),
-        is_in_doubt: false,
-    };
+    let missing = |region: &&str| MissingRegion::new(region, NO_NODE_ANSWERED);
     Missing { regions: regions.iter().map(missing).collect(), ..Missing::default() }
 }

@@ -1,15 +1,19 @@
-//! Finds out which regions a command did not reach, and whether the user accepts that.
+//! Reports the regions that a command did not reach, and decides whether the user accepts that.
 
-use std::collections::BTreeSet;
+mod fallback;
+
 use std::time::Duration;
 
 use antiphon_wire::Collective;
-use tokio::task::JoinSet;
+use antiphon_wire::reach::Intent;
 
 use super::{CommandError, Verdict};
 use crate::client::Client;
 use crate::console::Console;
-use crate::fabric::{Missing, MissingRegion, ReachQuery, away_line};
+use crate::error::one_line;
+use crate::fabric::{Missing, away_line};
+use crate::reach::{Audience, Finding, Judgement, about_last_request};
+use crate::text::clean_line;
 
 /// The name that accepts every missing region, and a gateway that does not answer.
 const ALL: &str = "all";
@@ -23,10 +27,15 @@ pub(super) struct Purpose<'a> {
     pub(super) timeout: Duration,
 }
 
-/// A question to the gateway, which runs while the nodes are asked. Dropping it cancels the question.
-pub(super) struct Inquiry {
-    answer: JoinSet<Result<Vec<MissingRegion>, String>>,
-    allowed: Vec<String>,
+impl Purpose<'_> {
+    pub(super) fn intent(&self, client: &Client) -> Intent {
+        let (agent, action) = self.action.unzip();
+        Intent {
+            caller: client.signer().caller().to_string(),
+            agent: agent.unwrap_or("discovery").to_owned(),
+            action: action.map(str::to_owned),
+        }
+    }
 }
 
 /// The regions that a command did not reach.
@@ -36,74 +45,80 @@ pub(super) struct Reach {
     allowed: Vec<String>,
     /// True if sites that are away count as missing, because a node that the user named may be in one.
     pub(super) needs_away: bool,
-}
-
-impl Inquiry {
-    /// Starts to ask the gateway, if the client has one.
-    pub(super) fn begin(client: &Client, purpose: Purpose<'_>) -> Self {
-        let mut answer = JoinSet::new();
-        // A client of Choria Federation names the regions itself.
-        if let Some(fabric) =
-            client.fabric.as_ref().filter(|_| client.config.federations.is_empty())
-        {
-            let (agent, action) = purpose.action.unzip();
-            answer.spawn(fabric.unreached(ReachQuery {
-                region: client.own_region.clone(),
-                caller: client.signer().caller().to_string(),
-                collective: purpose.collective.clone(),
-                agent: agent.unwrap_or("discovery").to_owned(),
-                action: action.map(str::to_owned),
-                timeout: purpose.timeout,
-            }));
-        }
-        Self { answer, allowed: client.allow_missing_regions.clone() }
-    }
-
-    /// Waits for the gateway's answer, and prints a warning for each missing region. `answered`
-    /// contains the nodes that answered the request.
-    pub(super) async fn finish<'a>(
-        mut self,
-        answered: impl Iterator<Item = &'a str>,
-        client: &Client,
-        console: &mut Console,
-    ) -> Reach {
-        let heard: BTreeSet<_> = answered.filter_map(|node| client.region(node)).collect();
-        let answer = tokio::select! {
-            answer = self.answer.join_next() => answer,
-            () = client.stop.cancelled() => None,
-        };
-        let mut missing = Missing::default();
-        match answer.map(|joined| joined.unwrap_or_else(|error| Err(error.to_string()))) {
-            None => {}
-            Some(Ok(regions)) => missing.regions = regions,
-            Some(Err(why)) => {
-                missing.sources.push(format!("cannot find out whether regions are missing: {why}"));
-            }
-        }
-        missing.regions.retain(|lost| !(lost.is_in_doubt && heard.contains(lost.region.as_str())));
-        if let Some(fabric) = &client.fabric {
-            missing.away =
-                missing.regions.extract_if(.., |it| fabric.is_away(&it.region)).collect();
-            let known = fabric.regions();
-            let is_unknown = |pattern: &&String| {
-                known.as_ref().is_some_and(|known| !known.iter().any(|it| matches(pattern, it)))
-            };
-            for pattern in self.allowed.iter().filter(is_unknown) {
-                console.warn(&format!("allow_missing_regions: {pattern:?} matches no region"));
-            }
-        }
-        if let Some(line) = away_line(missing.away.iter().map(|site| &site.region)) {
-            console.say(&line);
-        }
-        for MissingRegion { region, reason, .. } in &missing.regions {
-            console.warn(&format!("region {region} was not reached: {reason}"));
-        }
-        missing.sources.iter().for_each(|source| console.warn(source));
-        Reach { missing, allowed: self.allowed, needs_away: false }
-    }
+    /// True if routes had to count instead of receipts.
+    pub(super) is_predicted: bool,
 }
 
 impl Reach {
+    /// Returns the result of a search, and prints a warning for each missing region. `answered`
+    /// contains the nodes that answered.
+    pub(super) async fn of_search(
+        finding: Finding,
+        purpose: Purpose<'_>,
+        answered: &[&str],
+        client: &mut Client,
+        console: &mut Console,
+    ) -> Self {
+        let mut reach = Self::default();
+        if !matches!(finding, Finding::Unneeded) {
+            reach.add(judgement_of(finding, purpose, answered, client).await, client, console);
+        }
+        reach
+    }
+
+    /// Adds the regions that did not get the client's last request, and prints a warning for each.
+    pub(super) async fn examine_last_request(
+        &mut self,
+        audience: Audience,
+        purpose: Purpose<'_>,
+        client: &mut Client,
+        console: &mut Console,
+    ) {
+        let intent = purpose.intent(client);
+        match about_last_request(client, intent, audience).await {
+            // The routes have not become better evidence since the search.
+            Ok(Finding::Unanswered(_)) if self.is_predicted => {}
+            Ok(finding) => {
+                self.add(judgement_of(finding, purpose, &[], client).await, client, console)
+            }
+            // Nodes may have acted, so the command must still print their replies.
+            Err(error) => {
+                let mut judgement = Judgement::default();
+                judgement.missing.add_unknown(&one_line(&error));
+                self.add(judgement, client, console);
+            }
+        }
+    }
+
+    /// Adds a judgement, and prints what is new in it.
+    fn add(&mut self, judgement: Judgement, client: &mut Client, console: &mut Console) {
+        let Judgement { missing, notes, known_regions, is_predicted, .. } = judgement;
+        if self.allowed.is_empty() && !known_regions.is_empty() {
+            for pattern in &client.allow_missing_regions {
+                if !known_regions.iter().any(|region| matches(pattern, region)) {
+                    console.warn(&format!("allow_missing_regions: {pattern:?} matches no region"));
+                }
+            }
+        }
+        self.allowed.clone_from(&client.allow_missing_regions);
+        self.is_predicted = is_predicted;
+        for note in notes.into_iter().filter(|note| client.notes.insert(note.clone())) {
+            console.say(&format!("note: {}", clean_line(&note)));
+        }
+        let before = self.missing.clone();
+        self.missing.add(missing);
+        let away = self.missing.away.iter().filter(|site| !before.away.contains(site));
+        if let Some(line) = away_line(away.map(|site| &site.region)) {
+            console.say(&line);
+        }
+        for region in self.missing.regions.iter().skip(before.regions.len()) {
+            console.warn(&region.sentence());
+        }
+        for source in self.missing.sources.iter().skip(before.sources.len()) {
+            console.warn(source);
+        }
+    }
+
     /// Returns true if the user accepts that this region is missing.
     pub(super) fn allows(&self, region: &str) -> bool {
         self.allowed.iter().any(|name| matches(name, region))
@@ -117,7 +132,7 @@ impl Reach {
     }
 
     /// Returns the value of the option that accepts what is missing.
-    pub(super) fn to_allow(&self) -> String {
+    pub(super) fn option_to_accept(&self) -> String {
         if self.missing.sources.is_empty() { self.missing.region_names(",") } else { ALL.into() }
     }
 
@@ -132,9 +147,31 @@ impl Reach {
 
     /// Returns the error of a command that found nothing, with the [verdict](Self::verdict) of a
     /// partial result if it is one.
-    pub(super) fn nothing(&self, error: CommandError) -> CommandError {
+    pub(super) fn empty_result(&self, error: CommandError) -> CommandError {
         if self.is_partial() { CommandError::Incomplete(Box::new(error)) } else { error }
     }
+}
+
+/// Returns the gateways' judgement and remembers that they answered, or else returns a prediction.
+async fn judgement_of(
+    finding: Finding,
+    purpose: Purpose<'_>,
+    answered: &[&str],
+    client: &Client,
+) -> Judgement {
+    let is_answered = matches!(finding, Finding::Judged(_));
+    let judgement = match finding {
+        Finding::Unneeded => Judgement::default(),
+        Finding::Unanswered(silence) => fallback::predict(silence, purpose, answered, client).await,
+        Finding::Judged(judgement) => judgement,
+    };
+    // A job may have a read-only home directory, so errors are ignored. `ask_gateways` is meant for it.
+    if judgement.has_mute_gateway {
+        client.memory.forget().ok();
+    } else if is_answered {
+        client.memory.remember().ok();
+    }
+    judgement
 }
 
 /// Returns true if a name or a pattern accepts a region, in any case. `*` matches any characters.

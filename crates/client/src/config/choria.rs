@@ -12,8 +12,8 @@ use antiphon_wire::{Cluster, Collective};
 use super::settings::Settings;
 use super::sources::SourceSettings;
 use super::{
-    CONNECT_TIMEOUT_DEFAULT, Config, ConfigError, DISCOVERY_TIMEOUT_DEFAULT, Profile, Security,
-    TTL_DEFAULT, federations,
+    AskGateways, CONNECT_TIMEOUT_DEFAULT, Config, ConfigError, DISCOVERY_TIMEOUT_DEFAULT, Profile,
+    Security, TTL_DEFAULT, federations,
 };
 use crate::environment::Environment;
 
@@ -79,6 +79,13 @@ impl Reader<'_> {
                 || settings.text("plugin.security.provider").is_none_or(|name| name == "puppet"),
             require_filter: settings.boolean("plugin.choria.require_client_filter", false),
             allow_missing_regions: settings.list("plugin.antiphon.allow_missing_regions"),
+            ask_gateways: match settings
+                .word("plugin.antiphon.ask_gateways", ["auto", "required", "off"])
+            {
+                Some("required") => AskGateways::Required,
+                Some("off") => AskGateways::Off,
+                Some(_) | None => AskGateways::Auto,
+            },
             colour: settings.boolean("color", true),
             sources: SourceSettings::of_choria(settings, config.tls.as_ref(), self.environment),
             ignored_lines: settings.ignored_lines().to_vec(),

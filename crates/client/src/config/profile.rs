@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use antiphon_identity::tls::BrokerTls;
+use serde::Deserialize;
 
 use super::sources::SourceSettings;
 use super::{
@@ -35,6 +36,8 @@ pub struct Profile {
     pub require_filter: bool,
     /// The regions that may be missing from results, or `all`.
     pub allow_missing_regions: Vec<String>,
+    /// The need for an answer of a gateway.
+    pub ask_gateways: AskGateways,
     /// True if the output may be coloured.
     pub colour: bool,
     /// The sources in which nodes can be found without asking them.
@@ -42,6 +45,20 @@ pub struct Profile {
     /// The lines of Choria's files that are neither a setting nor a comment, each as file and line
     /// number. They are ignored, as in Choria.
     pub ignored_lines: Vec<(PathBuf, usize)>,
+}
+
+/// The setting for the question to the gateways on the client's broker: which regions got a request?
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum AskGateways {
+    /// The client asks. Silence is a fault if a gateway has answered on this broker before.
+    #[default]
+    Auto,
+    /// The client asks, and silence is a fault.
+    Required,
+    /// The client does not ask.
+    Off,
 }
 
 impl From<Config> for Profile {
@@ -55,6 +72,7 @@ impl From<Config> for Profile {
             legacy_certificates: false,
             require_filter: false,
             allow_missing_regions: Vec::new(),
+            ask_gateways: AskGateways::default(),
             colour: true,
             sources: SourceSettings::default(),
             ignored_lines: Vec::new(),
@@ -110,6 +128,7 @@ impl Profile {
     pub(super) fn into_config(self) -> Result<Config, ConfigError> {
         let plain = Self {
             colour: self.colour,
+            ask_gateways: self.ask_gateways,
             allow_missing_regions: self.allow_missing_regions.clone(),
             legacy_certificates: self.legacy_certificates,
             sources: self.sources.clone(),

@@ -88,6 +88,7 @@ fn profile(root: &Table<'_>, path: &Path, environment: &Environment) -> Option<P
     let sources = SourceSettings::of_toml(root, tls.as_ref());
     let require_filter = root.flag("require_filter").or(false);
     let allow_missing_regions = root.texts("allow_missing_regions").or_default();
+    let ask_gateways = root.get("ask_gateways").or_default();
     let config = Config {
         origin: path.to_owned(),
         identity: identity.unwrap_or_else(|| host_name(environment)),
@@ -113,6 +114,7 @@ fn profile(root: &Table<'_>, path: &Path, environment: &Environment) -> Option<P
         credentials,
         require_filter,
         allow_missing_regions,
+        ask_gateways,
         handshake_first,
         legacy_certificates,
         sources,

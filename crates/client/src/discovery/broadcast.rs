@@ -6,14 +6,14 @@ use antiphon_wire::{Agent, Collective, Filter, Identity};
 use tokio::time::Instant;
 
 use super::{Discovered, DiscoveryError, WINDOW};
-use crate::client::{Client, ExchangeError, Next, Targets, deadline};
+use crate::client::{Client, Exchange, ExchangeError, Next, Targets, deadline};
 use crate::request::Ask;
 
 /// The payload of a ping: `ping` in base64. Nodes decode it once more than other payloads.
 const PING: &[u8] = b"cGluZw==";
 
 /// The maximum number of answers to process. No network has as many nodes.
-const ANSWERS_MAX: usize = 1_000_000;
+pub(crate) const ANSWERS_MAX: usize = 1_000_000;
 
 /// An answer to a ping, or a problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,17 +96,28 @@ pub async fn ping_until_quiet(
     ping_patiently(client, to, patience, heard).await
 }
 
+/// Publishes a ping. Returns its exchange, and the time of the publication.
+pub(crate) async fn send_ping<'c>(
+    client: &'c mut Client,
+    collective: &Collective,
+    filter: &Filter,
+    targets: Targets<'_>,
+) -> Result<(Exchange<'c>, Instant), ExchangeError> {
+    let agent = Agent::try_from("discovery").expect("a valid name");
+    let ttl = client.config.ttl;
+    let mut exchange = client.open(collective, None).await?;
+    let ask = Ask { collective, agent: &agent, filter, message: PING, ttl };
+    let published = exchange.send(&ask, targets).await?;
+    Ok((exchange, published))
+}
+
 async fn ping_patiently(
     client: &mut Client,
     Recipients { collective, filter, targets }: Recipients<'_>,
     patience: Patience,
     heard: &mut dyn FnMut(Pong) -> Continue,
 ) -> Result<Instant, ExchangeError> {
-    let agent = Agent::try_from("discovery").expect("a valid name");
-    let ttl = client.config.ttl;
-    let mut exchange = client.open(collective, None).await?;
-    let ask = Ask { collective, agent: &agent, filter, message: PING, ttl };
-    let published = exchange.send(&ask, targets).await?;
+    let (mut exchange, published) = send_ping(client, collective, filter, targets).await?;
     let end = deadline(published, patience.total);
     let mut until = end.min(deadline(published, patience.first));
     for _ in 0..ANSWERS_MAX {
@@ -140,17 +151,23 @@ pub(super) async fn discover(
 ) -> Result<Discovered, DiscoveryError> {
     let mut discovered = Discovered::default();
     ping(client, collective, filter, (timeout, window), &mut |pong| {
-        match pong {
-            Pong::Answer { sender, .. } => match Identity::try_from(sender) {
-                Ok(node) => discovered.add(node),
-                Err(error) => discovered
-                    .troubles
-                    .push(format!("a node answered with an invalid name: {error}")),
-            },
-            Pong::Trouble(trouble) => discovered.troubles.push(trouble),
-        }
+        discovered.add_pong(pong);
         Continue::Yes
     })
     .await?;
     Ok(discovered)
+}
+
+impl Discovered {
+    pub(crate) fn add_pong(&mut self, pong: Pong) {
+        match pong {
+            Pong::Answer { sender, .. } => match Identity::try_from(sender) {
+                Ok(node) => self.add(node),
+                Err(error) => {
+                    self.troubles.push(format!("a node answered with an invalid name: {error}"))
+                }
+            },
+            Pong::Trouble(trouble) => self.troubles.push(trouble),
+        }
+    }
 }

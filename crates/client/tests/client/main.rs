@@ -10,6 +10,7 @@ mod commands;
 mod config;
 mod config_own;
 mod discovery;
+mod evidence;
 mod filters;
 mod golden;
 mod keys;

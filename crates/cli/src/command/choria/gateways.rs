@@ -1,10 +1,10 @@
-//! The gateways that a client asks for the regions that its request does not reach.
+//! The admin API that a client asks for missing regions, if no gateway answers on its broker.
 
 use std::time::Duration;
 
-use antiphon_admin::Address;
+use antiphon_admin::{Address, Report};
 use antiphon_client::{Fabric, MissingRegion, ReachFuture, ReachQuery};
-use antiphon_core::{Explanation, RegionId, Snapshot};
+use antiphon_core::{Explanation, RegionId};
 use antiphon_lab::Manifest;
 use anyhow::anyhow;
 use tokio::{sync::watch, time::timeout};
@@ -13,7 +13,7 @@ use crate::{
     Failure,
     source::{
         admin::{AdminArgs, AdminConnection},
-        reach::{Assessment, assess, question, unanswering},
+        reach::{Assessment, answers_clients, assess, question, unanswering},
     },
 };
 
@@ -37,6 +37,7 @@ struct Latest {
     away: Vec<String>,
     /// All regions; `None` without an answer.
     known: Option<Vec<String>>,
+    answers_clients: Option<bool>,
 }
 
 impl Fabric for Gateways {
@@ -51,6 +52,10 @@ impl Fabric for Gateways {
 
     fn regions(&self) -> Option<Vec<String>> {
         self.latest.borrow().known.clone()
+    }
+
+    fn answers_clients(&self) -> Option<bool> {
+        self.latest.borrow().answers_clients
     }
 }
 
@@ -87,7 +92,9 @@ impl Gateways {
             let late = |_| anyhow!("{address}: no answer within {}s", patience.as_secs());
             let explained = timeout(patience, Box::pin(self.explain(&address, query))).await;
             match explained.map_err(late).map_err(Failure::unanswered).and_then(|answer| answer) {
-                Ok((asked, core, explanation)) => {
+                Ok((asked, report, explanation)) => {
+                    let answers_clients = answers_clients(&report, &explanation.from, query);
+                    let core = report.core;
                     let Assessment { mut missing, routed, excluded } =
                         assess(&core, query.collective.as_str(), &explanation);
                     let known =
@@ -99,6 +106,7 @@ impl Gateways {
                         unanswering: Vec::new(),
                         away,
                         known,
+                        answers_clients,
                     });
                     let late = unanswering(&asked, &core, &routed, query.timeout).await;
                     let names = late.iter().map(|late| late.region.clone()).collect();
@@ -117,11 +125,11 @@ impl Gateways {
         &self,
         address: &Address,
         query: &ReachQuery,
-    ) -> Result<(AdminConnection, Snapshot, Explanation), Failure> {
+    ) -> Result<(AdminConnection, Report, Explanation), Failure> {
         let mut asked = self.admin.connect_to(address).await?;
-        let core = asked.report().await?.core;
-        let explanation = asked.explain(&question(&core, query)).await?.content;
-        Ok((asked, core, explanation))
+        let report = asked.report().await?;
+        let explanation = asked.explain(&question(&report.core, query)).await?.content;
+        Ok((asked, report, explanation))
     }
 
     fn addresses(&self, region: Option<&str>) -> Result<Vec<Address>, Failure> {

@@ -20,6 +20,7 @@ use crate::fabric::Missing;
 use crate::limit::{Limit, Pick};
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
 use crate::program::{Program, Variables};
+use crate::reach::Audience;
 use crate::rpc::Call;
 use crate::rpcutil::Rpcutil;
 
@@ -83,7 +84,10 @@ pub(super) async fn find_nodes(
         let Members { collective, mut nodes, mut silent, duplicates, reach } =
             one_set(name, &set, context, client, console).await?;
         if reach.is_partial() {
-            return Err(PlaybookError::Unreached { set: name.clone(), allow: reach.to_allow() });
+            return Err(PlaybookError::Unreached {
+                set: name.clone(),
+                allow: reach.option_to_accept(),
+            });
         }
         found.missing.add(reach.missing);
         if !silent.is_empty() {
@@ -150,7 +154,8 @@ async fn one_set(
         let (nodes, silent) = answering(names, &wanted.collective, client, console).await?;
         let mut reach = Reach::default();
         if !silent.is_empty() {
-            reach = way.inquire(client, &wanted).finish(std::iter::empty(), client, console).await;
+            let purpose = way.purpose(client, &wanted);
+            reach.examine_last_request(Audience::Selected, purpose, client, console).await;
         }
         return Ok(Members {
             collective: wanted.collective,

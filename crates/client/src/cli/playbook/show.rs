@@ -183,7 +183,7 @@ fn summary(text: &mut String, report: &Report) {
         writeln!(text, "  {line}").ok();
     }
     for missing in &report.missing_regions {
-        writeln!(text, "  region {} was not reached: {}", missing.region, missing.reason).ok();
+        writeln!(text, "  {}", missing.sentence()).ok();
     }
     for left in &report.left {
         let nodes = some_nodes(left.nodes.iter().map(|node| &**node), NAMED);

@@ -15,6 +15,7 @@ use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
 use crate::fabric::Missing;
 use crate::limit::Limit;
+use crate::reach::Audience;
 use crate::render::{self, Show, Style};
 use crate::results::Results;
 use crate::rpc::{Call, send_only};
@@ -60,44 +61,46 @@ impl ReqArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
-        let mut found = match plan.ddl.metadata.service {
-            true => None,
-            false => Some(self.nodes(plan, client, console).await?),
-        };
-        let request = self.call(plan, found.as_ref().map(|found| &*found.nodes), client);
+        let is_service = plan.is_for_any_node();
+        let mut found =
+            if is_service { Found::default() } else { self.nodes(plan, client, console).await? };
+        let nodes = std::mem::take(&mut found.nodes);
+        let request = self.call(plan, (!is_service).then_some(&nodes), client);
+        let purpose = self.discovery.purpose(client, &plan.wanted);
         if let Some(reply_to) = &self.reply_to {
             let id = send_only(client, &request, reply_to).await?;
             console.print(&format!("{id}\n"))?;
-            // No answer shows that a named node was reached.
-            if let Some(found) = &mut found {
-                self.discovery.explain_silence(found, &plan.wanted, (client, console)).await;
+            // The replies go elsewhere, so only receipts show that the nodes were reached.
+            if is_service {
+                found
+                    .reach
+                    .examine_last_request(Audience::Selected, purpose, client, console)
+                    .await;
+            } else {
+                let silent = nodes.iter().map(Identity::as_str).collect();
+                found.explain_silence(silent, purpose, client, console).await;
             }
-            return Ok(found.map_or(Verdict::Good, |found| found.verdict(Verdict::Good)));
+            return Ok(found.verdict(Verdict::Good));
         }
         let bar = !self.no_progress && !self.is_terse();
         let mut results = call_with_bar(client, &request, bar, console).await?;
-        results.stats.discover_time =
-            found.as_ref().map(|found| found.duration).unwrap_or_default();
+        results.stats.discover_time = found.duration;
         if self.sort {
             results.replies.sort_by(|a, b| a.sender.cmp(&b.sender));
         }
-        if let Some(found) = found.as_mut().filter(|_| !results.stats.no_responses.is_empty()) {
-            self.discovery.explain_silence(found, &plan.wanted, (client, console)).await;
+        if !is_service {
+            let silent = results.stats.no_responses.iter().map(String::as_str).collect();
+            found.explain_silence(silent, purpose, client, console).await;
+        } else if results.replies.is_empty() {
+            found.reach.examine_last_request(Audience::Service, purpose, client, console).await;
         }
         let mut verdict = Verdict::of(&results.stats);
-        let mut missing = found.as_ref().map(Found::lacks).unwrap_or_default();
-        if found.is_none() && results.replies.is_empty() {
-            // The service may run only in a region that was not reached.
-            let inquiry = self.discovery.inquire(client, &plan.wanted);
-            let reach = inquiry.finish(std::iter::empty(), client, console).await;
-            (verdict, missing) = (reach.verdict(verdict), reach.missing);
-        }
-        let mut text = self.text(&results, &plan.action, missing, console.style);
+        let mut text = self.text(&results, &plan.action, found.lacks(), console.style);
         if self.senders {
             (text, verdict) = plain_names(text.lines(), verdict, console);
         }
         console.print(&text)?;
-        Ok(found.map_or(verdict, |found| found.verdict(verdict)))
+        Ok(found.verdict(verdict))
     }
 
     /// Returns the nodes to ask.

@@ -170,6 +170,11 @@ impl RunArgs {
         }
         console.say(&format!("Running {} on {count} nodes, task id {}", task.name, run.id));
         let mut outcomes = self.all(&run, &nodes, client, console).await?;
+        let unheard = outcomes.iter().filter(|outcome| outcome.state == tasks::State::Silent);
+        let unheard = unheard.map(|outcome| outcome.node.as_str()).collect();
+        found
+            .explain_silence(unheard, self.discovery.purpose(client, &wanted), client, console)
+            .await;
         mask(&mut outcomes, inputs);
         outcomes.extend(silent.into_iter().map(Outcome::absent));
         let display = Display { format: self.format, all: self.verbose, missing: found.lacks() };

@@ -75,14 +75,16 @@ impl StatusArgs {
             }
         };
         let mut outcomes = tasks::look(client, &self.id, collective, nodes, &mut trouble).await?;
-        if outcomes.iter().any(|outcome| outcome.state == State::Silent) {
-            self.discovery.explain_silence(&mut found, &wanted, (client, console)).await;
-        }
+        let silent = outcomes.iter().filter(|outcome| outcome.state == State::Silent);
+        let silent = silent.map(|outcome| outcome.node.as_str()).collect();
+        found
+            .explain_silence(silent, self.discovery.purpose(client, &wanted), client, console)
+            .await;
         let asked = outcomes.len();
         outcomes.retain(|outcome| outcome.state != State::NotRun);
         if outcomes.is_empty() {
             let unknown = CommandError::UnknownTask { id: self.id.clone(), nodes: asked };
-            return Err(found.reach.nothing(unknown));
+            return Err(found.reach.empty_result(unknown));
         }
         let running = outcomes.iter().filter(|outcome| outcome.state == State::Running);
         let running: Vec<_> = running.map(|outcome| outcome.node.clone()).collect();

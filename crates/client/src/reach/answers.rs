@@ -1,0 +1,144 @@
+//! The answers of all gateways about one request, merged.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use antiphon_wire::reach::{Delivery, Nodes, ReachAnswer, RegionReport, Sibling};
+use tokio::time::Instant;
+
+/// Limit on the gateways whose answers are kept. Further ones are ignored.
+const GATEWAYS_MAX: usize = 32;
+/// The time by which a gateway's answers may lag behind those of the others.
+const LAG_MAX: Duration = Duration::from_secs(1);
+/// Limit on the time for receipts that an answer can ask for.
+const RECEIPT_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// An answer, with the times of its question and its arrival.
+#[derive(Clone, Debug)]
+pub(super) struct Received {
+    pub(super) answer: ReachAnswer,
+    pub(super) asked: Instant,
+    /// The client's wall clock at the arrival, in seconds since 1970-01-01 UTC.
+    pub(super) unix: u64,
+}
+
+/// The latest answers, by gateway.
+#[derive(Debug, Default)]
+pub(super) struct Answers {
+    latest: BTreeMap<String, Received>,
+    /// The latest answers that knew the request. A gateway forgets it when it restarts.
+    carriers: BTreeMap<String, Received>,
+}
+
+/// The merged reports about one region.
+#[derive(Debug)]
+pub(super) struct Region<'a> {
+    pub(super) name: &'a str,
+    pub(super) report: RegionReport,
+    /// The client's wall clock when the report arrived.
+    pub(super) unix: u64,
+}
+
+impl Answers {
+    pub(super) fn add(&mut self, received: Received) {
+        let gateway = received.answer.gateway.clone();
+        if self.latest.len() >= GATEWAYS_MAX && !self.latest.contains_key(&gateway) {
+            return;
+        }
+        if received.answer.carried > 0 {
+            self.carriers.insert(gateway.clone(), received.clone());
+        }
+        self.latest.insert(gateway, received);
+    }
+
+    /// Returns the time of the latest question that was answered.
+    pub(super) fn as_of(&self) -> Option<Instant> {
+        self.latest.values().map(|received| received.asked).max()
+    }
+
+    /// Returns the number of the request's messages that gateways have taken from the broker.
+    pub(super) fn carried(&self) -> u64 {
+        self.carriers.values().map(|received| received.answer.carried).fold(0, u64::saturating_add)
+    }
+
+    pub(super) fn receipt_wait(&self) -> Duration {
+        let longest = self.latest.values().map(|received| received.answer.receipt_wait_ms).max();
+        Duration::from_millis(longest.unwrap_or_default()).min(RECEIPT_WAIT_MAX)
+    }
+
+    /// Returns the answers whose view of the fabric counts, the best first. A gateway that is starting
+    /// takes regions for lost that it has not dialled yet, so it counts only if there is no other.
+    pub(super) fn ranked(&self) -> Vec<&Received> {
+        let ready = self.latest.values().filter(|received| received.answer.is_ready);
+        let mut ranked: Vec<_> = self.carriers.values().chain(ready).collect();
+        if ranked.is_empty() {
+            ranked.extend(self.latest.values());
+        }
+        ranked.sort_by_key(|received| (!self.is_current(received), !received.answer.is_ready));
+        ranked
+    }
+
+    /// Returns the siblings that have never answered.
+    pub(super) fn silent_siblings(&self) -> impl Iterator<Item = &Sibling> {
+        self.siblings().filter(|sibling| !self.latest.contains_key(&sibling.gateway))
+    }
+
+    /// Returns true if a gateway took the request, and then stopped answering without a goodbye.
+    pub(super) fn has_silent_carrier(&self) -> bool {
+        self.carriers.keys().any(|gateway| self.has_fallen_silent(gateway))
+    }
+
+    /// Returns the names of all regions that the gateways know.
+    pub(super) fn known_regions(&self) -> BTreeSet<String> {
+        let answers = self.latest.values().map(|received| &received.answer);
+        answers
+            .flat_map(|answer| answer.regions.keys().chain(&answer.other_regions))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the regions that should get the request, sorted by name.
+    pub(super) fn regions(&self) -> impl Iterator<Item = Region<'_>> {
+        let mut regions = BTreeMap::new();
+        for received in self.ranked() {
+            for (name, report) in &received.answer.regions {
+                let first = || {
+                    let report = RegionReport { delivery: None, ..report.clone() };
+                    Region { name, report, unix: received.unix }
+                };
+                let merged = &mut regions.entry(name).or_insert_with(first).report;
+                if merged.nodes == Nodes::Unknown {
+                    merged.nodes = report.nodes;
+                }
+                if received.answer.carried > 0 {
+                    merged.delivery = merged.delivery.take().max(self.delivery(received, report));
+                    merged.doubt = merged.doubt.take().or_else(|| report.doubt.clone());
+                }
+            }
+        }
+        regions.into_values()
+    }
+
+    fn delivery(&self, carrier: &Received, report: &RegionReport) -> Option<Delivery> {
+        let delivery = report.delivery.clone()?;
+        // Receipts and answers return to the gateway that took the request.
+        let has_lost_receipt = delivery == Delivery::Pending && !self.is_current(carrier);
+        let may_swallow_answers =
+            delivery == Delivery::Confirmed && self.has_fallen_silent(&carrier.answer.gateway);
+        Some(if has_lost_receipt || may_swallow_answers { Delivery::InDoubt } else { delivery })
+    }
+
+    fn has_fallen_silent(&self, gateway: &str) -> bool {
+        self.latest.get(gateway).is_some_and(|received| !self.is_current(received))
+            && self.siblings().any(|sibling| sibling.gateway == gateway)
+    }
+
+    fn siblings(&self) -> impl Iterator<Item = &Sibling> {
+        let current = self.latest.values().filter(|received| self.is_current(received));
+        current.flat_map(|received| &received.answer.siblings)
+    }
+
+    fn is_current(&self, received: &Received) -> bool {
+        self.as_of().is_some_and(|newest| newest <= received.asked + LAG_MAX)
+    }
+}

@@ -1,0 +1,291 @@
+//! The verdict for each region, from the nodes' replies and the gateways' answers.
+//!
+//! A region is reached if one of its nodes has answered, or its broker has confirmed the request. A
+//! reported loss wins over both.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use antiphon_output::human;
+use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind};
+
+use super::Audience;
+use super::answers::{Answers, Region};
+use crate::fabric::{Missing, MissingRegion};
+use crate::text::clean_line;
+
+/// The reason for a region that got a request for all nodes, and stayed silent.
+pub(crate) const NO_NODE_ANSWERED: &str = "none of its nodes answered";
+/// The time after a region's loss in which the client waits for it, because its gateway may restart.
+const RETURN_SECONDS: u64 = 5;
+/// The last second of the year 9999. Later dates cannot be printed.
+const DATE_SECONDS_MAX: u64 = 253_402_300_799;
+
+/// The client's own knowledge of a request.
+#[derive(Debug)]
+pub(super) struct Observed {
+    pub(super) audience: Audience,
+    pub(super) ttl: Duration,
+    pub(super) is_federated: bool,
+    /// The regions from which gateways have delivered replies.
+    pub(super) answered: BTreeSet<String>,
+    /// True if a reply came without passing a gateway.
+    pub(super) has_local_reply: bool,
+    /// A gateway that may have carried the request, but cannot answer questions.
+    pub(super) mute_gateway: Option<String>,
+}
+
+/// The verdicts for all regions, if no further evidence arrives.
+#[derive(Debug, Default)]
+pub(crate) struct Judgement {
+    pub(crate) missing: Missing,
+    /// Remarks that change no exit code.
+    pub(crate) notes: Vec<String>,
+    pub(crate) known_regions: BTreeSet<String>,
+    /// True if a region counts as reached only because there is a route to it.
+    pub(crate) is_predicted: bool,
+    /// True if one of the gateways cannot answer, so that silence does not mean that all are dead.
+    pub(crate) has_mute_gateway: bool,
+    /// The ways in which doubts may still be resolved.
+    pub(super) remedies: BTreeSet<Remedy>,
+}
+
+/// A way to resolve a doubt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Remedy {
+    AwaitReceipt,
+    /// A link is late, and will soon be heard or given up.
+    AwaitLink,
+    /// The request has left no trace. A discovery can be sent again.
+    Repeat,
+    /// Nodes or answers may be missing, and a repetition would only hide that.
+    None,
+}
+
+enum Verdict {
+    Reached,
+    Predicted,
+    /// The region got a request for all nodes, but may have none.
+    MayBeEmpty,
+    Missing(String),
+    /// The request waits for a route to a region that has just been lost.
+    Interrupted(String),
+    InDoubt(String, Remedy),
+}
+
+/// Judges a request that consists of this number of messages.
+pub(super) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Judgement {
+    // The messages of a federated client are for one region each, so their sum shows nothing.
+    let lacks_messages = !observed.is_federated && answers.carried() < messages;
+    let judge = Judge { answers, observed, lacks_messages };
+    let mut judgement = Judgement {
+        known_regions: answers.known_regions(),
+        has_mute_gateway: observed.mute_gateway.is_some(),
+        ..Judgement::default()
+    };
+    for region in answers.regions().filter(|region| judge.is_needed(region)) {
+        judgement.add(&region, judge.verdict(&region));
+    }
+    judge.add_unknown_federations(&mut judgement);
+    if let Some(gateway) = &observed.mute_gateway {
+        judgement.notes.push(format!(
+            "gateway {gateway} is older than 0.4.0 or may not answer clients, so routes count \
+             instead of its receipts"
+        ));
+    }
+    let is_cut_off = answers.as_of().is_some()
+        && answers.ranked().iter().all(|received| received.answer.is_cut_off);
+    if is_cut_off && observed.answered.is_empty() && observed.mute_gateway.is_none() {
+        judgement
+            .missing
+            .add_unknown("the gateways have reached no other region since their start");
+    }
+    judgement
+}
+
+impl Judgement {
+    /// Returns an empty judgement that has no evidence.
+    pub(crate) fn predicted() -> Self {
+        Self { is_predicted: true, ..Self::default() }
+    }
+
+    /// Returns true if the same discovery may have a better result.
+    pub(super) fn is_worth_repeating(&self) -> bool {
+        self.remedies.contains(&Remedy::Repeat) && !self.remedies.contains(&Remedy::None)
+    }
+
+    fn add(&mut self, region: &Region<'_>, verdict: Verdict) {
+        let name = &clean_line(region.name);
+        let away =
+            region.report.obstacle.as_ref().filter(|obstacle| obstacle.kind == ObstacleKind::Away);
+        match (verdict, away) {
+            (Verdict::Reached, _) => {}
+            (_, Some(away)) => self.missing.away.push(MissingRegion::new(name, &describe(away))),
+            (Verdict::Predicted, None) => self.is_predicted = true,
+            (Verdict::MayBeEmpty, None) => self.notes.push(format!(
+                "no node of region {name} answered, and no monitor shows whether it has any"
+            )),
+            (Verdict::Missing(reason), None) => {
+                self.missing.regions.push(MissingRegion::new(name, &reason));
+            }
+            (Verdict::Interrupted(reason), None) => {
+                self.remedies.insert(Remedy::AwaitReceipt);
+                self.missing.regions.push(MissingRegion::new(name, &reason));
+            }
+            (Verdict::InDoubt(reason, remedy), None) => {
+                self.remedies.insert(remedy);
+                self.missing.regions.push(MissingRegion::in_doubt(name, &reason));
+            }
+        }
+    }
+}
+
+struct Judge<'a> {
+    answers: &'a Answers,
+    observed: &'a Observed,
+    /// True if some of the request's messages are unknown to all gateways that answered.
+    lacks_messages: bool,
+}
+
+impl Judge<'_> {
+    fn is_needed(&self, Region { name, report, .. }: &Region<'_>) -> bool {
+        let is_addressed = report.delivery != Some(Delivery::NotNeeded) || self.lacks_messages;
+        report.nodes != Nodes::Absent
+            && match &self.observed.audience {
+                Audience::All | Audience::Selected => is_addressed,
+                Audience::InRegions(regions) => is_addressed && regions.contains(*name),
+                // Gateways choose among the regions that they reach, so a lost one may have it.
+                Audience::Service => is_addressed || report.obstacle.is_some(),
+            }
+    }
+
+    fn verdict(&self, region: &Region<'_>) -> Verdict {
+        let report = &region.report;
+        if let Some(Delivery::Dropped(reason)) = &report.delivery {
+            return Verdict::Missing(
+                report.obstacle.as_ref().map_or_else(|| dropped(reason), describe),
+            );
+        }
+        let has_answered = self.observed.answered.contains(region.name)
+            || (report.is_local && self.observed.has_local_reply);
+        let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !self.lacks_messages;
+        if !(has_answered || is_confirmed || report.is_local) {
+            return self.without_receipt(region);
+        }
+        if let Some(doubt) = &report.doubt {
+            return Verdict::InDoubt(doubt.clone(), Remedy::None);
+        }
+        if let Some(gateway) = &report.overdue_gateway {
+            let reason = format!("answers may be going to its silent gateway {gateway}");
+            return Verdict::InDoubt(reason, Remedy::AwaitLink);
+        }
+        if has_answered { Verdict::Reached } else { self.without_reply(region) }
+    }
+
+    /// Judges a region of which there is no sign that the request has arrived.
+    fn without_receipt(&self, Region { report, unix, .. }: &Region<'_>) -> Verdict {
+        let is_pending = report.delivery == Some(Delivery::Pending);
+        if let Some(obstacle) = &report.obstacle {
+            let mut reason = describe(obstacle);
+            if is_pending || report.delivery == Some(Delivery::InDoubt) {
+                reason.push_str("; the request may still run there");
+            }
+            let is_recent =
+                obstacle.since.is_some_and(|since| unix.abs_diff(since) <= RETURN_SECONDS);
+            if is_pending && (is_recent || obstacle.kind == ObstacleKind::Suspect) {
+                return Verdict::Interrupted(reason);
+            }
+            return Verdict::Missing(reason);
+        }
+        let unconfirmed =
+            || "its broker has not confirmed the request, which may still run".to_owned();
+        match &report.delivery {
+            Some(Delivery::Pending) => Verdict::InDoubt(unconfirmed(), Remedy::AwaitReceipt),
+            Some(Delivery::InDoubt) => Verdict::InDoubt(unconfirmed(), Remedy::Repeat),
+            Some(Delivery::Refused(reason) | Delivery::Dropped(reason)) => {
+                Verdict::Missing(dropped(reason))
+            }
+            Some(Delivery::Confirmed | Delivery::NotNeeded) | None => self.without_carrier(),
+        }
+    }
+
+    /// Judges a region for which no gateway that answers has taken the whole request.
+    fn without_carrier(&self) -> Verdict {
+        if self.observed.mute_gateway.is_some() || self.has_federation_broker() {
+            return Verdict::Predicted;
+        }
+        let reason = match self.answers.silent_siblings().next() {
+            Some(sibling) => {
+                format!(
+                    "the request may have gone to gateway {}, which does not answer",
+                    sibling.gateway
+                )
+            }
+            None => "no gateway has a record of the request".to_owned(),
+        };
+        Verdict::InDoubt(reason, Remedy::Repeat)
+    }
+
+    /// Judges a region whose broker has the request, and whose nodes are silent.
+    fn without_reply(&self, Region { report, unix, .. }: &Region<'_>) -> Verdict {
+        if let Some(obstacle) = &report.obstacle
+            && obstacle.kind == ObstacleKind::Suspect
+        {
+            return Verdict::InDoubt(describe(obstacle), Remedy::AwaitLink);
+        }
+        if let Some(clock) = report.clock {
+            let ahead = clock.earliest.saturating_sub(*unix);
+            let offset = Duration::from_secs(ahead.max(unix.saturating_sub(clock.latest)));
+            if offset >= self.observed.ttl {
+                let side = if ahead > 0 { "ahead of" } else { "behind" };
+                let offset = human::span(offset);
+                let reason = format!(
+                    "its clock is {offset} {side} this machine's, so its nodes drop requests"
+                );
+                return Verdict::InDoubt(reason, Remedy::None);
+            }
+        }
+        if self.observed.audience != Audience::All {
+            Verdict::Reached
+        } else if report.nodes == Nodes::Unknown {
+            Verdict::MayBeEmpty
+        } else {
+            Verdict::Missing(NO_NODE_ANSWERED.to_owned())
+        }
+    }
+
+    /// Returns true if Choria's Federation Broker runs beside the gateways. Its replies name no region.
+    fn has_federation_broker(&self) -> bool {
+        self.observed.is_federated && self.observed.has_local_reply
+    }
+
+    fn add_unknown_federations(&self, judgement: &mut Judgement) {
+        if self.has_federation_broker() {
+            let note = "a Federation Broker answered: the regions behind it are not checked";
+            return judgement.notes.push(note.to_owned());
+        }
+        let ranked = self.answers.ranked();
+        let mut lists = ranked.iter().map(|received| &received.answer.unknown_federations);
+        for name in lists.next().into_iter().flatten() {
+            if lists.clone().all(|unknown| unknown.contains(name)) {
+                let name = clean_line(name);
+                let reason = "no gateway has this name in [federation] names";
+                judgement.missing.regions.push(MissingRegion::new(&name, reason));
+                judgement.known_regions.insert(name.into_owned());
+            }
+        }
+    }
+}
+
+fn dropped(reason: &str) -> String {
+    format!("the request was dropped ({reason})")
+}
+
+fn describe(Obstacle { kind, since, cause }: &Obstacle) -> String {
+    let Some(since) = since.filter(|since| *since <= DATE_SECONDS_MAX) else {
+        return cause.clone();
+    };
+    let state = if *kind == ObstacleKind::Away { "away" } else { "lost" };
+    let since = human::moment(Duration::from_secs(since)).replace(".000Z", "Z");
+    format!("{state} since {since}: {cause}")
+}

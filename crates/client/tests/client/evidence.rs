@@ -1,0 +1,268 @@
+//! Commands ask the gateways on their broker which regions got a request.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use antiphon_broker::{
+    BarrierId, Broker, BrokerCommand, BrokerEvent, MemoryBroker, Operation, Publication,
+    SubscriptionId,
+};
+use antiphon_client::Client;
+use antiphon_client::config::{AskGateways, Profile};
+use antiphon_wire::reach::{
+    ClockRange, Delivery, Nodes, Obstacle, ObstacleKind, ReachAnswer, ReachQuestion, RegionReport,
+    SUBJECT, Sibling,
+};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::nodes::{on, silent};
+use crate::support::{Ended, client, config, good, memory, run, until};
+
+const PINGS: &str = "mcollective.broadcast.agent.discovery";
+
+/// The request that a question is about.
+#[derive(Clone, Copy)]
+struct Asked {
+    /// Its position among the client's requests, from 0.
+    number: usize,
+    /// The time since the first question about it.
+    age: Duration,
+}
+
+/// Starts a gateway whose script changes a healthy answer: `us` and `ap` have confirmed the request.
+/// The gateway stays silent if the script clears its name.
+async fn gateway(
+    broker: &MemoryBroker,
+    name: &'static str,
+    script: impl Fn(&mut ReachAnswer, Asked) + Send + 'static,
+) {
+    let Broker { commands, mut events, .. } = broker.connect(name);
+    let subscribe =
+        BrokerCommand::Subscribe { id: SubscriptionId(1), subject: SUBJECT.into(), group: None };
+    commands.send(subscribe).await.unwrap();
+    commands.send(BrokerCommand::Barrier { id: BarrierId(0) }).await.unwrap();
+    until(&mut events, |event| matches!(event, BrokerEvent::BarrierPassed { .. })).await;
+    tokio::spawn(async move {
+        let mut requests = BTreeMap::new();
+        while let Some(BrokerEvent::Message(message)) = events.recv().await {
+            let question: ReachQuestion = serde_json::from_slice(&message.payload).unwrap();
+            let next = (requests.len(), Instant::now());
+            let (number, first) = *requests.entry(question.request).or_insert(next);
+            let confirmed =
+                RegionReport { delivery: Some(Delivery::Confirmed), ..RegionReport::default() };
+            let mut answer = ReachAnswer {
+                sequence: question.sequence,
+                gateway: name.to_owned(),
+                is_ready: true,
+                carried: 1,
+                receipt_wait_ms: 5000,
+                regions: ["ap", "us"].map(|name| (name.to_owned(), confirmed.clone())).into(),
+                ..ReachAnswer::default()
+            };
+            script(&mut answer, Asked { number, age: first.elapsed() });
+            if !answer.gateway.is_empty() {
+                let payload = serde_json::to_vec(&answer).unwrap().into();
+                let publication =
+                    Publication { subject: message.reply.unwrap(), headers: Vec::new(), payload };
+                commands.send(BrokerCommand::Publish(publication)).await.unwrap();
+            }
+        }
+    });
+}
+
+/// Returns a client with one gateway. A node of `us` answers every filter, and `ap` is silent.
+async fn beside(
+    script: impl Fn(&mut ReachAnswer, Asked) + Send + 'static,
+) -> (Client, MemoryBroker) {
+    let broker = memory();
+    gateway(&broker, "eu-1", script).await;
+    let (client, _) = on(&broker, &[("n1", good), ("n2.far.us", good)]).await;
+    (client, broker)
+}
+
+fn region<'a>(answer: &'a mut ReachAnswer, name: &str) -> &'a mut RegionReport {
+    answer.regions.get_mut(name).unwrap()
+}
+
+/// Changes an answer to that of a gateway whose sibling `eu-2` got the request.
+fn leave_to_sibling(answer: &mut ReachAnswer) -> &mut Sibling {
+    answer.carried = 0;
+    answer.regions.values_mut().for_each(|report| report.delivery = None);
+    answer.siblings = vec![Sibling { gateway: "eu-2".into(), is_older: false, heard_ms: None }];
+    &mut answer.siblings[0]
+}
+
+#[track_caller]
+fn assert_ends(ended: &Ended, code: u8, text: &str) {
+    assert!(ended.code() == code && ended.err.contains(text), "{code}, {text}: {ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn question_costs_no_time_with_or_without_gateways() {
+    let (with, _) = beside(|_, _| {}).await;
+    let (without, _) = on(&memory(), &[("n1", good)]).await;
+    for mut client in [with, without] {
+        let began = Instant::now();
+        let ended = run(&mut client, "find -C web").await;
+        assert_eq!((ended.code(), &*ended.err, began.elapsed()), (0, "", Duration::from_secs(2)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_region_is_missing_only_if_all_its_nodes_were_asked() {
+    let missing = "region ap was not reached: none of its nodes answered";
+    for (nodes, line, code, text) in [
+        (Nodes::Present, "ping", 2, missing),
+        (Nodes::Present, "find", 2, missing),
+        (Nodes::Present, "req rpcutil ping", 2, missing),
+        (Nodes::Present, "find -A puppet", 0, ""),
+        (Nodes::Absent, "find", 0, ""),
+        (Nodes::Unknown, "find", 0, "note: no node of region ap answered"),
+    ] {
+        let (mut client, _) = beside(move |answer, _| region(answer, "ap").nodes = nodes).await;
+        assert_ends(&run(&mut client, line).await, code, text);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_region_with_a_wrong_clock_is_in_doubt() {
+    for (name, offset, code, text) in [
+        ("ap", 180, 2, "ahead of"),
+        ("ap", -180, 2, "behind"),
+        ("ap", 30, 0, ""),
+        ("us", 180, 0, ""),
+    ] {
+        let (mut client, _) = beside(move |answer, _| {
+            let time =
+                SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs().saturating_add_signed(offset);
+            region(answer, name).clock = Some(ClockRange { earliest: time, latest: time });
+        })
+        .await;
+        assert_ends(&run(&mut client, "find -C web").await, code, text);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_receipt_is_awaited_for_a_limited_time() {
+    for (seconds, code, text) in [(4, 0, ""), (60, 2, "region ap is in doubt")] {
+        let (mut client, broker) = beside(move |answer, asked| {
+            if asked.age.as_secs() < seconds {
+                region(answer, "ap").delivery = Some(Delivery::Pending);
+            }
+        })
+        .await;
+        assert_ends(&run(&mut client, "find -C web").await, code, text);
+        assert_eq!(broker.published_on(PINGS).len(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_loss_wins_over_receipt_and_replies() {
+    let (mut client, _) = beside(|answer, asked| {
+        region(answer, "us").doubt = (asked.age.as_secs() >= 1).then(|| "\u{1b}[2Jsplit".into());
+    })
+    .await;
+    let ended = run(&mut client, "find -C web").await;
+    assert_ends(&ended, 2, "region us is in doubt");
+    assert!(!ended.err.contains('\u{1b}'));
+    assert_ends(&run(&mut client, "ping -I n2.far.us").await, 0, "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn swallowed_discovery_is_repeated_without_duplicates() {
+    for (swallowed, pings, code, text) in [(1, 2, 0, ""), (9, 3, 2, "gateway eu-2")] {
+        let (mut client, broker) = beside(move |answer, asked| {
+            if asked.number < swallowed {
+                leave_to_sibling(answer);
+            }
+        })
+        .await;
+        let ended = run(&mut client, "ping -C web --names").await;
+        assert_ends(&ended, code, text);
+        assert_eq!((ended.out.lines().count(), broker.published_on(PINGS).len()), (2, pings));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn swallowed_action_is_in_doubt_and_not_repeated() {
+    for line in ["req rpcutil ping -C web", "req rpcutil ping -C web --reply-to elsewhere"] {
+        let broker = memory();
+        gateway(&broker, "eu-1", |answer, asked| {
+            if asked.number > 0 {
+                leave_to_sibling(answer);
+            }
+        })
+        .await;
+        let (mut client, _) = on(&broker, &[("n2.far.us", silent)]).await;
+        let ended = run(&mut client, line).await;
+        assert_ends(&ended, 2, "region us is in doubt");
+        assert!(!ended.err.contains("region ap"), "it has none of the nodes: {ended:?}");
+        assert_eq!(broker.published_on("mcollective.node.n2.far.us").len(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn receipt_outlasts_the_restart_of_its_gateway() {
+    let (mut client, broker) = beside(|answer, asked| {
+        if asked.age.as_secs() >= 1 {
+            leave_to_sibling(answer);
+        }
+    })
+    .await;
+    assert_ends(&run(&mut client, "find -C web").await, 0, "");
+    assert_eq!(broker.published_on(PINGS).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn receipt_of_a_gateway_that_then_hangs_does_not_count() {
+    let (mut client, broker) =
+        beside(|answer, _| leave_to_sibling(answer).heard_ms = Some(9000)).await;
+    gateway(&broker, "eu-2", |answer, asked| {
+        if asked.number > 0 || asked.age.as_secs() >= 1 {
+            answer.gateway.clear();
+        }
+    })
+    .await;
+    assert_ends(&run(&mut client, "find -C web").await, 2, "region ap is in doubt");
+}
+
+#[tokio::test(start_paused = true)]
+async fn routes_count_beside_an_older_sibling() {
+    for (kind, code) in [(None, 0), (Some(ObstacleKind::Away), 0), (Some(ObstacleKind::Blocked), 2)]
+    {
+        let (mut client, _) = beside(move |answer, _| {
+            leave_to_sibling(answer).is_older = true;
+            let obstacle = |kind| Obstacle { kind, since: Some(u64::MAX), cause: "off".into() };
+            region(answer, "ap").obstacle = kind.map(obstacle);
+        })
+        .await;
+        assert_ends(&run(&mut client, "find").await, code, "note: gateway eu-2 is older");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn denied_question_gives_one_note() {
+    for operation in [Operation::Publish, Operation::Subscribe] {
+        let (mut client, broker) = beside(|_, _| {}).await;
+        broker.deny("alice", operation, "antiphon.>");
+        let ended = run(&mut client, "req rpcutil ping").await;
+        assert_eq!(
+            (ended.code(), ended.err.matches("note: the broker denies").count()),
+            (0, 1),
+            "{ended:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn setting_demands_a_gateway_or_turns_the_question_off() {
+    for (setting, code) in [(AskGateways::Required, 2), (AskGateways::Off, 0)] {
+        let (_, broker) = beside(|answer, _| answer.gateway.clear()).await;
+        let mut profile = Profile::from(config());
+        profile.ask_gateways = setting;
+        let mut client = client(profile, broker.connect("bob"), &CancellationToken::new()).await;
+        assert_eq!(run(&mut client, "find").await.code(), code);
+        assert_eq!(broker.published_on(SUBJECT).is_empty(), setting == AskGateways::Off);
+    }
+}
