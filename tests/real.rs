@@ -30,6 +30,7 @@ mod permissions;
 mod playbooks;
 mod policy;
 mod protocol2;
+mod reach;
 mod recommended;
 mod refused;
 mod regions;

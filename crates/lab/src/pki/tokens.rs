@@ -39,7 +39,7 @@ impl Tokens {
     }
 
     /// Reads the issuer that [`Tokens::create`] has written to `folder`.
-    pub(crate) fn open(folder: &Path) -> Result<Self, PkiError> {
+    pub fn open(folder: &Path) -> Result<Self, PkiError> {
         let file = folder.join("issuer.seed");
         let seed = Seed::from_file(&file).map_err(|error| PkiError::read(&file, error))?;
         Ok(Self { folder: folder.to_owned(), issuer: Issuer::new(seed) })
@@ -73,6 +73,11 @@ impl Tokens {
         let permissions =
             ClientPermissions { authentication_delegator: true, ..Default::default() };
         self.client(name, &[], &permissions)
+    }
+
+    /// Creates the same files for a gateway, to which Choria's broker then allows every subject.
+    pub fn gateway(&self, name: &str) -> Result<TokenFiles, PkiError> {
+        self.client(name, &[], &ClientPermissions { org_admin: true, ..Default::default() })
     }
 
     fn client(

@@ -1,0 +1,88 @@
+//! A user in `eu` who has only a `client.conf`: no context, and no access to a gateway's admin API.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Stdio,
+};
+
+use antiphon_lab::wait;
+use antiphon_tests::{Fabric, program};
+use tokio::{process::Command, time::timeout};
+
+use super::PATIENCE;
+
+pub(crate) struct User {
+    home: PathBuf,
+}
+
+#[derive(Debug)]
+pub(crate) struct Ended {
+    pub(crate) code: Option<i32>,
+    pub(crate) out: String,
+    pub(crate) err: String,
+}
+
+impl Ended {
+    /// Returns true if the command exited with 2, and its messages contain this text.
+    pub(crate) fn fails_with(&self, text: &str) -> bool {
+        self.code == Some(2) && self.err.contains(text)
+    }
+}
+
+impl User {
+    /// Returns a user with the lab's certificate.
+    pub(crate) fn of(fabric: &Fabric) -> Self {
+        let files = fabric.lab.manifest().client;
+        let settings = format!(
+            "collectives = mcollective\n\
+             plugin.security.provider = file\n\
+             plugin.security.file.certificate = {}\n\
+             plugin.security.file.key = {}\n\
+             plugin.security.file.ca = {}\n",
+            files.certificate.display(),
+            files.key.display(),
+            files.ca.display(),
+        );
+        Self::with(fabric, &settings)
+    }
+
+    pub(crate) fn with(fabric: &Fabric, settings: &str) -> Self {
+        let home = fabric.folder().join("home");
+        fs::create_dir_all(&home).unwrap();
+        let brokers = fabric.lab.region("eu").unwrap().broker().urls().join(",");
+        let config = format!(
+            "plugin.choria.use_srv = false\nplugin.choria.middleware_hosts = {brokers}\n\
+             plugin.choria.federation_middleware_hosts = {brokers}\n{settings}"
+        );
+        fs::write(home.join(".choriarc"), config).unwrap();
+        Self { home }
+    }
+
+    pub(crate) fn home(&self) -> &Path {
+        &self.home
+    }
+
+    pub(crate) async fn run(&self, line: &str) -> Ended {
+        let mut command = Command::new(program());
+        command.args(line.split(' ')).current_dir(&self.home).stdin(Stdio::null());
+        command
+            .env_clear()
+            .env("HOME", &self.home)
+            .env("MCOLLECTIVE_CERTNAME", antiphon_lab::names::USER);
+        let output =
+            timeout(PATIENCE, command.kill_on_drop(true).output()).await.expect(line).unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        Ended { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+    }
+
+    /// Repeats a command until it finds a node of `us`, without any warning or note.
+    pub(crate) async fn until_good(&self) {
+        let is_good = async || {
+            let ended = self.run("find --discovery-timeout 0.5").await;
+            (ended.code == Some(0) && ended.err.is_empty() && ended.out.contains(".us."))
+                .then_some(())
+        };
+        assert!(wait::until(PATIENCE, is_good).await.is_some(), "{:?}", self.run("find").await);
+    }
+}
