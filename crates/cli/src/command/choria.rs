@@ -135,6 +135,12 @@ pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failu
     let admin = ask.connect().map(|connect| gateway_of(connect, context.as_ref()));
     let admin = admin.unwrap_or_default();
     let gateways = Gateways::new(admin.clone());
+    // Details such as the names of silent nodes are not worth a login with ssh for every command, so
+    // they come from a saved fabric only if it was saved with this client.
+    let admin = match ask.connect() {
+        Some(ConnectArgs { config: None, lab, .. }) => AdminArgs::of_lab(lab.clone()),
+        Some(_) | None => admin,
+    };
     environment.fabric = Some(Arc::new(gateways.clone()));
     environment.allow_missing_regions = allow_missing_regions.to_vec();
     let asked = async {
@@ -147,12 +153,6 @@ pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failu
         match ask {
             Ask::Ping(args) => {
                 let expected = expected_regions(admin.clone(), &gateways);
-                // A login with ssh would delay every ping, so the user must have saved this client.
-                let admin = if args.connect.config.is_some() {
-                    admin
-                } else {
-                    AdminArgs::of_lab(args.connect.lab.clone())
-                };
                 let explain = async |pinged| missing_nodes(admin, &gateways, pinged).await;
                 Box::pin(args.run_explaining(&mut console, &environment, expected, explain)).await
             }

@@ -7,6 +7,6 @@ mod involved;
 pub(crate) mod node_changes;
 pub(crate) mod probes;
 pub(crate) mod questions;
-mod traces;
 mod reach;
+mod traces;
 pub(crate) mod view;
