@@ -1,6 +1,7 @@
 //! The observer of a simulation. It sees every event, and reports violations of the invariants at
 //! once.
 
+mod answers;
 mod deliveries;
 mod frames;
 mod halts;

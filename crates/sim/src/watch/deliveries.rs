@@ -67,7 +67,10 @@ impl Watch {
 
     /// Returns the nodes of other regions that were connected and have not received a request, with
     /// their regions.
-    fn unreached<'a>(&'a self, asked: &'a SentRequest) -> Vec<(&'a Identity, &'a RegionId)> {
+    pub(super) fn unreached<'a>(
+        &'a self,
+        asked: &'a SentRequest,
+    ) -> Vec<(&'a Identity, &'a RegionId)> {
         let addressed: Vec<&Identity> = match &asked.whom {
             Recipients::AllNodes => self.nodes.keys().collect(),
             Recipients::Node(node) => vec![node],
@@ -108,6 +111,7 @@ impl World {
         let checked = std::mem::replace(&mut watch.deliveries.checked, due);
         let suspects = std::mem::take(&mut watch.deliveries.suspects);
         for number in suspects.into_iter().chain(checked + 1..=due) {
+            self.inspect_answers(number);
             let Some((asked_at, what)) = self.unexplained(number) else { continue };
             // After the end of the traffic, there is only one more check.
             if number <= checked || asked_at + AGE * 2 <= now {

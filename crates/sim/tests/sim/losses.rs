@@ -32,7 +32,7 @@ fn wait(world: &mut World, millis: u64) {
     world.run_until(world.now().mono + Duration::from_millis(millis));
 }
 
-fn ping(world: &mut World) {
+fn ping(world: &mut World) -> u64 {
     let ping = Question {
         collective: "mcollective".parse().unwrap(),
         whom: Recipients::AllNodes,
@@ -40,7 +40,7 @@ fn ping(world: &mut World) {
         answer_bytes: None,
         ttl: Duration::from_secs(60),
     };
-    world.ask(&region("eu"), &ping);
+    world.ask(&region("eu"), &ping)
 }
 
 fn reset(world: &mut World, region: &str, other: &str) {
@@ -104,6 +104,36 @@ fn dead_gateway_is_known_abroad_until_the_broker_drops_it() {
         }
         wait(&mut world, 1000);
         assert_eq!(troubles(&world), BrokerTroubles::default());
+    }
+}
+
+#[test]
+fn gateways_confirm_no_request_of_which_a_dead_gateway_swallowed_a_part() {
+    for (regions, dead) in [(PAIR, "eu-2"), (PAIR, "us-2"), (RELAYED, "us-1")] {
+        for seed in 1..=3 {
+            let mut world = fabric(regions, seed);
+            world.kill(hosts(&world, dead)[0], Ending::Unnoticed);
+            let mut incomplete = 0;
+            for second in (0..24).step_by(2) {
+                let numbers = [(); 4].map(|()| ping(&mut world));
+                wait(&mut world, 2000);
+                for number in numbers {
+                    let asked = world.watch().request(number).unwrap();
+                    let is_complete = world.watch().missing_of(asked, &region("us")).is_empty();
+                    let is_confirmed = world.confirmed_regions(number).contains("us");
+                    let answers = world.answers_about(number);
+                    let case = format!("{dead}, seed {seed}, after {second} s: {answers:?}");
+                    assert!(
+                        answers.iter().all(|answer| answer.regions.contains_key("us")),
+                        "{case}"
+                    );
+                    assert!(is_complete || !is_confirmed, "a false success: {case}");
+                    assert!(is_confirmed || second < 16, "a false alarm: {case}");
+                    incomplete += usize::from(!is_complete);
+                }
+            }
+            assert!(incomplete > 0, "{dead} has swallowed nothing");
+        }
     }
 }
 

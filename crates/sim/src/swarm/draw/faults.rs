@@ -30,6 +30,7 @@ impl Draw {
                 step.lasts = None;
             }
             6 => step.kill = Some(vec![self.either()]),
+            7 if lasts.as_secs().is_multiple_of(2) => step.vanish = Some(gateway),
             7 => step.power_off = Some(gateway),
             8 => {
                 step.crash_loop = Some(gateway);
