@@ -53,6 +53,7 @@ pub(crate) struct Judgement {
 /// A way to resolve a doubt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Remedy {
+    /// A receipt, or the first reply of a region that must answer, may be on its way.
     AwaitReceipt,
     /// A link is late, and will soon be heard or given up.
     AwaitLink,
@@ -68,8 +69,8 @@ enum Verdict {
     /// The region got a request for all nodes, but may have none.
     MayBeEmpty,
     Missing(String),
-    /// The request waits for a route to a region that has just been lost.
-    Interrupted(String),
+    /// The region is missing, unless a route returns or replies arrive in the next seconds.
+    Late(String),
     InDoubt(String, Remedy),
 }
 
@@ -128,7 +129,7 @@ impl Judgement {
             (Verdict::Missing(reason), None) => {
                 self.missing.regions.push(MissingRegion::new(name, &reason));
             }
-            (Verdict::Interrupted(reason), None) => {
+            (Verdict::Late(reason), None) => {
                 self.remedies.insert(Remedy::AwaitReceipt);
                 self.missing.regions.push(MissingRegion::new(name, &reason));
             }
@@ -193,7 +194,7 @@ impl Judge<'_> {
             let is_recent =
                 obstacle.since.is_some_and(|since| unix.abs_diff(since) <= RETURN_SECONDS);
             if is_pending && (is_recent || obstacle.kind == ObstacleKind::Suspect) {
-                return Verdict::Interrupted(reason);
+                return Verdict::Late(reason);
             }
             return Verdict::Missing(reason);
         }
@@ -249,8 +250,11 @@ impl Judge<'_> {
             Verdict::Reached
         } else if report.nodes == Nodes::Unknown {
             Verdict::MayBeEmpty
-        } else {
+        } else if report.is_local {
             Verdict::Missing(NO_NODE_ANSWERED.to_owned())
+        } else {
+            // Receipts have a connection of their own, so on a full line they overtake the replies.
+            Verdict::Late(NO_NODE_ANSWERED.to_owned())
         }
     }
 
