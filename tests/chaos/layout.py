@@ -32,7 +32,7 @@ def named(ip: str) -> str:
 
 
 def quoted(address: Address) -> str:
-    return f'"{named(address[0])}:{address[1]}"'
+    return f'"{address[0]}:{address[1]}"'
 
 
 def random_network() -> str:

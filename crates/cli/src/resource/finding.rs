@@ -205,7 +205,7 @@ fn describe(fault: &Fault<'_>) -> String {
              in the home region"
         ),
         Fault::DnsSlow(look_up) => host::slow_look_up(look_up),
-        Fault::LogNotWritten { reason, lost } => host::unwritten_log(reason, *lost),
+        Fault::LogNotWritten { reason, lost } => host::unwritten_log(reason, lost),
         Fault::DiskStalled(stalled) => host::stalled_disk(stalled),
         Fault::MonitorSlow(port) => {
             format!(
