@@ -1,6 +1,6 @@
 //! The end of commands that print until they are interrupted.
 
-use std::{future::pending, io};
+use std::{future::pending, io, os::fd::AsFd as _};
 
 use tokio::io::{Interest, unix::AsyncFd};
 
@@ -20,7 +20,9 @@ async fn output_closed() {
     }
     // The next line may be hours away, but Linux reports a pipe without a reader at once. A file
     // cannot be watched, and has no reader to lose.
-    let Ok(output) = AsyncFd::with_interest(io::stdout(), Interest::ERROR) else {
+    // The checked constructor would make standard output non-blocking.
+    let output = io::stdout().as_fd().try_clone_to_owned();
+    let Ok(output) = output.and_then(Sender::from_owned_fd_unchecked) else {
         return pending().await;
     };
     if output.ready(Interest::ERROR).await.is_err() {
