@@ -61,13 +61,13 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
 async fn install(args: &Args, folder: &Folder) -> Result<Exit, Failure> {
     let plan = Box::pin(Plan::make(args, folder)).await?;
     let draft = plan.check_without_vouching()?;
+    links::require_new_peers(&plan, &draft).await?;
     if plan.is_first() || !args.broker.is_empty() {
         require_broker(&draft).await?;
     }
     if !folder.file(folder::CONFIG).exists() {
         require_ports(&draft)?;
     }
-    links::require_new_peers(&plan, &draft).await?;
 
     let vouch = Box::pin(vouch::obtain(args, &plan)).await?;
     let config = plan.write(vouch.as_ref())?;

@@ -100,11 +100,7 @@ impl Cause {
     fn needs_peer_command(self) -> bool {
         matches!(
             self,
-            Self::NotListening
-                | Self::Unreachable
-                | Self::OurCaRejected
-                | Self::OurNameRejected
-                | Self::RegionNames
+            Self::NotListening | Self::Unreachable | Self::OurCaRejected | Self::OurNameRejected
         )
     }
 }
@@ -263,6 +259,13 @@ fn show_next_steps(plan: &Plan<'_>, report: &Report, unlinked: &[Unlinked<'_>]) 
     let waiting = unlinked.iter().filter(|failed| failed.cause.needs_peer_command());
     for region in waiting.map(|failed| failed.region).collect::<BTreeSet<_>>() {
         message(advice::for_peer(plan, region));
+    }
+    // A wrong name that exists in DNS looks like a gateway that is not installed yet.
+    if unlinked
+        .iter()
+        .any(|failed| matches!(failed.cause, Cause::NotListening | Cause::Unreachable))
+    {
+        message("If a name in --peer is wrong, run the corrected command here with --force.");
     }
     if linked_addresses(report, &plan.region).len() < plan.site.siblings.len() {
         message(format_args!(

@@ -26,7 +26,7 @@ use super::{
     site::Found,
     stop,
 };
-use crate::Failure;
+use crate::{Failure, output::screen::message};
 
 const PEERS: &str = "plugin.choria.network.peers";
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -53,10 +53,13 @@ pub(super) async fn hosts(
         let configured = broker.text("plugin.choria.srv_domain").map(|found| found.value);
         let domain = configured.or_else(|| Some(own.split_once('.')?.1.to_owned()));
         let records = Srv::cluster_peers(domain);
-        // Choria also falls back to its file if the look-up fails.
-        let servers = records.look_up().await.unwrap_or_default();
-        if !servers.is_empty() {
-            return Ok(Found::new(servers.iter().map(host_of).collect(), records));
+        match records.look_up().await {
+            Ok(servers) if servers.is_empty() => {}
+            Ok(servers) => return Ok(Found::new(servers.iter().map(host_of).collect(), records)),
+            // Choria also falls back to its file, and many sites have no name server for this domain.
+            Err(error) => message(format_args!(
+                "{records}: {error}: if they name other brokers, give --sibling (warning)"
+            )),
         }
     }
     let Some(Found { value: peers, source }) = broker.list(PEERS) else {
