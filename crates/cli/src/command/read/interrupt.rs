@@ -2,7 +2,8 @@
 
 use std::{future::pending, io, os::fd::AsFd as _};
 
-use tokio::io::{Interest, unix::AsyncFd};
+use tokio::io::Interest;
+use tokio::net::unix::pipe::Sender;
 
 use crate::{Failure, output::screen, source::admin::ssh};
 
