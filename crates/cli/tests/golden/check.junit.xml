@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="144" failures="4" errors="0" skipped="115">
-  <testsuite name="identity" tests="20" failures="0" errors="0" skipped="20">
+<testsuites name="antiphon check" tests="153" failures="4" errors="0" skipped="124">
+  <testsuite name="identity" tests="23" failures="0" errors="0" skipped="23">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-003 All gateways trust the same CAs"><skipped message="not checked at us-2, which did not answer (the rest: 1 CA everywhere)"/></testcase>
@@ -21,6 +21,9 @@
     <testcase classname="antiphon.check.identity" name="IDENT-020 The list of regions is in order"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-021 All linked regions are listed"><skipped message="not checked at us-2, which did not answer"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-022 The list proves the callers of listed regions"><skipped message="not checked at us-2, which did not answer"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-025 Regions that a URI can add"><skipped message="not checked at us-2, which did not answer (the rest: nothing to note)"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-030 Renewed certificates have a known CA"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-031 The list has room for revocations"><skipped message="not checked at us-2, which did not answer"/></testcase>
   </testsuite>
   <testsuite name="membership" tests="17" failures="1" errors="0" skipped="11">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
@@ -67,7 +70,7 @@
     <testcase classname="antiphon.check.routing" name="ROUTE-006 Queues are far from their limit"><skipped message="not checked at us-2, which did not answer (the rest: 0 B wait)"/></testcase>
     <testcase classname="antiphon.check.routing" name="ROUTE-007 At least two regions export every collective"><system-out>1 collective</system-out></testcase>
   </testsuite>
-  <testsuite name="broker" tests="25" failures="0" errors="0" skipped="12">
+  <testsuite name="broker" tests="27" failures="0" errors="0" skipped="14">
     <testcase classname="antiphon.check.broker" name="BROK-001 Every gateway is connected to its broker"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-002 No broker connection was lost in the last ten minutes"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-003 All brokers take payloads of the same size"><skipped message="not checked at us-2, which did not answer (the rest: 1 MiB)"/></testcase>
@@ -79,6 +82,8 @@
     <testcase classname="antiphon.check.broker" name="BROK-009 No two regions are joined by their brokers"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-010 Gateways of one region hear each other on the broker"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-024 Gateways use the broker of their own region"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-040 No broker holds the connection of a dead gateway"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
+    <testcase classname="antiphon.check.broker" name="BROK-041 The servers of each broker have their routes"><skipped message="not checked at us-2, which did not answer (the rest: no split is known)"/></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-011 Monitoring ports of brokers answer"><system-out>3 servers</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-012 max_pending is 64 MB or more"><system-out>64 MiB</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-013 ping_interval is 30 s or less, where it can be set"><system-out>warning: ping_interval is 2m at server nats-ap of region ap, so a gateway that hangs is noticed late&#10;  -&gt; set ping_interval: &quot;5s&quot; in nats-server's configuration&#10;docs/checks.md#brok-013</system-out></testcase>
@@ -94,7 +99,7 @@
     <testcase classname="antiphon.check.broker" name="BROK-023 Servers use renewed certificates"><system-out>the first expires in 60 days</system-out></testcase>
     <testcase classname="antiphon.check.broker" name="BROK-025 Questions about services cost the brokers little"><skipped message="not checked at us-2, which did not answer (the rest: at 5 gateways)"/></testcase>
   </testsuite>
-  <testsuite name="policy" tests="25" failures="0" errors="0" skipped="23">
+  <testsuite name="policy" tests="26" failures="0" errors="0" skipped="24">
     <testcase classname="antiphon.check.policy" name="POLI-001 Every region exports a collective"><system-out>3 regions</system-out></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-002 Gateways of one region export the same"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-003 Gateways of one region expect replies on the same subjects"><skipped message="not checked at us-2, which did not answer (the rest: 3 regions)"/></testcase>
@@ -116,6 +121,7 @@
     <testcase classname="antiphon.check.policy" name="POLI-019 Gateways forward the same collectives after a restart"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-021 Every rule of a policy can match"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-026 The newest policy is in force"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
+    <testcase classname="antiphon.check.policy" name="POLI-030 No policy comes from an empty file"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-022 Gateways of one region trust the same other regions"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-023 Gateways of one region exchange the same events"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
     <testcase classname="antiphon.check.policy" name="POLI-024 [events.receive] names regions that exist"><skipped message="not checked at us-2, which did not answer (the rest: all do)"/></testcase>
@@ -129,7 +135,7 @@
     <testcase classname="antiphon.check.streams" name="STRM-005 Copies of buckets have as many replicas as their home"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports fewer)"/></testcase>
     <testcase classname="antiphon.check.streams" name="STRM-006 Other teams read only the buckets that are meant for them"><skipped message="not checked at us-2, which did not answer (the rest: no region with separate_teams sends buckets without a rule)"/></testcase>
   </testsuite>
-  <testsuite name="runtime" tests="14" failures="0" errors="0" skipped="14">
+  <testsuite name="runtime" tests="17" failures="0" errors="0" skipped="17">
     <testcase classname="antiphon.check.runtime" name="RUNT-001 Gateways may open enough files"><skipped message="not checked at us-2, which did not answer (the rest: 60 open at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-002 Gateways have memory left"><skipped message="not checked at us-2, which did not answer (the rest: 60 MiB at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-003 No command was lost inside a gateway"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
@@ -144,6 +150,9 @@
     <testcase classname="antiphon.check.runtime" name="RUNT-021 Halts are stored"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports an error)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-030 Gateways agree on halts and the list of regions"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-040 [check] accept names checks that exist"><skipped message="not checked at us-2, which did not answer (the rest: 0 codes)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-050 DNS answers in time"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports a slow look-up)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-051 Logs are written"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports an error)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-052 Disks respond"><skipped message="not checked at us-2, which did not answer (the rest: no gateway waits for a disk)"/></testcase>
   </testsuite>
   <testsuite name="versions" tests="6" failures="0" errors="0" skipped="4">
     <testcase classname="antiphon.check.versions" name="VERS-001 All gateways run one release"><skipped message="not checked at us-2, which did not answer (the rest: 0.1.0)"/></testcase>
