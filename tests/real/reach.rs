@@ -141,6 +141,21 @@ async fn gateway_that_is_denied_the_question_keeps_working() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn gateway_that_is_denied_its_answers_does_not_seem_to_hang() {
+    let fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.gateways = 1;
+        options.broker_extra = |_| {
+            let user = r#"{ user: all, password: all, permissions: { publish: { deny: "antiphon.reply.>" } } }"#;
+            format!("authorization {{ users = [{user}] }}\nno_auth_user: all\n")
+        };
+    })
+    .await;
+    let ended = User::of(&fabric).run("find").await;
+    assert_eq!((ended.code, ended.err.matches("note: ").count()), (Some(0), 1), "{ended:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn rolling_restart_raises_no_alarm() {
     assert_restarts_raise_no_alarm(&[&program()], 1, 4).await;
 }

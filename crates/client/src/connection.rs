@@ -14,6 +14,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
+use crate::reach::UNUSED_SUBJECT;
 use crate::regions;
 
 /// The longest wait for a lost broker between two steps. While the client collects replies, their
@@ -212,7 +213,8 @@ impl Connection {
                 }
                 BrokerEvent::Moved(server) => self.broker = server.url,
                 // The denial of a question can arrive after the client has stopped asking.
-                BrokerEvent::PermissionDenied { subject, .. } if reach::is_subject(&subject) => {}
+                BrokerEvent::PermissionDenied { subject, .. }
+                    if reach::is_subject(&subject) || subject == UNUSED_SUBJECT => {}
                 BrokerEvent::PermissionDenied { operation, subject } => {
                     return Err(denied(operation, subject));
                 }
@@ -278,6 +280,12 @@ impl Connection {
                 Ok(Some(ConnectionEvent::Trouble(format!(
                     "{count}messages were lost because the client read too slowly"
                 ))))
+            }
+            BrokerEvent::PublishRefused { subject, .. }
+            | BrokerEvent::PermissionDenied { subject, .. }
+                if subject == UNUSED_SUBJECT =>
+            {
+                Ok(None)
             }
             // The client repeats a question that gets no answer.
             BrokerEvent::PublishRefused { subject, .. } if reach::is_subject(&subject) => Ok(None),

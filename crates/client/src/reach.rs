@@ -20,6 +20,9 @@ pub(crate) use judge::{Judgement, NO_NODE_ANSWERED};
 pub(crate) use memory::Memory;
 pub(crate) use search::{Search, Searched, search};
 
+/// A subject beside that of the question, to which no gateway subscribes.
+pub(crate) const UNUSED_SUBJECT: &str = "antiphon.broadcast.service.unused";
+
 /// A request that the client has published.
 #[derive(Clone, Debug)]
 pub(crate) struct Sent {
@@ -64,6 +67,8 @@ pub(crate) enum Silence {
     Denied,
     /// The broker reports that no connection has subscribed to the question.
     NoSubscriber,
-    /// A connection has subscribed: a gateway that hangs, or a tool that listens to all subjects.
+    /// A connection has subscribed to exactly the question, so it is that of a gateway.
+    GatewayHangs,
+    /// A connection has subscribed, but it may be that of a tool that listens to all subjects.
     TimedOut,
 }

@@ -252,6 +252,7 @@ impl Shell {
                 self.warn_of_expiry();
                 self.reverify_adverts();
                 self.sample_links();
+                self.retry_listening_to_clients();
                 self.drive(Event::Tick);
             }
             Input::Broker(event) => self.on_broker(event.ok_or(ShellError::BrokerEnded)?),

@@ -9,14 +9,16 @@ use std::time::{Duration, SystemTime};
 
 use antiphon_broker::SubscriptionId;
 use antiphon_wire::reach::{Intent, ReachAnswer, ReachQuestion, SUBJECT, reply_subject};
+use bytes::Bytes;
 use tokio::time::{Instant, sleep_until};
 
 use super::answers::{Answers, Received};
 use super::judge::{Judgement, Observed, Remedy, judge};
-use super::{Audience, Finding, Sent, Silence};
+use super::{Audience, Finding, Sent, Silence, UNUSED_SUBJECT};
 use crate::client::{Client, ExchangeError};
 use crate::config::AskGateways;
 use crate::connection::{ConnectionError, ConnectionEvent};
+use crate::request::new_request_id;
 
 /// The pause before the first question. Each further one is twice as long, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(20);
@@ -52,6 +54,10 @@ pub(super) struct Inquiry {
     observed: Observed,
     /// True if silence would be a fault, and so is worth a longer wait.
     expects_gateway: bool,
+    /// The subscription for the broker's response to a message on [`UNUSED_SUBJECT`].
+    wildcard_test: Option<SubscriptionId>,
+    /// The meaning of a question that gets no response at all.
+    timeout_cause: Silence,
     /// True if no region can change the result any more.
     is_unneeded: bool,
     /// True if gateways have answered about an earlier attempt.
@@ -181,6 +187,8 @@ impl Inquiry {
             },
             expects_gateway: client.ask_gateways == AskGateways::Required
                 || !client.memory.entries().is_empty(),
+            wildcard_test: None,
+            timeout_cause: Silence::TimedOut,
             is_unneeded: false,
             has_judged: false,
             read_until: Instant::now(),
@@ -228,6 +236,7 @@ impl Inquiry {
                     Step::End => return Ok(None),
                     Step::WaitUntil(time) => self.attempt.review_at = time,
                     Step::Ask => {
+                        self.test_for_wildcard(client).await?;
                         self.ask(client).await?;
                         continue;
                     }
@@ -251,6 +260,12 @@ impl Inquiry {
                 {
                     self.attempt.on_answer(&payload);
                 }
+                ConnectionEvent::Message { subscription, .. }
+                    if Some(subscription) == self.wildcard_test =>
+                {
+                    self.timeout_cause = Silence::GatewayHangs;
+                    self.expects_gateway = true;
+                }
                 ConnectionEvent::QuestionDenied => {
                     self.attempt.silence = Some(Silence::Denied);
                     self.attempt.review_at = Instant::now();
@@ -264,7 +279,9 @@ impl Inquiry {
 
     /// Ends the questions about the current request id, and returns their result.
     pub(super) async fn finish(&mut self, client: &mut Client) -> Result<Finding, ConnectionError> {
-        if let Some(subscription) = self.attempt.subscription.take() {
+        for subscription in
+            self.attempt.subscription.take().into_iter().chain(self.wildcard_test.take())
+        {
             client.connection.unsubscribe(subscription).await?;
         }
         if self.is_unneeded || client.stop.is_cancelled() {
@@ -272,7 +289,7 @@ impl Inquiry {
         }
         let as_of = self.attempt.answers.as_of();
         if as_of.is_none() && !self.has_judged {
-            return Ok(Finding::Unanswered(self.attempt.silence.unwrap_or(Silence::TimedOut)));
+            return Ok(Finding::Unanswered(self.attempt.silence.unwrap_or(self.timeout_cause)));
         }
         let mut judgement = self.judge();
         self.has_judged = true;
@@ -323,6 +340,22 @@ impl Inquiry {
         });
         self.observed.mute_gateway = mute.map(|sibling| sibling.gateway.clone());
         judge(answers, &self.observed, sent.messages)
+    }
+
+    /// Finds out who ignores the questions. If the broker has no subscriber for a similar subject, it
+    /// is a gateway, and not a tool with a wildcard.
+    async fn test_for_wildcard(&mut self, client: &mut Client) -> Result<(), ExchangeError> {
+        let Attempt { answers, silence, began, .. } = &self.attempt;
+        let is_ignored = answers.as_of().is_none()
+            && silence.is_none()
+            && began.elapsed() >= FIRST_ANSWER_WAIT / 2;
+        if is_ignored && self.wildcard_test.is_none() {
+            let id = new_request_id(client.signer().version())?;
+            let reply = reply_subject(client.signer().caller(), &id)?.to_string();
+            self.wildcard_test = Some(client.connection.begin_subscription(reply.clone()).await?);
+            client.connection.request(UNUSED_SUBJECT.to_owned(), reply, Bytes::new()).await?;
+        }
+        Ok(())
     }
 
     async fn ask(&mut self, client: &mut Client) -> Result<(), ExchangeError> {

@@ -266,3 +266,19 @@ async fn setting_demands_a_gateway_or_turns_the_question_off() {
         assert_eq!(broker.published_on(SUBJECT).is_empty(), setting == AskGateways::Off);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn hung_gateway_is_noticed_at_first_contact_but_a_wildcard_is_no_gateway() {
+    for (subject, code, text) in [(SUBJECT, 2, "it hangs"), (">", 0, "note: ")] {
+        let broker = memory();
+        let listener = broker.connect("listener");
+        let subscribe = BrokerCommand::Subscribe {
+            id: SubscriptionId(1),
+            subject: subject.into(),
+            group: None,
+        };
+        listener.commands.send(subscribe).await.unwrap();
+        let (mut client, _) = on(&broker, &[("n1", good)]).await;
+        assert_ends(&run(&mut client, "find").await, code, text);
+    }
+}

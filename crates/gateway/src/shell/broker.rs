@@ -180,17 +180,13 @@ impl Shell {
                 self.broker.connect_failed(&server, &reason);
                 self.state.troubles.broker = Some(format!("{server}: {reason}"));
             }
-            BrokerEvent::Message(delivery)
-                if delivery.subscription.0 == clients::SUBSCRIPTION.0 =>
-            {
+            BrokerEvent::Message(delivery) if clients::IDS.contains(&delivery.subscription.0) => {
                 self.on_client_question(delivery);
             }
-            BrokerEvent::PermissionDenied { operation, subject } if reach::is_subject(&subject) => {
-                self.state.clients.on_denied(operation);
+            BrokerEvent::PermissionDenied { subject, .. } if reach::is_subject(&subject) => {
+                self.on_clients_denied();
             }
-            BrokerEvent::SubscriptionAllowed { subject } if reach::is_subject(&subject) => {
-                self.state.clients.on_subscription_allowed();
-            }
+            BrokerEvent::Unsubscribed { id } if clients::IDS.contains(&id.0) => {}
             BrokerEvent::Message(delivery) => self.on_delivery(delivery),
             BrokerEvent::Unsubscribed { id } if lifecycle::is_own(id) => {}
             BrokerEvent::Unsubscribed { id } => {

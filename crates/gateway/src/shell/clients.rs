@@ -3,7 +3,9 @@
 //! A question changes nothing in the core, so it is no event, and recordings do not contain it. With
 //! protocol v1 any node may ask, so questions get only a share of the loop's time.
 
-use antiphon_broker::{Delivery, Operation};
+use std::{ops::Range, time::Duration};
+
+use antiphon_broker::Delivery;
 use antiphon_core::SubscriptionId;
 use antiphon_wire::{
     ReplySubject,
@@ -12,15 +14,19 @@ use antiphon_wire::{
 
 use super::{Shell, time_share::TimeShare};
 
-/// The id of the subscription. The core counts its own from zero.
-pub(super) const SUBSCRIPTION: SubscriptionId = SubscriptionId(1 << 47);
+/// The ids of the subscriptions. The core counts its own from zero.
+pub(super) const IDS: Range<u64> = (1 << 47)..(1 << 48);
+/// The time after a denial until the next subscription, because each denial costs a line in the broker's log.
+const RETRY: Duration = Duration::from_secs(30);
 
 /// The state of the service for clients.
 #[derive(Debug, Default)]
 pub(super) struct ClientQuestions {
-    is_subscribed: bool,
-    is_subscription_denied: bool,
-    is_answer_denied: bool,
+    subscription: Option<SubscriptionId>,
+    /// The number of subscriptions so far, because an id must not be used again.
+    count: u64,
+    /// The time of the next subscription, after the broker has denied a subject.
+    retry_at: Option<Duration>,
     /// The time for questions about requests that this gateway has seen. A flood of invented
     /// questions leaves it untouched.
     known: TimeShare,
@@ -30,31 +36,37 @@ pub(super) struct ClientQuestions {
 impl ClientQuestions {
     /// Returns true if the broker's permissions keep this gateway from answering.
     pub(super) fn is_denied(&self) -> bool {
-        self.is_subscription_denied || self.is_answer_denied
-    }
-
-    /// Notes a denial. It raises no alarm, because permissions that were written for 0.3.0 still let
-    /// every request pass.
-    pub(super) fn on_denied(&mut self, operation: Operation) {
-        match operation {
-            Operation::Subscribe => self.is_subscription_denied = true,
-            Operation::Publish => self.is_answer_denied = true,
-        }
-    }
-
-    pub(super) fn on_subscription_allowed(&mut self) {
-        self.is_subscription_denied = false;
+        self.retry_at.is_some()
     }
 }
 
 impl Shell {
-    /// Subscribes to the questions, without a queue group, so that a dead sibling swallows none.
+    /// Subscribes to the questions, without a queue group, so that a dead sibling swallows none. The
+    /// subscription outlasts the connection.
     pub(super) fn listen_to_clients(&mut self) {
-        // The subscription outlasts the connection, but denials do not.
-        if !self.state.clients.is_subscribed {
-            self.broker.subscribe(SUBSCRIPTION, SUBJECT.to_owned(), None);
+        let clients = &mut self.state.clients;
+        if clients.subscription.is_none() {
+            let id = SubscriptionId(IDS.start + clients.count);
+            clients.count += 1;
+            clients.subscription = Some(id);
+            clients.retry_at = None;
+            self.broker.subscribe(id, SUBJECT.to_owned(), None);
         }
-        self.state.clients = ClientQuestions { is_subscribed: true, ..ClientQuestions::default() };
+    }
+
+    pub(super) fn retry_listening_to_clients(&mut self) {
+        if self.state.clients.retry_at.is_some_and(|due| due <= self.clock.now().mono) {
+            self.listen_to_clients();
+        }
+    }
+
+    /// Stops listening for a while, because clients take a silent subscriber for a gateway that hangs.
+    /// A denial raises no alarm: permissions that were written for 0.3.0 still let every request pass.
+    pub(super) fn on_clients_denied(&mut self) {
+        if let Some(id) = self.state.clients.subscription.take() {
+            self.broker.unsubscribe(id);
+            self.state.clients.retry_at = Some(self.clock.now().mono + RETRY);
+        }
     }
 
     pub(super) fn on_client_question(&mut self, delivery: Delivery) {
@@ -73,8 +85,6 @@ impl Shell {
         if let Ok(question) = serde_json::from_slice::<ReachQuestion>(&delivery.payload) {
             let answer = serde_json::to_vec(&self.core.reach(&question, began))
                 .expect("an answer has only text keys");
-            // The broker reports no success, but it denies this answer again if it still must.
-            clients.is_answer_denied = false;
             self.broker.publish_unmarked(reply.to_string(), answer.into());
         }
         share.spend(began.mono, self.clock.now().mono);

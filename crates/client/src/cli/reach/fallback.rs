@@ -36,7 +36,9 @@ pub(super) async fn predict(
     let cause = match silence {
         Silence::TurnedOff => return judgement,
         Silence::Denied => format!("the broker denies {SUBJECT} or {REPLY_PREFIX}>"),
-        Silence::NoSubscriber | Silence::TimedOut => "no gateway answers on the broker".to_owned(),
+        Silence::NoSubscriber | Silence::GatewayHangs | Silence::TimedOut => {
+            "no gateway answers on the broker".to_owned()
+        }
     };
     if let Some(why) = why_unexpected(silence, answers_clients, client) {
         judgement.missing.add_unknown(&format!("{cause}, {why}"));
@@ -96,6 +98,9 @@ fn why_unexpected(
     }
     if silence == Silence::Denied {
         return None;
+    }
+    if silence == Silence::GatewayHangs {
+        return Some("although one is connected: it hangs or is overloaded".to_owned());
     }
     if let Some(should_answer) = answers_clients {
         return should_answer.then(|| "although one is running: see antiphon status".to_owned());
