@@ -18,13 +18,13 @@ use super::{
     advice,
     peer_ca::{EXPORT, ca_name},
     plan::Plan,
+    running::Running,
     stop,
 };
 use crate::{
     Exit, Failure,
     output::{screen::message, text::clean_line},
     resource::finding::Finding,
-    source::admin::AdminConnection,
 };
 
 /// The time for a link to a peer that answers. It covers the gateway's pause after failed dials.
@@ -173,7 +173,7 @@ async fn probe<'a>(
 pub(super) async fn report(
     plan: &Plan<'_>,
     config: &Config,
-    mut gateway: AdminConnection,
+    Running { mut gateway, before_reload }: Running,
 ) -> Result<Exit, Failure> {
     let mut report = gateway.report().await?;
     let since = report.at;
@@ -226,7 +226,7 @@ pub(super) async fn report(
             None => message(format_args!("{region}: linked with {address}")),
         }
     }
-    show_unnamed(&report);
+    show_unnamed(config, before_reload.iter().chain([&report]));
     show_next_steps(plan, &report, &unlinked);
     let is_expected = unlinked.iter().all(|failed| failed.cause == Cause::NotListening);
     Ok(if is_expected { Exit::Good } else { Exit::Problem })
@@ -247,9 +247,14 @@ fn linked_addresses(report: &Report, region: &RegionId) -> Vec<Endpoint> {
 }
 
 /// Prints the gateways that are refused, because no option names their hosts.
-fn show_unnamed(report: &Report) {
-    for fault in report.faults() {
-        if matches!(fault, Fault::UnknownHost(_)) {
+fn show_unnamed<'a>(config: &Config, reports: impl Iterator<Item = &'a Report>) {
+    let named = || config.naming.names.values().flatten();
+    let mut shown = BTreeSet::new();
+    for fault in reports.flat_map(Report::faults) {
+        if let Fault::UnknownHost(host) = fault
+            && !named().any(|name| name.eq_ignore_ascii_case(host))
+            && shown.insert(host)
+        {
             message(format_args!("This gateway {}", clean_line(&Finding::of(&fault).text)));
         }
     }
