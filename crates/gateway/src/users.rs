@@ -1,12 +1,21 @@
 //! The users of this machine, as far as `/etc/passwd` lists them.
 
-use std::path::Path;
+use std::{path::Path, sync::LazyLock};
 
+use antiphon_host::LastRead;
 use antiphon_text::read_text;
 
+const PASSWD: &str = "/etc/passwd";
+
+/// Reads the file once, so that operators can connect even if its disk hangs later.
+pub(crate) fn preload() {
+    drop(passwd());
+}
+
 /// Returns the name of the user with this number.
-pub(crate) fn name_of(uid: u32) -> Option<String> {
-    entries(&passwd()).find(|(_, number)| *number == uid).map(|(name, _)| name.to_owned())
+pub(crate) async fn name_of(uid: u32) -> Option<String> {
+    let passwd = tokio::task::spawn_blocking(passwd).await.ok()?;
+    entries(&passwd).find(|(_, number)| *number == uid).map(|(name, _)| name.to_owned())
 }
 
 /// Returns true if there is a user with this name.
@@ -16,7 +25,9 @@ pub(crate) fn is_known(name: &str) -> bool {
 
 /// Returns the content of the file. Full names in it may have any encoding.
 fn passwd() -> String {
-    read_text(Path::new("/etc/passwd")).unwrap_or_default().content
+    static LAST: LazyLock<LastRead<String>> = LazyLock::new(|| LastRead::new(None));
+    let file = Path::new(PASSWD);
+    LAST.refresh(file, move || read_text(file).unwrap_or_default().content)
 }
 
 /// Returns the names and numbers of users. In `passwd(5)`, the fields are name, password, number,
@@ -40,9 +51,9 @@ mod tests {
         assert_eq!(entries(passwd).collect::<Vec<_>>(), [("root", 0), ("ops", 1001)]);
     }
 
-    #[test]
-    fn root_is_a_user_of_every_machine() {
+    #[tokio::test]
+    async fn root_is_a_user_of_every_machine() {
         assert!(is_known("root") && !is_known("no such user"));
-        assert_eq!(name_of(0).as_deref(), Some("root"));
+        assert_eq!(name_of(0).await.as_deref(), Some("root"));
     }
 }

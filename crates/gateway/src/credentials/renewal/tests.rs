@@ -141,6 +141,8 @@ async fn a_file_that_returns_unchanged_is_not_a_renewal() {
 async fn regular_checks_find_changes_without_notification() {
     let mut watched =
         watched_by(|files| files.watcher.notifications = Notifications::new(Vec::new())).await;
+    // The first check runs on another thread. The paused clock advances only when it has ended.
+    tokio::time::sleep(Duration::from_millis(10)).await;
     watched.authority.issue("gw", EU, &[]);
     let began = Instant::now();
     assert!(watched.renewed.recv().await.is_some());

@@ -168,31 +168,38 @@ async fn a_region_sees_no_request_that_does_not_involve_it() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn destroyed_gateway_stays_forgotten_until_it_returns() {
-    let is_known = async |fabric: &Fabric, at: &str| {
-        let core = fabric.gateways[at].shell().report().await.unwrap().core;
-        core.gateways.iter().any(|member| member.gateway.as_str() == "us-2")
-    };
-    // After the short time, ap-1 still has the adverts of the gateway.
-    for lost_for in [70, 600].map(Duration::from_secs) {
-        let mut fabric = Fabric::of(&["us-1", "us-2", "eu-1", "ap-1"]).await;
-        fabric.until_meshed().await;
-        assert!(fabric.ask("us-1", "eu-1", Topic::ForgetGateway).await.is_err(), "it runs");
-        fabric.gateways.remove("us-2");
-        tokio::time::sleep(lost_for).await;
-        assert!(fabric.ask("ap-1", "eu-1", Topic::ForgetGateway).await.is_err(), "a third region");
+mod slow {
+    use super::*;
 
-        for at in ["us-1", "eu-1"] {
-            fabric.ask("us-1", at, Topic::ForgetGateway).await.unwrap();
-        }
+    #[tokio::test(start_paused = true)]
+    async fn destroyed_gateway_stays_forgotten_until_it_returns() {
+        let is_known = async |fabric: &Fabric, at: &str| {
+            let core = fabric.gateways[at].shell().report().await.unwrap().core;
+            core.gateways.iter().any(|member| member.gateway.as_str() == "us-2")
+        };
+        // After the short time, ap-1 still has the adverts of the gateway.
+        for lost_for in [70, 600].map(Duration::from_secs) {
+            let mut fabric = Fabric::of(&["us-1", "us-2", "eu-1", "ap-1"]).await;
+            fabric.until_meshed().await;
+            assert!(fabric.ask("us-1", "eu-1", Topic::ForgetGateway).await.is_err(), "it runs");
+            fabric.gateways.remove("us-2");
+            tokio::time::sleep(lost_for).await;
+            assert!(
+                fabric.ask("ap-1", "eu-1", Topic::ForgetGateway).await.is_err(),
+                "a third region"
+            );
 
-        for _ in 0..15 {
-            assert!(!is_known(&fabric, "us-1").await && !is_known(&fabric, "eu-1").await);
-            tokio::time::sleep(Duration::from_secs(20)).await;
+            for at in ["us-1", "eu-1"] {
+                fabric.ask("us-1", at, Topic::ForgetGateway).await.unwrap();
+            }
+
+            for _ in 0..15 {
+                assert!(!is_known(&fabric, "us-1").await && !is_known(&fabric, "eu-1").await);
+                tokio::time::sleep(Duration::from_secs(20)).await;
+            }
+            assert!(is_known(&fabric, "ap-1").await);
+            fabric.start("us-2", vec!["us-1"]).await;
+            fabric.until_meshed().await;
         }
-        assert!(is_known(&fabric, "ap-1").await);
-        fabric.start("us-2", vec!["us-1"]).await;
-        fabric.until_meshed().await;
     }
 }

@@ -94,6 +94,7 @@ impl AdminListener {
             Some(path) => Some((socket::listen_at(path, access)?, path.clone())),
             None => None,
         };
+        users::preload();
         Ok(Self { socket, port, operators: Operators::new(admin) })
     }
 
@@ -152,7 +153,8 @@ impl Incoming {
         match self {
             Self::Unix(stream) => {
                 let peer = stream.peer_cred().ok()?;
-                let (uid, name) = (peer.uid(), users::name_of(peer.uid()));
+                let uid = peer.uid();
+                let name = users::name_of(uid).await;
                 let mut description = audit::local(&peer, name.as_deref());
                 if let Some(user) = sudo::invoking_user(&stream, uid) {
                     description = format!("{description}, sudo by {user}");
