@@ -87,11 +87,21 @@ async fn slow_and_silent_name_servers_stop_no_connection() {
     let mut client = Command::new(host.program());
     client.args(["ping", "--expect", "1", "--timeout", "20", "--config"]).arg(file);
 
-    let (output, ()) = tokio::join!(client.output(), move_to(&mut fabric, &host));
+    let mut check = Command::new(host.program());
+    let admin = fabric.lab.gateway("eu-1").unwrap().admin();
+    check.args(["check", "--no-ping", "-o", "short", "--admin", &admin]);
+    let checking = wait::until(PATIENCE, async || {
+        let text = String::from_utf8(check.output().await.unwrap().stdout).unwrap();
+        (text.contains(" checks: ") && !text.contains("BROK-011")).then_some(())
+    });
+
+    let (output, checked, ()) =
+        tokio::join!(client.output(), checking, move_to(&mut fabric, &host));
 
     let output = output.unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("1 replies"), "{output:?}");
     until_printed(&fabric, &["status"], "DNS is slow for localhost").await;
+    assert!(checked.is_some(), "check cannot read a monitoring port");
 
     host.begin("silent-dns");
     let server = &mut fabric.lab.region_mut("us").unwrap().broker_mut().servers_mut()[0];

@@ -76,13 +76,13 @@ pub fn troubles() -> Vec<Trouble> {
     SYSTEM.troubles()
 }
 
-/// Limits the time for work that keeps trying to connect. If slow name servers have used up that
+/// Limits the time for work that connects to a name. If slow name servers have used up that
 /// time, but do answer, the work gets it once more. Returns `None` at the end of the time.
 pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
     let expired = async {
         sleep(limit).await;
         tokio::time::timeout(LOOK_UP_TIMEOUT, SYSTEM.pending_ended()).await.ok();
-        if troubles().iter().any(|trouble| trouble.is_answered) {
+        if SYSTEM.has_answered_after(limit / 4) {
             sleep(limit).await;
         }
     };

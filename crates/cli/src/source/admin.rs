@@ -306,9 +306,9 @@ async fn in_time<T>(
     address: &Address,
     answer: impl Future<Output = Result<T, AdminError>>,
 ) -> Result<T, Failure> {
-    let late = |_| anyhow!("{address}: no answer within {}s", ANSWER_TIMEOUT.as_secs());
-    let answer =
-        timeout(ANSWER_TIMEOUT, answer).await.map_err(late).map_err(Failure::unanswered)?;
+    let late = || anyhow!("{address}: no answer within {}s", ANSWER_TIMEOUT.as_secs());
+    let answer = antiphon_https::dns::timeout(ANSWER_TIMEOUT, answer).await;
+    let answer = answer.ok_or_else(late).map_err(Failure::unanswered)?;
     answer.map_err(|error| failure(address, error))
 }
 

@@ -114,6 +114,16 @@ impl Resolver {
         }
     }
 
+    /// Returns true if a recent look-up returned addresses, but took at least this long.
+    pub(super) fn has_answered_after(&self, time: Duration) -> bool {
+        let state = self.state();
+        state
+            .names
+            .values()
+            .filter_map(Name::recent)
+            .any(|last| last.error.is_none() && last.took >= time)
+    }
+
     pub(super) fn troubles(&self) -> Vec<Trouble> {
         self.state().names.iter().filter_map(|(host, name)| name.trouble(host)).collect()
     }

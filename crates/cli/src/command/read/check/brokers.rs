@@ -171,8 +171,9 @@ async fn fill(
     if url.wants_tls() && tls.is_none() {
         anyhow::bail!("https needs a CA: the client's, with --client FILE");
     }
-    let late = |_| anyhow!("no answer within {}", human::span(PATIENCE));
-    let mut pages = timeout(PATIENCE, overview(facts, &url, tls)).await.map_err(late)??;
+    let late = || anyhow!("no answer within {}", human::span(PATIENCE));
+    let reading = Box::pin(overview(facts, &url, tls));
+    let mut pages = antiphon_https::dns::timeout(PATIENCE, reading).await.ok_or_else(late)??;
     let mut accounts = Accounts::default();
     let listing = pages.connections(|entry| connection(facts, &mut accounts, entry));
     let listed = timeout(LIST_PATIENCE, listing).await.ok().transpose()?;
