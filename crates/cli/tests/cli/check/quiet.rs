@@ -162,7 +162,7 @@ fn full_list_that_can_be_merged_is_a_fault_only_beside_an_earlier_release() {
     evidence.asked[1].report.daemon.regions = Some(RegionsFacts::default());
     let outcome = outcome(&evidence, "IDENT-031");
     assert_eq!(outcome.state(), State::Warning);
-    assert!(outcome.line().contains("upgrade eu-2"), "{outcome:?}");
+    assert!(outcome.line().contains("upgrade ap-1"), "{outcome:?}");
 }
 
 #[test]

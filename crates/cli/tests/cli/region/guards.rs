@@ -204,7 +204,7 @@ fn crl_is_shown_with_date_and_size_and_a_stale_one_reinstates_nothing() {
     };
 
     let shown = revoke(2020, &[7, 8]);
-    assert!(shown.contains("made 2020-01-01T00:00:00Z, lists 2 certificates"), "{shown}");
+    assert!(shown.contains("made 2020-01-01T00:00:00.000Z, lists 2 certificates"), "{shown}");
 
     let before = desk.read("acme.regions");
     assert!(revoke(2019, &[7]).contains("the list contains all of them already"));
