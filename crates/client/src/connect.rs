@@ -8,7 +8,9 @@ use antiphon_broker::{
 };
 use antiphon_config::BrokerSection;
 use antiphon_identity::tls::{UnknownCurves, broker_client_config};
-use antiphon_identity::{Credentials, CredentialsError, TrustBundle};
+use antiphon_identity::{
+    Credentials, CredentialsError, IdentityError, Purpose, TrustBundle, UnixTime,
+};
 use rustls::ClientConfig;
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +44,16 @@ pub enum ConnectError {
     /// The broker connection failed.
     #[error(transparent)]
     Broker(#[from] ConnectionError),
+    /// The broker connection failed, and the client's certificate has a defect that explains it.
+    #[error("certificate file {}: {defect}", path.display())]
+    Certificate {
+        /// The certificate's file.
+        path: PathBuf,
+        /// The reason why brokers reject it.
+        defect: Box<IdentityError>,
+        /// The failure of the connection.
+        source: Box<ConnectionError>,
+    },
 }
 
 /// Reads the caller's keys and connects to a broker. Also accepts a
@@ -65,8 +77,25 @@ pub async fn connect(
     let servers: Vec<_> = srv.chain(config.brokers.iter().cloned()).collect();
     let connection =
         Connection::establish(broker.commands, broker.events, &servers, config.connect_timeout);
-    let connection = connection.await?;
+    let connection = connection.await.map_err(|error| with_defect(error, config.tls.as_ref()))?;
     Ok(Client::new(profile, signer, connection, stop))
+}
+
+/// Adds the defect of our certificate to a failure, because a broker reports only "bad certificate".
+/// It is not checked earlier, since a broker may accept clients without verifying them.
+fn with_defect(error: ConnectionError, tls: Option<&TlsFiles>) -> ConnectError {
+    match tls.and_then(defect_of) {
+        Some((path, defect)) => {
+            ConnectError::Certificate { path, defect: Box::new(defect), source: Box::new(error) }
+        }
+        None => error.into(),
+    }
+}
+
+fn defect_of(files: &TlsFiles) -> Option<(PathBuf, IdentityError)> {
+    let (certificate, key) = files.own.as_ref()?;
+    let own = Credentials::from_files(certificate, key, &files.ca).ok()?;
+    Some((certificate.clone(), own.defect(UnixTime::now(), Purpose::ClientAuthentication)?))
 }
 
 fn broker_config(profile: &Profile, signer: &Signer) -> Result<BrokerConfig, ConnectError> {
@@ -159,4 +188,23 @@ fn read_tls(files: &TlsFiles) -> Result<(TrustBundle, Option<Credentials>), Cred
         None => None,
     };
     Ok((TrustBundle::from_file(&files.ca)?, own))
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_testkit::pki::{Authority, Subject};
+
+    use super::*;
+
+    #[test]
+    fn certificate_for_servers_only_explains_a_failed_connection() {
+        let ca = Authority::new("ca");
+        let defect = |subject: Subject| {
+            let files = ca.write("alice", &subject);
+            defect_of(&TlsFiles { ca: files.ca, own: Some((files.certificate, files.key)) })
+        };
+        assert_eq!(defect(Subject::dns("alice")), None);
+        let found = defect(Subject::dns("alice").for_servers_only());
+        assert!(matches!(found, Some((_, IdentityError::WrongUsage { .. }))), "{found:?}");
+    }
 }
