@@ -53,21 +53,6 @@ impl Fabric {
     }
 }
 
-mod slow {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn questions_of_many_commands_at_once_wait_for_their_turn() {
-        let names: Vec<_> = (1..=12).map(|number| format!("eu-{number}")).collect();
-        let fabric = Fabric::of(&names.iter().map(String::as_str).collect::<Vec<_>>()).await;
-        fabric.until_meshed().await;
-        let asked = names.iter().cycle().take(6 * names.len());
-        let asking = asked.map(|to| fabric.ask("eu-1", to, Topic::Report));
-        let answers = futures_util::future::join_all(asking).await;
-        assert_eq!(answers.into_iter().filter_map(Result::err).collect::<Vec<_>>(), []);
-    }
-}
-
 #[tokio::test(start_paused = true)]
 async fn other_regions_see_all_but_the_audit_log_by_default() {
     let mut fabric = Fabric::of(&["us-1"]).await;
@@ -170,6 +155,17 @@ async fn a_region_sees_no_request_that_does_not_involve_it() {
 
 mod slow {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn questions_of_many_commands_at_once_wait_for_their_turn() {
+        let names: Vec<_> = (1..=12).map(|number| format!("eu-{number}")).collect();
+        let fabric = Fabric::of(&names.iter().map(String::as_str).collect::<Vec<_>>()).await;
+        fabric.until_meshed().await;
+        let asked = names.iter().cycle().take(6 * names.len());
+        let asking = asked.map(|to| fabric.ask("eu-1", to, Topic::Report));
+        let answers = futures_util::future::join_all(asking).await;
+        assert_eq!(answers.into_iter().filter_map(Result::err).collect::<Vec<_>>(), []);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn destroyed_gateway_stays_forgotten_until_it_returns() {
