@@ -196,8 +196,12 @@ impl Inquiry {
         }
     }
 
-    /// Continues with a repetition of the request. The replies so far still count.
+    /// Continues with a repetition of the request. The replies so far still count, unless their gateway
+    /// has fallen silent and may have swallowed others.
     pub(super) fn repeat(&mut self, client: &Client, sent: Sent) {
+        if self.attempt.answers.has_silent_carrier() {
+            self.observed.answered.clear();
+        }
         self.attempt = Attempt::new(client, sent);
     }
 

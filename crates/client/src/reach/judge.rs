@@ -180,6 +180,11 @@ impl Judge<'_> {
             let reason = format!("answers may be going to its silent gateway {gateway}");
             return Verdict::InDoubt(reason, Remedy::AwaitLink);
         }
+        // Replies return to the gateway that took the request, so only the first may have arrived.
+        if report.delivery == Some(Delivery::InDoubt) && self.answers.has_silent_carrier() {
+            let reason = "its answers go to a gateway that has stopped answering".to_owned();
+            return Verdict::InDoubt(reason, Remedy::Repeat);
+        }
         if has_answered { Verdict::Reached } else { self.without_reply(region) }
     }
 

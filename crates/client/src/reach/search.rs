@@ -137,10 +137,10 @@ impl Listener<'_> {
                     }
                     let sender = transport.sender().unwrap_or_default().to_owned();
                     let origin = (sender.clone(), client.region(&sender).map(str::to_owned));
+                    self.inquiry.on_reply(origin.1.clone());
                     if self.earlier.contains(&origin) {
                         continue;
                     }
-                    self.inquiry.on_reply(origin.1.clone());
                     senders.push(origin);
                     for names in &mut self.awaited {
                         names.remove(sender.as_str());

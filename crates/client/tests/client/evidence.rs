@@ -228,6 +228,26 @@ async fn receipt_of_a_gateway_that_then_hangs_does_not_count() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn discovery_is_repeated_if_its_gateway_hangs_after_the_first_replies() {
+    let (mut client, broker) = beside(|answer, asked| {
+        answer.regions.remove("ap");
+        if asked.number == 0 {
+            leave_to_sibling(answer);
+        }
+    })
+    .await;
+    gateway(&broker, "eu-2", |answer, asked| {
+        answer.regions.remove("ap");
+        if asked.number > 0 || asked.age.as_secs() >= 1 {
+            answer.gateway.clear();
+        }
+    })
+    .await;
+    assert_ends(&run(&mut client, "find").await, 0, "");
+    assert_eq!(broker.published_on(PINGS).len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn routes_count_beside_an_older_sibling() {
     for (kind, code) in [(None, 0), (Some(ObstacleKind::Away), 0), (Some(ObstacleKind::Blocked), 2)]
     {
