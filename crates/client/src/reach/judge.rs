@@ -217,7 +217,7 @@ impl Judge<'_> {
 
     /// Judges a region for which no gateway that answers has taken the whole request.
     fn without_carrier(&self) -> Verdict {
-        if self.observed.mute_gateway.is_some() || self.has_federation_broker() {
+        if self.observed.mute_gateway.is_some() {
             return Verdict::Predicted;
         }
         let reason = match self.answers.silent_siblings().next() {
@@ -227,6 +227,7 @@ impl Judge<'_> {
                     sibling.gateway
                 )
             }
+            None if self.has_federation_broker() => return Verdict::Predicted,
             None => "no gateway has a record of the request".to_owned(),
         };
         Verdict::InDoubt(reason, Remedy::Repeat)
@@ -297,4 +298,34 @@ fn describe(Obstacle { kind, since, cause }: &Obstacle) -> String {
     let state = if *kind == ObstacleKind::Away { "away" } else { "lost" };
     let since = human::moment(Duration::from_secs(since)).replace(".000Z", "Z");
     format!("{state} since {since}: {cause}")
+}
+
+#[cfg(test)]
+mod tests {
+    use antiphon_wire::reach::{ReachAnswer, RegionReport, Sibling};
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::reach::answers::Received;
+
+    #[test]
+    fn federation_broker_does_not_excuse_a_dead_gateway() {
+        let observed = Observed {
+            audience: Audience::All,
+            ttl: Duration::from_secs(60),
+            is_federated: true,
+            answered: BTreeSet::new(),
+            has_local_reply: true,
+            mute_gateway: None,
+        };
+        let dead = Sibling { gateway: "eu-2".to_owned(), is_older: false, heard_ms: None };
+        for (siblings, missing) in [(Vec::new(), 0), (vec![dead], 1)] {
+            let regions = [("us".to_owned(), RegionReport::default())].into();
+            let answer = ReachAnswer { siblings, regions, ..ReachAnswer::default() };
+            let mut answers = Answers::default();
+            answers.add(Received { answer, asked: Instant::now(), unix: 0 });
+
+            assert_eq!(judge(&answers, &observed, 1).missing.regions.len(), missing);
+        }
+    }
 }
