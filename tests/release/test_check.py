@@ -78,6 +78,10 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check("--steps", "test-chaos", CHAOS_SEEDS="1"), (0, [BUILD.name, "test-chaos"]))
         self.assertIn("is not ready", self.output)
 
+    def test_selection_of_steps_does_not_reach_a_step(self):
+        self.recipe("test-cluster", '[ -z "$STEPS" ]')
+        self.assertEqual(self.check("--steps", "test-cluster", STEPS="test-cluster"), (0, ["test-cluster"]))
+
     def test_failed_build_leaves_no_step_to_an_older_program(self):
         self.check("--steps", "test")
         self.commit("main.rs", "code")

@@ -13,6 +13,8 @@ from .steps import BUILD, PROGRAM, Step
 SHIPPED = results.FOLDER / "antiphon"
 # Variables that would make a step check less, or another program. Steps do not inherit them.
 SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "OUTDATED", "PROFILE", "RATE", "SITES", "UPDATE"}
+# make exports the STEPS of release-check, but test-cluster selects its own steps with that name.
+SHORTCUTS |= {"STEPS"}
 SHORTCUT_PREFIXES = ("TEST_FLAGS", "CHAOS_", "SOAK_", "FUZZ_", "CARGO_PROFILE_")
 # The exit codes of .ci/step.
 OUTCOMES: dict[int, results.Outcome] = {0: "passed", 77: "skipped"}
