@@ -21,6 +21,7 @@ test-kubernetes: ## package: Validate the rendered charts with a real Kubernetes
 # Containers need root, and all steps take 12 minutes. The image has the same
 # files as that of a release.
 test-cluster: ## package: Run two regions on a local Kubernetes through an operator's usual tasks and faults (root)
+	@[ "$$(id -u)" = 0 ] || { echo "skipped: containers need root"; exit 77; }
 	$(MAKE) image-root PROFILE=$(PROFILE)
 	$(WITH_NATS) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS && CLUSTER_TOOLS="$$(.ci/cluster-tools)" \
 	  && export CLUSTER_TOOLS && VAULT="$$(.ci/vault)" && export VAULT && IMAGE_ROOT=target/image PYTHONPATH=tests/deploy:deploy/container \
