@@ -65,7 +65,7 @@ test-quick: ## start: Run the unit tests and compare the golden files, without b
 	  || { echo "A test failed. Its error is above, possibly before the output of tests that passed."; exit 1; }
 
 quick-units:
-	$(TEST) --profile dev --quiet --lib $(TEST_FLAGS) -- --skip real:: --skip slow::
+	$(TEST) --profile dev --quiet --lib $(TEST_FLAGS) -- --skip real:: --skip slow:: --skip long::
 
 quick-programs:
 	$(TEST) --profile dev --quiet --test workspace $(TEST_FLAGS) -- architecture:: traces::

@@ -6,8 +6,9 @@ CHAOS_FLAGS ?=
 # The time for each fuzz target.
 FUZZ_SECONDS ?= 600
 
-sim: ## simulate: Run random simulations, which must find planted defects
+sim: ## simulate: Run random simulations, which must find planted defects, and the long unit tests
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
+	$(CARGO) test --locked --release -p antiphon-core --lib long::
 
 # The second part has a twentieth of the seeds. It runs even if the first part fails.
 soak: ## simulate: Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
