@@ -333,13 +333,17 @@ fn accepted<'a>(given: &OrderGiven, known: &'a Answer<Vec<OrderView>>) -> Option
     (ours.order.is_stop == given.is_stop && has_effect).then_some(ours)
 }
 
-/// Prints notes if an order seems to stop nothing, or if the gateway could not store it.
+/// Prints notes if an order seems to stop nothing, if it may have ended halts that were not named, or
+/// if the gateway could not store it.
 async fn tell_doubts(mut asked: AdminConnection, orders: &[OrderGiven]) {
     for order in orders.iter().filter(|order| order.is_stop) {
         effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
     }
     // An operator who may give orders may lack the right to read reports.
     let Ok(report) = asked.report().await else { return };
+    if orders.iter().any(|order| order.stop.is_halt()) {
+        others::unreported(&report.daemon.version).into_iter().for_each(message);
+    }
     if let Some(reason) = &report.daemon.files.orders_problem {
         message(Finding::of(&Fault::OrdersNotStored(reason)).text);
     }

@@ -47,6 +47,14 @@ pub(super) fn notes(given: &OrderGiven, ours: &OrderView, known: &[OrderView]) -
     lines
 }
 
+/// Returns a note for a gateway before 0.4.0, whose answer lacks the halts that an order has ended.
+pub(super) fn unreported(version: &str) -> Option<&'static str> {
+    let is_earlier = ["0.1.", "0.2.", "0.3."].into_iter().any(|start| version.starts_with(start));
+    is_earlier.then_some(
+        "this gateway is older than 0.4.0, so it does not report which halts a command shortens or lifts",
+    )
+}
+
 /// Returns the command that gives a halt again, at the time `now`.
 fn restoring(halt: &Order, now: Duration) -> CommandLine {
     let command = if halt.is_forever() {
@@ -58,4 +66,15 @@ fn restoring(halt: &Order, now: Duration) -> CommandLine {
     };
     let command = with_subject(command, &halt.stop);
     if halt.reason.is_empty() { command } else { command.option("--reason", &halt.reason) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreported_halts_are_noted_only_for_earlier_gateways() {
+        assert!(unreported("0.3.0").is_some());
+        assert_eq!(["0.4.0", "0.30.0"].map(unreported), [None, None]);
+    }
 }
