@@ -181,7 +181,7 @@ async fn hardened_server_works_with_sudo_and_the_audit_log_names_the_user() {
         terminal.finish(code).await;
     }
 
-    let audit = host.fabric.folder().join("eu/audit-eu-1.jsonl");
+    let audit = host.fabric.lab.dir().join("eu/audit-eu-1.jsonl");
     for user in ["sudo by alice", "sudo by bob"] {
         host.until_written(audit.to_str().unwrap(), user, 1).await;
     }

@@ -136,7 +136,7 @@ impl Host {
 }
 
 fn client_of(fabric: &Fabric) -> String {
-    let Manifest { client, regions, .. } = Manifest::read(fabric.folder()).unwrap();
+    let Manifest { client, regions, .. } = Manifest::read(fabric.lab.dir()).unwrap();
     format!(
         "collectives = ['mcollective']\n[broker]\nservers = {:?}\n\
          [security.v1]\ncertificate = {:?}\nkey = {:?}\nca = {:?}\n",
