@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use antiphon_core::RegionId;
-use antiphon_identity::{TrustBundle, contains_private_key, inspect::Inspected, only_certificates};
+use antiphon_identity::{
+    Revocation, TrustBundle, contains_private_key, inspect::Inspected, only_certificates,
+};
 use antiphon_text::Text;
 
 use super::{site::show, stop};
@@ -59,6 +61,15 @@ impl PeerCa {
             != only_certificates(&content);
         let installed_crl = folder.file(&crl_name(region));
         let crl = if Text::decode(&content).content.contains("BEGIN X509 CRL") {
+            if std::fs::read(&installed_crl).is_ok_and(|old| has_older_crl(&content, &old)) {
+                return Err(stop(format_args!(
+                    "--peer-ca {region}: {} has an older CRL than {}, and may admit revoked users \
+                     again: leave the option out, or run on the Puppet Server of {region}: {EXPORT} > {}",
+                    ca.display(),
+                    installed_crl.display(),
+                    ca_name(region)
+                )));
+            }
             Some(ca.clone())
         } else {
             // The same CA without its CRL must not admit the revoked users again.
@@ -112,9 +123,20 @@ pub(super) fn shared_name<'a>(bundles: impl Iterator<Item = &'a TrustBundle>) ->
     shared.map(|ca| ca.name.to_owned())
 }
 
+/// Returns true if `installed` has a newer CRL of some CA than `given`. That happens easily, because
+/// an agent of Puppet 7 downloads its CRL only once.
+fn has_older_crl(given: &[u8], installed: &[u8]) -> bool {
+    let given = Revocation::all_in(given);
+    Revocation::all_in(installed).iter().any(|current| {
+        let of_issuer = given.iter().filter(|list| list.issuer == current.issuer);
+        let newest = of_issuer.map(|list| list.this_update.as_secs()).max();
+        newest.is_some_and(|made| made < current.this_update.as_secs())
+    })
+}
+
 fn wrong_file(region: &RegionId, reason: &str) -> Failure {
     stop(format_args!(
-        "--peer-ca {region}: {reason}. To get the right file, run on a broker of {region}: {EXPORT} > {}",
+        "--peer-ca {region}: {reason}. To get the right file, run on the Puppet Server of {region}: {EXPORT} > {}",
         ca_name(region)
     ))
 }

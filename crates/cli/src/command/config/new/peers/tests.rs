@@ -155,6 +155,23 @@ async fn command_for_the_peer_names_the_whole_cluster_and_its_ca() {
 }
 
 #[tokio::test]
+async fn peer_ca_with_an_older_crl_is_refused() {
+    let machine = Machine::new("");
+    let other = Authority::new("Puppet CA: us");
+    let file = machine.file("us.pem");
+    let options = format!("{JOIN} --peer-ca us={}", file.display());
+    fs::write(machine.folder.file("us-crl.pem"), other.crl_between(2002, 4000, &[7])).unwrap();
+
+    fs::write(&file, other.pem() + &other.crl_between(2001, 4000, &[])).unwrap();
+    assert!(machine.error(&options).await.contains("has an older CRL"));
+
+    for year in [2002, 2003] {
+        fs::write(&file, other.pem() + &other.crl_between(year, 4000, &[7])).unwrap();
+        assert!(machine.plan(&options).await.is_ok(), "{year}");
+    }
+}
+
+#[tokio::test]
 async fn wrong_options_name_their_cure_and_write_nothing() {
     let machine = Machine::new("");
     fs::write(machine.file("namesake.pem"), Authority::new("Puppet CA: eu").pem()).unwrap();
