@@ -57,8 +57,8 @@ impl Machine {
         fs::write(self.file("broker.conf"), text).unwrap();
     }
 
-    /// Makes the plan for a command line. The advertised address needs no name server.
-    async fn plan(&self, options: &str) -> Result<Plan<'_>, Failure> {
+    /// Parses a command line. The advertised address needs no name server.
+    fn args(&self, options: &str) -> Result<Args, Failure> {
         let line = format!(
             "new --install --advertise 127.0.0.1:7440 --choria-config {} {options}",
             self.file("broker.conf").display()
@@ -66,7 +66,12 @@ impl Machine {
         let command = Args::augment_args(clap::Command::new("new"));
         let matches =
             command.try_get_matches_from(line.split_whitespace()).map_err(Failure::usage)?;
-        Box::pin(Plan::make(&Args::from_arg_matches(&matches).unwrap(), &self.folder)).await
+        Ok(Args::from_arg_matches(&matches).unwrap())
+    }
+
+    async fn plan(&self, options: &str) -> Result<Plan<'_>, Failure> {
+        let args = self.args(options)?;
+        Box::pin(Plan::make(&args, &self.folder)).await
     }
 
     async fn install(&self, options: &str) -> Config {
@@ -169,6 +174,23 @@ async fn peer_ca_with_an_older_crl_is_refused() {
         fs::write(&file, other.pem() + &other.crl_between(year, 4000, &[7])).unwrap();
         assert!(machine.plan(&options).await.is_ok(), "{year}");
     }
+}
+
+#[tokio::test]
+async fn vouch_name_changes_only_with_a_renewal() {
+    let machine = Machine::new("");
+    let file = machine.file("us.pem");
+    fs::write(&file, Authority::new("Puppet CA: us").pem()).unwrap();
+    let issued = machine.ca.write("vouch", &Subject::host("old.privileged.mcollective"));
+    fs::copy(issued.certificate, machine.folder.file(folder::VOUCH_CERTIFICATE)).unwrap();
+    let plan = machine.plan(&format!("{JOIN} --peer-ca us={}", file.display())).await.unwrap();
+    let same = machine.args("--vouch-name old.privileged.mcollective").unwrap();
+    let other = machine.args("--vouch-name new.privileged.mcollective").unwrap();
+
+    assert!(Box::pin(vouch::obtain(&same, &plan)).await.unwrap().is_none());
+    let error = Box::pin(vouch::obtain(&other, &plan)).await.err().expect("the command fails");
+
+    assert!(error.to_string().contains("add --renew-vouch"), "{error}");
 }
 
 #[tokio::test]

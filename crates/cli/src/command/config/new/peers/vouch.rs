@@ -8,6 +8,7 @@ use std::{
 use antiphon_core::Endpoint;
 use antiphon_identity::{
     TrustBundle,
+    inspect::Inspected,
     puppet_ca::{PuppetCa, PuppetCaError, SigningRequest},
     v1::CallerLists,
 };
@@ -75,6 +76,9 @@ pub(super) async fn obtain(args: &Args, plan: &Plan<'_>) -> Result<Option<NewVou
         return Ok(Some(NewVouch { certificate: absolute(certificate)?, key: absolute(key)? }));
     }
     if folder.file(folder::VOUCH_CERTIFICATE).exists() && !args.peers.renew_vouch {
+        if let Some(name) = &args.peers.vouch_name {
+            require_installed_name(folder, name)?;
+        }
         return Ok(None);
     }
     let enrolment = Enrolment::prepare(plan)?;
@@ -84,6 +88,21 @@ pub(super) async fn obtain(args: &Args, plan: &Plan<'_>) -> Result<Option<NewVou
         certificate: folder.file(PENDING_CERTIFICATE),
         key: folder.file(PENDING_KEY),
     }))
+}
+
+/// Fails if the installed certificate has another name. An operator changes the name after a theft,
+/// and must not assume that this alone has replaced the key.
+fn require_installed_name(folder: &Folder, name: &str) -> Result<(), Failure> {
+    let file = folder.file(folder::VOUCH_CERTIFICATE);
+    let chain = Inspected::from_file(&file).map_err(Failure::usage)?;
+    let mut names = chain.iter().take(1).flat_map(|certificate| &certificate.leaf.common_names);
+    if names.any(|installed| installed.eq_ignore_ascii_case(name)) {
+        return Ok(());
+    }
+    Err(stop(format_args!(
+        "--vouch-name {name}: {} has another name: to replace it and its key, add --renew-vouch",
+        file.display()
+    )))
 }
 
 /// A request to Puppet's CA.
