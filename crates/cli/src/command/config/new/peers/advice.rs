@@ -92,11 +92,18 @@ pub(super) fn for_peer(plan: &Plan<'_>, peer: &RegionId) -> String {
     let mut text = String::new();
     if plan.options.own_cas.contains(peer) {
         text = format!(
-            "Make this public file here, and copy it to the brokers of {peer}:\n  {EXPORT} > {}\n",
+            "Make this public file on this region's Puppet Server, and copy it to the brokers of {peer}:\n  {EXPORT} > {}\n",
             ca_name(&plan.region)
         );
     }
-    format!("{text}As root on each broker machine of {peer}, run:\n  {}", peer_command(plan, peer))
+    let command = peer_command(plan, peer);
+    text += &format!("As root on each broker machine of {peer}, run:\n  {command}");
+    for (region, gateway) in plan.options.gateways() {
+        if region == peer && gateway.port() != LINK_PORT {
+            text += &format!("\nOn {}, add: --advertise {gateway}", gateway.host());
+        }
+    }
+    text
 }
 
 pub(super) fn peer_command(plan: &Plan<'_>, peer: &RegionId) -> CommandLine {

@@ -160,6 +160,17 @@ async fn command_for_the_peer_names_the_whole_cluster_and_its_ca() {
 }
 
 #[tokio::test]
+async fn advice_for_the_peer_names_an_unusual_port() {
+    let machine = Machine::new("");
+    let plan = machine.plan("--region eu --peer us=a.example.net,b.example.net:443").await.unwrap();
+
+    let text = advice::for_peer(&plan, &"us".parse().unwrap());
+
+    assert!(text.ends_with("On b.example.net, add: --advertise b.example.net:443"), "{text}");
+    assert_eq!(text.matches("--advertise").count(), 1, "{text}");
+}
+
+#[tokio::test]
 async fn peer_ca_with_an_older_crl_is_refused() {
     let machine = Machine::new("");
     let other = Authority::new("Puppet CA: us");
