@@ -143,6 +143,13 @@ async fn certificates_and_facts_on_a_hung_disk_stop_no_request() {
     drop(fs::File::options().append(true).open(certificate).unwrap());
 
     until_printed(&fabric, &["status"], "the disk does not respond").await;
+    let admin = fabric.lab.gateway("us-1").unwrap().admin();
+    let is_refused = async || {
+        let output = run(&["gateway", "reload", "--admin", &admin]).await;
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        printed.contains("cannot be read: the disk does not respond").then_some(())
+    };
+    assert!(wait::until(PATIENCE, is_refused).await.is_some(), "a reload is not refused");
     until_both_answer(&fabric).await;
     assert_stops(fabric.lab.gateway_mut("us-1").unwrap().process_mut()).await;
 }

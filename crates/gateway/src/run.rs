@@ -159,7 +159,11 @@ async fn drive(config: Config) -> anyhow::Result<()> {
             _ = hangup.recv() => {
                 // An error means that the shell has ended, which `wait` reports.
                 let query = ReloadQuery { by: "SIGHUP".to_owned(), ..ReloadQuery::default() };
-                drop(reloads.reload(query).await);
+                tokio::select! {
+                    _ = reloads.reload(query) => {}
+                    // The reload may wait for a hung disk.
+                    _ = signals.next() => break,
+                }
             }
         }
     }

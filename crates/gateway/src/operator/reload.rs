@@ -12,6 +12,7 @@ use antiphon_admin::{
 };
 use antiphon_config::read_text;
 use antiphon_core::policy::Policy;
+use antiphon_host::disk;
 use tokio::sync::{mpsc, watch};
 
 use self::candidate::Candidate;
@@ -51,7 +52,7 @@ impl Reloader {
                     let Some((query, sender)) = order else { return };
                     let outcome = self.reload(&query).await;
                     // A new watcher would wait for the disk that has just failed the reload.
-                    if !antiphon_host::disk::is_stalled(&self.config.file) {
+                    if !self.is_disk_stalled() {
                         watcher = self.watcher();
                     }
                     // If the operator has left, the log has the result.
@@ -63,6 +64,11 @@ impl Reloader {
                 return;
             }
         }
+    }
+
+    /// Returns true if a read of the configuration, or of a file that it names, still hangs.
+    fn is_disk_stalled(&self) -> bool {
+        disk::is_stalled(&self.config.file)
     }
 
     fn watcher(&self) -> FileWatcher {
@@ -110,6 +116,11 @@ impl Reloader {
             }
         }
         drop(source);
+        // Further reads would hang too, and the operator would get no answer.
+        if !outcome.accepted && self.is_disk_stalled() {
+            self.log(&outcome, &query.by);
+            return Ok(outcome);
+        }
         if !outcome.accepted && self.config.policy.file.is_some() {
             let applied = policies.reload(Purpose::Apply, &query.by).await?;
             for warning in applied.trial.returning_halts.iter().map(warn_of_return) {
@@ -189,9 +200,11 @@ impl Reloader {
 
     /// Reports to the shell how the files differ from what is in force.
     async fn compare_files(&self) -> Result<(), ShellGone> {
-        let (unapplied, source) = (self.unapplied(), &self.config.policy);
+        let unapplied = disk::access(&self.config.file, || self.unapplied());
+        let source = &self.config.policy;
         let policy = source.file.as_ref().map(|file| {
-            let read = read_text(file).and_then(|text| source.read_text(file, &text));
+            let text = disk::access(file, || read_text(file));
+            let read = text.and_then(|text| source.read_text(file, &text));
             read.ok().map(|read| read.policy)
         });
         let report = move |shell: &mut Shell| {
