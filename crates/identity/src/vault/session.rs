@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use antiphon_errors::with_sources;
+use antiphon_host::disk;
 use antiphon_text::read_sound_text;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -148,7 +149,8 @@ fn spent(source: &SecretId, answer: &Answer) -> VaultError {
 
 fn read(path: &Path) -> Result<Secret, VaultError> {
     let wrong = |detail: String| VaultError::SecretFile { path: path.to_owned(), detail };
-    let text = read_sound_text(path).map_err(|error| wrong(error.to_string()))?;
+    let text = disk::access(path, || read_sound_text(path));
+    let text = text.map_err(|error| wrong(error.to_string()))?;
     let text = text.trim();
     if text.is_empty() {
         return Err(wrong("is empty".to_owned()));
