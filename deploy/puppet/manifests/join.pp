@@ -37,8 +37,14 @@ class antiphon::join {
   # The checksum of the inputs is stored only after a success. With `refreshonly`, a failed command would not run again.
   $inputs = "/etc/choria/*.conf /etc/choria/plugin.d/*.cfg ${folder}/*.pem"
   $checksum = "{ echo ${sha256($arguments)}; cat ${inputs} 2>/dev/null; } | sha256sum"
+  $steps = [
+    "rm -f ${folder}/applied",
+    # In the locale C, Puppet fails at output that is not ASCII, such as the arrow of `systemctl enable`.
+    "{ ${join} ${arguments} && ${checksum} >${folder}/applied; } 2>&1 | tr -cd '\\n -~'",
+    "test -e ${folder}/applied",
+  ]
   exec { $join:
-    command   => "rm -f ${folder}/applied && ${join} ${arguments} && ${checksum} >${folder}/applied",
+    command   => $steps.join('; '),
     unless    => "test -e /etc/antiphon/gateway.toml && test \"\$(${checksum})\" = \"\$(cat ${folder}/applied)\"",
     path      => ['/usr/sbin', '/usr/bin', '/sbin', '/bin'],
     provider  => shell,
