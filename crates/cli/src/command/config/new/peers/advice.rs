@@ -4,7 +4,7 @@ use antiphon_core::{Endpoint, RegionId};
 use antiphon_gateway::config::Config;
 
 use super::{
-    peer_ca::{EXPORT, PeerCa, ca_name},
+    peer_ca::{EXPORT, PeerCa, ca_name, crl_name},
     plan::{FABRIC_DEFAULT, Plan},
 };
 use crate::{
@@ -37,7 +37,25 @@ pub(super) fn consequences(plan: &Plan<'_>, config: &Config) -> Vec<String> {
         );
     }
     paragraphs.push(reach(plan, config));
+    paragraphs.extend(unlisted_crls(plan));
     paragraphs
+}
+
+/// Returns a warning for each CRL on this command line, if the gateway uses a list of regions.
+pub(super) fn unlisted_crls(plan: &Plan<'_>) -> Vec<String> {
+    if !plan.has_list() {
+        return Vec::new();
+    }
+    // The CRL of an earlier run is in a file of its own.
+    let given = plan.peer_cas.iter().filter(|peer| peer.crl.as_ref() == Some(&peer.ca));
+    let warnings = given.map(|PeerCa { region, .. }| {
+        format!(
+            "--peer-ca {region}: this CRL revokes no caller whose CA comes from the list of regions \
+             (warning). To put it into the list, run:\n  antiphon region revoke {region} --crl {}",
+            plan.folder.file(&crl_name(region)).display()
+        )
+    });
+    warnings.collect()
 }
 
 fn callers(plan: &Plan<'_>, PeerCa { region, crl, .. }: &PeerCa) -> String {
@@ -55,7 +73,9 @@ fn callers(plan: &Plan<'_>, PeerCa { region, crl, .. }: &PeerCa) -> String {
             plan.region
         )
     };
-    if crl.is_none() {
+    if crl.is_none() && plan.has_list() {
+        text += &format!("\nTo revoke callers, run: antiphon region revoke {region} --crl FILE");
+    } else if crl.is_none() {
         text += &format!(
             "\nThe file of --peer-ca has no CRL, so certificates that {region} has revoked are accepted \
              here. This prints a file with it there: {EXPORT}"

@@ -144,6 +144,11 @@ impl<'a> Plan<'a> {
         [&self.region].into_iter().chain(self.options.peers.keys())
     }
 
+    /// Returns true if the gateway has adopted a signed list of regions.
+    pub(super) fn has_list(&self) -> bool {
+        self.document.contains_key("regions")
+    }
+
     /// Returns true if the configuration names the key to vouch with that this command manages.
     pub(super) fn needs_vouch_key(&self) -> bool {
         let key = self.document.get("vouch").and_then(|vouch| vouch.get("key"));

@@ -188,6 +188,24 @@ async fn peer_ca_with_an_older_crl_is_refused() {
 }
 
 #[tokio::test]
+async fn peer_crl_with_a_list_names_region_revoke() {
+    let machine = Machine::new("");
+    let other = Authority::new("Puppet CA: us");
+    let file = machine.file("us.pem");
+    fs::write(&file, other.pem() + &other.crl(&[], false)).unwrap();
+    let options = format!("--peer-ca us={}", file.display());
+    let first = machine.install(JOIN).await;
+    assert!(advice::unlisted_crls(&machine.plan(&options).await.unwrap()).is_empty());
+    fs::write(&first.file, format!("{}\n[regions]\nlist = \"a.regions\"\n", first.text)).unwrap();
+
+    let plan = machine.plan(&options).await.unwrap();
+    let text = advice::consequences(&plan, &first).join("\n");
+
+    assert!(text.contains("revokes no caller"), "{text}");
+    assert!(text.contains("antiphon region revoke us --crl"), "{text}");
+}
+
+#[tokio::test]
 async fn vouch_name_changes_only_with_a_renewal() {
     let machine = Machine::new("");
     let file = machine.file("us.pem");
