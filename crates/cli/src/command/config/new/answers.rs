@@ -78,6 +78,10 @@ impl Answers {
     /// Takes the values from flags and from the certificate, and asks for the missing ones.
     pub(super) fn gather(args: Args) -> Result<Self, Failure> {
         let mut prompt = Prompt::at_terminal();
+        prompt.hint = peer_hint(&args);
+        if let Some(hint) = prompt.hint.filter(|_| prompt.answers) {
+            message(hint);
+        }
         let folder = args.file.parent().unwrap_or(Path::new("")).to_owned();
         let certificate =
             prompt.want(args.certificate, "--certificate", "Certificate of the gateway (PEM file)");
@@ -241,6 +245,14 @@ impl Answers {
     }
 }
 
+/// Returns a hint about `--peer`, if the operator installs without having chosen another way.
+fn peer_hint(args: &Args) -> Option<&'static str> {
+    (args.install && args.certificate.is_none() && args.join.is_none()).then_some(
+        "On the machine of Choria's broker, give only --region NAME and --peer REGION=HOST instead. \
+         With --force, repeat the options of earlier runs too",
+    )
+}
+
 /// Returns the port for metrics and health, which depends on the port for links.
 pub(super) fn http_port(link: u16, broker: &[ServerUrl]) -> u16 {
     // Several gateways on one host differ in their port for links. A port such as 443 is chosen
@@ -322,12 +334,14 @@ struct Prompt {
     missing: Vec<&'static str>,
     /// The reason why the names in the certificate do not answer the questions about the gateway.
     note: String,
+    /// Another way to supply the values.
+    hint: Option<&'static str>,
 }
 
 impl Prompt {
     fn at_terminal() -> Self {
         let answers = io::stdin().is_terminal() && io::stderr().is_terminal();
-        Self { answers, missing: Vec::new(), note: String::new() }
+        Self { answers, missing: Vec::new(), note: String::new(), hint: None }
     }
 
     /// Returns the known value, or asks until the answer is valid. If there is no answer, the flag
@@ -376,13 +390,34 @@ impl Prompt {
     fn missing(&self) -> Failure {
         let named = |flag: &&str| ["--fabric", "--region", "--gateway"].contains(flag);
         let note = if self.missing.iter().any(named) { self.note.as_str() } else { "" };
-        Failure::usage(anyhow!("missing: {}{note}", human::list(&self.missing)))
+        let hint = self.hint.map(|hint| format!(". {hint}")).unwrap_or_default();
+        Failure::usage(anyhow!("missing: {}{note}{hint}", human::list(&self.missing)))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use clap::{Args as _, FromArgMatches};
+
     use super::*;
+
+    #[test]
+    fn install_without_values_mentions_peer() {
+        for (line, has_hint) in [
+            ("new --install --force", true),
+            ("new --install", true),
+            ("new --install --certificate a.pem", false),
+            ("new --force", false),
+        ] {
+            let command = Args::augment_args(clap::Command::new("new"));
+            let matches = command.try_get_matches_from(line.split_whitespace()).unwrap();
+            let hint = peer_hint(&Args::from_arg_matches(&matches).unwrap());
+
+            let error = Prompt { hint, ..Prompt::at_terminal() }.missing().to_string();
+
+            assert_eq!(error.contains("--peer REGION=HOST"), has_hint, "{line}: {error}");
+        }
+    }
 
     #[test]
     fn the_host_is_named_as_in_its_certificate() {
