@@ -3,17 +3,30 @@
 //! Files are read here, outside the shell's loop. If a policy cannot be read, the old one stays in
 //! force, and the problems are returned to the caller, logged and shown in the report.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_admin::{OUTCOME_SCHEMA, PolicyOutcome, Purpose};
 use antiphon_errors::with_sources;
-use tokio::sync::{Mutex, MutexGuard};
+use antiphon_host::disk;
+use tokio::{
+    sync::{Mutex, MutexGuard},
+    task::spawn_blocking,
+    time::timeout,
+};
 
 use crate::{
     config::{PolicySource, Problems, ReadPolicy, require_policy},
     credentials::callers::Callers,
     shell::{PolicyOrder, ShellGone, ShellHandle},
 };
+
+/// Time limit for reading all files of a policy or a configuration. Later reloads wait meanwhile.
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const STALLED: &str = "the disk does not respond";
 
 /// A handle that tries policies and puts them in force. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -46,7 +59,7 @@ impl Policies {
             return Ok(PolicyOutcome { schema, problems, ..PolicyOutcome::default() });
         };
         let (files, name) = (Arc::clone(&settings), file.display().to_string());
-        let read = off_loop(move || {
+        let read = off_loop(file.clone(), move || {
             with_problem_texts(files.read(&file)).and_then(|policy| with_callers(&files, policy))
         });
         self.order(read.await, name, purpose, by).await
@@ -61,7 +74,8 @@ impl Policies {
     ) -> Result<PolicyOutcome, ShellGone> {
         let settings = self.lock().await;
         let (files, source) = (Arc::clone(&settings), name.clone());
-        let read = off_loop(move || {
+        // The text has arrived already, so only the files that prove callers can hang.
+        let read = off_loop(PathBuf::from("policy.callers"), move || {
             let file = Path::new(&name);
             let policy = require_policy(file, &text).and_then(|()| files.read_text(file, &text));
             with_problem_texts(policy).and_then(|policy| with_callers(&files, policy))
@@ -95,10 +109,36 @@ fn with_callers(files: &PolicySource, policy: ReadPolicy) -> Result<Read, Vec<St
     }
 }
 
+/// Runs `read` on another thread, with a time limit. Messages about a hung disk name `file`.
 async fn off_loop(
+    file: PathBuf,
     read: impl FnOnce() -> Result<Read, Vec<String>> + Send + 'static,
 ) -> Result<Read, Vec<String>> {
-    tokio::task::spawn_blocking(read)
-        .await
-        .unwrap_or_else(|error| Err(vec![format!("cannot read the policy: {error}")]))
+    let stalled = vec![format!("{}: cannot be read: {STALLED}", file.display())];
+    if disk::is_stalled(&file) {
+        return Err(stalled);
+    }
+    let reading = spawn_blocking(move || disk::access(&file, read));
+    let Ok(ended) = timeout(READ_TIMEOUT, reading).await else { return Err(stalled) };
+    ended.unwrap_or_else(|error| Err(vec![format!("cannot read the policy: {error}")]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn read_of_a_hung_file_times_out() {
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let reading = off_loop(PathBuf::from("hung.toml"), move || {
+            released.recv_timeout(Duration::from_secs(30)).ok();
+            Err(Vec::new())
+        });
+
+        // The paused clock does not advance by itself while blocking work runs.
+        let (read, ()) = tokio::join!(reading, tokio::time::advance(READ_TIMEOUT * 2));
+        drop(release);
+
+        assert_eq!(read.err().unwrap(), ["hung.toml: cannot be read: the disk does not respond"]);
+    }
 }

@@ -69,6 +69,7 @@ impl Reloader {
     /// Returns true if a read of the configuration, or of a file that it names, still hangs.
     fn is_disk_stalled(&self) -> bool {
         disk::is_stalled(&self.config.file)
+            || self.config.policy.file.as_deref().is_some_and(disk::is_stalled)
     }
 
     fn watcher(&self) -> FileWatcher {
@@ -134,7 +135,10 @@ impl Reloader {
         }
         outcome.policy_changed = self.shell.call(Shell::policy_in_force).await? != before;
         self.log(&outcome, &query.by);
-        self.compare_files().await?;
+        // The policy file may have stalled just now.
+        if outcome.accepted || !self.is_disk_stalled() {
+            self.compare_files().await?;
+        }
         Ok(outcome)
     }
 

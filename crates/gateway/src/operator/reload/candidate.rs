@@ -1,6 +1,6 @@
 //! Reads and checks a configuration that is to replace the one in force. Changes nothing.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use antiphon_admin::{KeyChange, Purpose, ReloadOutcome};
 use antiphon_config::read_text;
@@ -11,12 +11,9 @@ use tokio::{task::spawn_blocking, time::timeout};
 
 use crate::{
     config::{self, Config, Problems, ReadPolicy},
+    operator::policies::{READ_TIMEOUT, STALLED},
     shell::{NewConfig, PolicyOrder},
 };
-
-/// Time limit for reading all files. Answers to other questions wait behind a reload.
-const READ_TIMEOUT: Duration = Duration::from_secs(10);
-const STALLED: &str = "the disk does not respond";
 
 /// The content of the configuration file.
 pub(super) struct Candidate {
