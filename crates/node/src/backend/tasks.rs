@@ -6,6 +6,7 @@
 mod accepted;
 mod cache;
 mod catalog;
+mod connector;
 mod machine;
 mod report;
 mod script;
@@ -15,13 +16,14 @@ mod sweep;
 use std::sync::Arc;
 use std::time::Duration;
 
-use antiphon_puppet::{Server, ServerError, TaskFile, TaskName};
+use antiphon_puppet::{TaskFile, TaskName};
 use serde_json::{Map, Value};
 
 use super::job::Running;
-use crate::config::{PuppetServer, TasksConfig};
+use crate::config::TasksConfig;
 pub(crate) use cache::{Cache, CacheError};
 pub(crate) use catalog::{Catalog, CatalogError, Offer};
+use connector::Connector;
 pub(crate) use report::{OUTPUT_BYTES_MAX, Report};
 pub(crate) use spool::{Spool, SpoolError};
 use sweep::Sweep;
@@ -69,9 +71,10 @@ pub(crate) enum InputMethod {
 
 impl Tasks {
     pub(crate) fn new(config: &TasksConfig) -> Self {
+        let connector = Arc::new(Connector::new(&config.files));
         Self {
-            catalog: Catalog::new(config),
-            cache: Arc::new(Cache::new(config.cache.clone(), config.files.clone())),
+            catalog: Catalog::new(config, Arc::clone(&connector)),
+            cache: Arc::new(Cache::new(config.cache.clone(), config.files.clone(), connector)),
             spool: Spool::new(&config.spool),
             sweep: Sweep::default(),
         }
@@ -91,15 +94,4 @@ impl Tasks {
         let path = job.folder.clone();
         job.start().map_err(|source| SpoolError::Write { path, source })
     }
-}
-
-/// Returns a client for the Puppet Server: the first one in DNS, as in Choria's agent, or the configured
-/// one.
-async fn connect(server: &PuppetServer) -> Result<Server, ServerError> {
-    let found = match &server.srv {
-        Some(srv) => srv.look_up().await.unwrap_or_default(),
-        None => Vec::new(),
-    };
-    let found = found.first().map(|found| format!("https://{}:{}", found.host(), found.port()));
-    Server::new(found.as_ref().unwrap_or(&server.url), &server.tls)
 }

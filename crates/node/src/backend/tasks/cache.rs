@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use super::script::{self, ScriptError};
-use super::{NOT_CANCELLED, connect};
+use super::{Connector, NOT_CANCELLED};
 use crate::backend::job::UNFINISHED;
 use crate::config::TaskFiles;
 
@@ -24,6 +24,7 @@ const TRIES: usize = 2;
 pub(crate) struct Cache {
     folder: PathBuf,
     origin: TaskFiles,
+    connector: Arc<Connector>,
 }
 
 /// The reason why a file is not available.
@@ -49,8 +50,8 @@ impl CacheError {
 }
 
 impl Cache {
-    pub(super) fn new(folder: PathBuf, origin: TaskFiles) -> Self {
-        Self { folder, origin }
+    pub(super) fn new(folder: PathBuf, origin: TaskFiles, connector: Arc<Connector>) -> Self {
+        Self { folder, origin, connector }
     }
 
     pub(super) fn folder(&self) -> &Path {
@@ -101,7 +102,7 @@ impl Cache {
         match &self.origin {
             TaskFiles::Server(server) => {
                 let filename = first.filename.clone();
-                let server = connect(server).await;
+                let server = self.connector.connect(server).await;
                 let server = server.map_err(|source| CacheError::Server { filename, source })?;
                 for file in files {
                     let patience = deadline.saturating_duration_since(Instant::now());

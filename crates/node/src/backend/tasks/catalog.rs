@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
 use super::accepted::Accepted;
-use super::{connect, machine};
+use super::{Connector, machine};
 use crate::config::{Environments, TaskFiles, TasksConfig};
 
 /// The time for which a description from the Puppet Server is used again. Callers often ask all nodes
@@ -32,6 +32,7 @@ pub(crate) struct Offer {
 #[derive(Debug)]
 pub(crate) struct Catalog {
     source: TaskFiles,
+    connector: Arc<Connector>,
     environments: Environments,
     known: Mutex<BTreeMap<(TaskName, String), Known>>,
     accepted: Accepted,
@@ -73,9 +74,9 @@ impl CatalogError {
 }
 
 impl Catalog {
-    pub(super) fn new(config: &TasksConfig) -> Self {
+    pub(super) fn new(config: &TasksConfig, connector: Arc<Connector>) -> Self {
         Self {
-            source: config.files.clone(),
+            source: config.files.clone(), connector,
             environments: config.environments.clone(),
             known: Mutex::default(),
             accepted: Accepted::new(&config.cache),
@@ -164,7 +165,7 @@ impl Catalog {
             TaskFiles::Server(server) => {
                 let answer = timeout_at(deadline, async {
                     let patience = deadline.saturating_duration_since(Instant::now());
-                    let server = connect(server).await?.with_patience(patience);
+                    let server = self.connector.connect(server).await?.with_patience(patience);
                     server.task(name, environment).await
                 });
                 let answer = answer.await.map_err(|_| CatalogError::Late(name.clone()))?;
