@@ -32,7 +32,9 @@ impl Host {
         let tools = "test -x /usr/sbin/sshd && command -v sudo && command -v script";
         let probe = Command::new("unshare").args(["--mount", "sh", "-c", tools]).output().await;
         if !probe.is_ok_and(|probe| probe.status.success()) {
-            writeln!(io::stderr(), "skipped: ssh:// needs root, sshd, sudo and script").unwrap();
+            // The test harness hides what `eprintln!` prints in a test that passes.
+            let note = b"skipped: ssh:// needs root, sshd, sudo and script\n";
+            io::stderr().write_all(note).unwrap();
             return None;
         }
         let fabric = Fabric::up(|options| {
