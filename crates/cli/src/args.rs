@@ -150,7 +150,7 @@ pub enum Command {
     /// Take the links to another region out of use, or use them again
     #[command(subcommand)]
     Link(link::Command),
-    /// Show what observing gateways would forward, or start and end observing
+    /// Start or end observing, or show what would be forwarded
     Observe(observe::Args),
     /// Show, check or change the policy of the gateway
     #[command(subcommand)]
