@@ -87,7 +87,7 @@ async fn refusals_are_shown(fabric: &Fabric) {
     assert!(code == Some(2) && explained.contains("refused by us"), "{explained}");
     assert!(explained.contains("accept rule quiet denies it"), "{explained}");
     until(fabric, "us-1", "requests", "us: refused (policy-accept)").await;
-    would_change_requests(fabric, "").await;
+    would_change_requests(fabric, "[default]\n").await;
 }
 
 /// Runs a command at one gateway. Returns its output and its exit code.
