@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use antiphon_lab::wait;
 use antiphon_testkit::pki::{Authority, Subject};
 use antiphon_tests::Peer;
 use antiphon_wire::Transport;
@@ -117,8 +118,9 @@ async fn only_named_hosts_link_and_both_ends_report_the_others() {
     }
     operator.until_linked(&all).await;
     for host in all {
-        let status = operator.succeed(host, "antiphon status -o json || true").await;
-        assert!(!status.contains("--peer"), "{status}");
+        let status = async || operator.succeed(host, "antiphon status -o json || true").await;
+        let is_quiet = async || (!status().await.contains("--peer")).then_some(());
+        assert!(wait::until(PATIENCE, is_quiet).await.is_some(), "{}", status().await);
     }
 }
 

@@ -25,6 +25,7 @@ impl Shell {
                     None => self.suspect_one_way(&gateway),
                 }
                 self.state.troubles.linked(&gateway, dialed.as_ref());
+                self.state.troubles.accepted_at(&peer.endpoint.to_string());
                 self.state.troubles.had_sibling |= peer.region == self.config.region;
                 self.audit.linked(&gateway, &peer.region);
                 self.drive(Event::LinkUp { link, peer, dialed });

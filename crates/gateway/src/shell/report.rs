@@ -170,6 +170,10 @@ impl Shell {
         let mut facts = self.state.troubles.facts();
         facts.one_way = self.state.one_way.facts();
         facts.outdated = self.state.troubles.still_outdated(self.clock.now().mono);
+        // A handshake that began before a reload is still judged by the earlier names.
+        let is_named =
+            |host: &str| self.config.naming.names.values().flatten().any(|name| name == host);
+        facts.refusals.retain(|refusal| !refusal.unknown_host().is_some_and(is_named));
         let is_closed = |dial: &DialFacts| {
             dial.gateway.is_none()
                 && dial

@@ -154,6 +154,14 @@ impl Troubles {
         });
     }
 
+    /// Forgets that the gateway at this address has rejected our name. If it has opened the link, no
+    /// dial of ours shows that it accepts the name now.
+    pub(in crate::shell) fn accepted_at(&mut self, endpoint: &str) {
+        self.dials.retain(|_, dial| {
+            dial.endpoint != endpoint || !dial.reason.ends_with(DialFacts::NAME_REJECTED)
+        });
+    }
+
     pub(in crate::shell) fn note_address(&mut self, peer: &Hello, address: String) {
         if self.addresses.len() >= ADDRESSES_MAX {
             self.addresses.pop_first();
