@@ -69,36 +69,47 @@ async fn until_printed(operator: &Operator, line: &str, text: &str) -> String {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn full_list_revokes_a_user_and_a_crl_names_the_gateways_in_it() {
-    let operator = Operator::with_two_regions().await;
-    for host in ["us-1", "us-2"] {
-        renew(&operator, host, &ca_of_us(&operator)).await;
-    }
-    fill(&operator, 0..512, 1).await;
-    let pki = operator.fabric.lab.region("us").unwrap().pki();
-    pki.issue(&[Profile::client("mallory.mcollective")], &|_| ()).unwrap();
-    let files = pki.files("mallory.mcollective");
-    operator.copy(&files.certificate, "mallory.pem");
+mod soak {
+    use super::*;
 
-    let revoke = "antiphon region revoke us --certificate mallory.pem --wait 60s";
-    expect(&operator, "eu-1", revoke, (0, &["256 earlier revocations are merged", "4 of 4"])).await;
-    let mallory =
-        Caller::holding(&files.certificate, &files.key).called("choria=mallory.mcollective");
-    assert_eq!(operator.ping("us", &mallory, 2).await, operator.nodes(&["us"]));
-    let check = "antiphon check --no-ping | grep POLI-012";
-    let line = until_printed(&operator, check, "the caller's certificate is revoked").await;
-    assert!(!line.contains("warning"), "{line}");
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "verifies thousands of signatures: make soak-real"]
+    async fn full_list_revokes_a_user_and_a_crl_names_the_gateways_in_it() {
+        let operator = Operator::with_two_regions().await;
+        for host in ["us-1", "us-2"] {
+            renew(&operator, host, &ca_of_us(&operator)).await;
+        }
+        fill(&operator, 0..512, 1).await;
+        let pki = operator.fabric.lab.region("us").unwrap().pki();
+        pki.issue(&[Profile::client("mallory.mcollective")], &|_| ()).unwrap();
+        let files = pki.files("mallory.mcollective");
+        operator.copy(&files.certificate, "mallory.pem");
 
-    write_crl(&operator, &["us-1", "us-2", "a node"]);
-    expect(&operator, "us-1", REVOKE_CRL, (64, &["nobody was revoked", "in use at us-1, us-2"]))
+        let revoke = "antiphon region revoke us --certificate mallory.pem --wait 60s";
+        expect(&operator, "eu-1", revoke, (0, &["256 earlier revocations are merged", "4 of 4"]))
+            .await;
+        let mallory =
+            Caller::holding(&files.certificate, &files.key).called("choria=mallory.mcollective");
+        assert_eq!(operator.ping("us", &mallory, 2).await, operator.nodes(&["us"]));
+        let check = "antiphon check --no-ping | grep POLI-012";
+        let line = until_printed(&operator, check, "the caller's certificate is revoked").await;
+        assert!(!line.contains("warning"), "{line}");
+
+        write_crl(&operator, &["us-1", "us-2", "a node"]);
+        expect(
+            &operator,
+            "us-1",
+            REVOKE_CRL,
+            (64, &["nobody was revoked", "in use at us-1, us-2"]),
+        )
         .await;
-    operator.until_linked(&GATEWAYS).await;
+        operator.until_linked(&GATEWAYS).await;
 
-    write_crl(&operator, &["us-2", "a node"]);
-    let named = ["in use at us-2:", "2 certificates newly revoked"];
-    expect(&operator, "us-1", &format!("{REVOKE_CRL} --wait 1s"), (3, &named)).await;
-    operator.until_linked(&GATEWAYS[..3]).await;
+        write_crl(&operator, &["us-2", "a node"]);
+        let named = ["in use at us-2:", "2 certificates newly revoked"];
+        expect(&operator, "us-1", &format!("{REVOKE_CRL} --wait 1s"), (3, &named)).await;
+        operator.until_linked(&GATEWAYS[..3]).await;
+    }
 }
 
 mod causes {

@@ -31,6 +31,8 @@ pub use address::{ChoiceError, LabError};
 
 /// The time that a gateway may take to answer. A healthy one answers at once.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The further time for each entry of a list of regions, whose signatures the gateway verifies.
+const ENTRY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The most open questions on one connection. A gateway takes 32 calls on a connection, and the time
 /// that a further one waits would count against its timeout.
@@ -274,7 +276,9 @@ impl AdminConnection {
         entries: &ListFile,
         purpose: Purpose,
     ) -> Result<Submitted, Failure> {
-        in_time(&self.address, self.client.submit_regions(entries, purpose, who())).await
+        let count = u32::try_from(entries.entries.len()).unwrap_or(u32::MAX);
+        let limit = ANSWER_TIMEOUT + ENTRY_TIMEOUT * count;
+        within(limit, &self.address, self.client.submit_regions(entries, purpose, who())).await
     }
 
     /// Waits until the gateway no longer answers. Its admin service ends with the process.
@@ -306,8 +310,16 @@ async fn in_time<T>(
     address: &Address,
     answer: impl Future<Output = Result<T, AdminError>>,
 ) -> Result<T, Failure> {
-    let late = || anyhow!("{address}: no answer within {}s", ANSWER_TIMEOUT.as_secs());
-    let answer = antiphon_https::dns::timeout(ANSWER_TIMEOUT, answer).await;
+    within(ANSWER_TIMEOUT, address, answer).await
+}
+
+async fn within<T>(
+    limit: Duration,
+    address: &Address,
+    answer: impl Future<Output = Result<T, AdminError>>,
+) -> Result<T, Failure> {
+    let late = || anyhow!("{address}: no answer within {}s", limit.as_secs());
+    let answer = antiphon_https::dns::timeout(limit, answer).await;
     let answer = answer.ok_or_else(late).map_err(Failure::unanswered)?;
     answer.map_err(|error| failure(address, error))
 }
