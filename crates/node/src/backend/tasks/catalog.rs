@@ -76,7 +76,8 @@ impl CatalogError {
 impl Catalog {
     pub(super) fn new(config: &TasksConfig, connector: Arc<Connector>) -> Self {
         Self {
-            source: config.files.clone(), connector,
+            source: config.files.clone(),
+            connector,
             environments: config.environments.clone(),
             known: Mutex::default(),
             accepted: Accepted::new(&config.cache),
