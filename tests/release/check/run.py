@@ -14,7 +14,9 @@ SHIPPED = results.FOLDER / "antiphon"
 # Variables that would make a step check less, or another program. Steps do not inherit them.
 SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "OUTDATED", "PROFILE", "RATE", "SITES", "UPDATE"}
 # make exports the STEPS of release-check, but test-cluster selects its own steps with that name.
-SHORTCUTS |= {"STEPS"}
+SHORTCUTS |= {"STEPS", "HOLD"}
+# These would change the platform of the program.
+SHORTCUTS |= {"SYSROOT", "ARCH"}
 SHORTCUT_PREFIXES = ("TEST_FLAGS", "CHAOS_", "SOAK_", "FUZZ_", "CARGO_PROFILE_")
 # The exit codes of .ci/step.
 OUTCOMES: dict[int, results.Outcome] = {0: "passed", 77: "skipped"}
