@@ -31,7 +31,7 @@ pub(crate) struct Connections {
     pub(crate) task: Task,
 }
 
-/// What its link and its adverts show about a gateway.
+/// The state of a gateway, as its link and its adverts show it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Signs {
     /// When it was last heard on its link; `None` without a working link.
@@ -61,7 +61,7 @@ struct Watched {
     state: State,
     /// When it was last heard through the broker, or when the watch began.
     heard: Duration,
-    /// Whether its last beacon showed it in the queue groups; `None` before the first one.
+    /// True if its last beacon showed it in the queue groups; `None` before the first one.
     joined: Option<bool>,
     /// True if its link has fallen silent, and its host has not closed it since.
     has_silent_link: bool,
