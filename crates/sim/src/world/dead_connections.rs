@@ -47,7 +47,7 @@ impl World {
     }
 
     /// Sends a report behind the broker's earlier messages. It draws no random delay, so that pings do
-    /// not change the world that a seed stands for.
+    /// not change the world that a seed generates.
     fn report_ping(&mut self, slot: Slot, ping: BrokerPing) {
         let process = self.process(slot);
         let Some(connection) = process.connection else { return };

@@ -183,7 +183,7 @@ struct Journey<'a> {
     from: &'a RegionId,
     to: &'a RegionId,
     prefer: Option<&'a GatewayId>,
-    /// True on the way back.
+    /// True on the return path.
     back: bool,
 }
 
