@@ -14,7 +14,13 @@ from pathlib import Path
 CLONE_NEWNET = 0x40000000
 PR_SET_PDEATHSIG = 1
 TUNSETIFF = 0x400454CA
-IFF_TUN_WITHOUT_HEADER = 0x1001
+TUNSETOFFLOAD = 0x400454D0
+# IFF_TUN, IFF_NO_PI and IFF_VNET_HDR: IP packets, each behind a header that describes its segments.
+DEVICE_FLAGS = 0x5001
+# TUN_F_CSUM and TUN_F_TSO4.
+SEGMENTATION_OFFLOAD = 0x03
+# The largest buffer of a TCP socket on fast lines. 1 Gbit/s with a round trip of 80 ms keeps 10 MB in flight.
+FAST_BUFFER_BYTES = 32 << 20
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -61,7 +67,7 @@ class Namespace:
             check(LIBC.unshare(CLONE_NEWNET), "unshare")
             self.handle = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
             self.device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
-            fcntl.ioctl(self.device, TUNSETIFF, struct.pack("16sH22x", b"line", IFF_TUN_WITHOUT_HEADER))
+            fcntl.ioctl(self.device, TUNSETIFF, struct.pack("16sH22x", b"line", DEVICE_FLAGS))
             # The device's queue is long, so that only the relay drops packets. CUBIC is the default of Linux,
             # whatever this machine prefers.
             commands = f"""link set lo up
@@ -77,6 +83,18 @@ class Namespace:
         with returning():
             check(LIBC.setns(self.handle, CLONE_NEWNET), "setns")
             yield
+
+    def tune_for_speed(self) -> None:
+        """Lets one TCP connection fill a line of 1 Gbit/s.
+
+        TCP then hands the device a millisecond's segments as one packet, as it does with a network card, so that the
+        relay has few packets to carry."""
+        fcntl.ioctl(self.device, TUNSETOFFLOAD, SEGMENTATION_OFFLOAD)
+        with self.entered():
+            for name in ("tcp_rmem", "tcp_wmem"):
+                setting = Path("/proc/sys/net/ipv4", name)
+                least, initial, _ = setting.read_text().split()
+                setting.write_text(f"{least} {initial} {FAST_BUFFER_BYTES}")
 
     def probe_mtu(self) -> None:
         """Lets TCP try smaller segments when large ones get no answer."""
