@@ -12,13 +12,17 @@ from dataclasses import dataclass, field
 
 BROADCAST = "mcollective.broadcast.agent.discovery"
 CALLER = "choria=alice.mcollective"
-REPLIES = "mcollective.reply." + hashlib.md5(CALLER.encode(), usedforsecurity=False).hexdigest()
 
 Stream = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 def node_subject(region: str) -> str:
     return f"mcollective.node.n0.{region}.example.net"
+
+
+def replies(caller: str) -> str:
+    """Returns the start of the subjects on which a caller gets answers."""
+    return "mcollective.reply." + hashlib.md5(caller.encode(), usedforsecurity=False).hexdigest()
 
 
 def compact(value: object) -> str:
@@ -35,8 +39,66 @@ def filler(size: int) -> str:
 
 
 def transport(secure: dict[str, str], headers: dict[str, object]) -> bytes:
-    data = encoded(compact(secure).encode())
-    return f'{{"protocol":"choria:transport:1","data":"{data}","headers":{compact(headers)}}}'.encode()
+    return transport_start(secure) + transport_end(headers)
+
+
+def transport_start(secure: dict[str, str]) -> bytes:
+    """Returns the part of a message before its headers."""
+    return b'{"protocol":"choria:transport:1","data":"%b"' % base64.b64encode(compact(secure).encode())
+
+
+def transport_end(headers: dict[str, object]) -> bytes:
+    return b',"headers":%b}' % compact(headers).encode()
+
+
+def echoed(headers: dict[str, object]) -> dict[str, object]:
+    """Returns the headers of a request that a node copies into its answer."""
+    return {key: headers[key] for key in ("federation", "seen-by") if key in headers}
+
+
+def sender(payload: bytes) -> bytes:
+    """Returns the name of the node that sent an answer. The end of the answer is enough."""
+    return payload.rpartition(b'"mc_sender":"')[2].partition(b'"')[0]
+
+
+@dataclass(frozen=True)
+class Call:
+    """The content of a request."""
+
+    agent: str
+    message: dict[str, object]
+    caller: str = CALLER
+    identifier: str = field(default_factory=lambda: os.urandom(16).hex())
+
+    @property
+    def reply_to(self) -> str:
+        return f"{replies(self.caller)}.{self.identifier}"
+
+    def payload(self, certificate: str) -> bytes:
+        envelope = {
+            "requestid": self.identifier,
+            "senderid": "shell.example.net",
+            "callerid": self.caller,
+            "collective": "mcollective",
+            "agent": self.agent,
+            "ttl": 60,
+            "time": int(time.time()),
+            "filter": {"fact": [], "cf_class": [], "agent": ["rpcutil"], "identity": [], "compound": []},
+        }
+        request = {"protocol": "choria:request:1", "message": compact(self.message), "envelope": envelope}
+        secure = {
+            "protocol": "choria:secure:request:1",
+            "message": compact(request),
+            "signature": encoded(os.urandom(256)),
+            "pubcert": certificate,
+        }
+        return transport(secure, {"reply-to": self.reply_to, "mc_sender": "shell.example.net"})
+
+    def secure_reply(self, node: str, message: str) -> dict[str, str]:
+        envelope = {"requestid": self.identifier, "senderid": node, "agent": self.agent, "time": int(time.time())}
+        reply = compact({"protocol": "choria:reply:1", "message": message, "envelope": envelope})
+        digest = encoded(hashlib.sha256(reply.encode()).digest())
+        return {"protocol": "choria:secure:reply:1", "message": reply, "hash": digest}
 
 
 class Nats:
@@ -73,14 +135,11 @@ async def answer(nats: Nats, region: str, payload: bytes) -> None:
     outer = json.loads(payload)
     request = json.loads(json.loads(base64.b64decode(outer["data"]))["message"])
     wanted, envelope = json.loads(request["message"]), request["envelope"]
-    echoed = {key: outer["headers"][key] for key in ("federation", "seen-by") if key in outer["headers"]}
+    call = Call("discovery", wanted, identifier=envelope["requestid"])
     for number in range(wanted["nodes"]):
         name = f"n{number}.{region}.example.net"
-        own = {"requestid": envelope["requestid"], "senderid": name, "agent": "discovery", "time": int(time.time())}
-        reply = compact({"protocol": "choria:reply:1", "message": filler(wanted["size"]) or "pong", "envelope": own})
-        digest = encoded(hashlib.sha256(reply.encode()).digest())
-        secure = {"protocol": "choria:secure:reply:1", "message": reply, "hash": digest}
-        nats.publish(outer["headers"]["reply-to"], transport(secure, {"mc_sender": name, **echoed}))
+        secure = call.secure_reply(name, filler(wanted["size"]) or "pong")
+        nats.publish(outer["headers"]["reply-to"], transport(secure, {"mc_sender": name, **echoed(outer["headers"])}))
         if wanted["size"]:
             # Large answers take a while to make. Other requests must not wait for all of them.
             await asyncio.sleep(0.005)
@@ -105,7 +164,7 @@ class Client:
     """A client, which counts the answers to its requests."""
 
     def __init__(self, stream: Stream, certificate: str) -> None:
-        self.nats = Nats(stream, f"{REPLIES}.*")
+        self.nats = Nats(stream, f"{replies(CALLER)}.*")
         self.certificate = certificate
         self.requests: dict[str, Request] = {}
         self.duplicates = 0
@@ -113,36 +172,18 @@ class Client:
     async def listen(self) -> None:
         async for subject, payload in self.nats.messages():
             request = self.requests[subject]
-            sender = payload.rpartition(b'"mc_sender":"')[2].partition(b'"')[0]
-            self.duplicates += sender in request.answers
-            request.answers.setdefault(sender, time.monotonic() - request.sent)
+            node = sender(payload)
+            self.duplicates += node in request.answers
+            request.answers.setdefault(node, time.monotonic() - request.sent)
             if len(request.answers) == request.nodes:
                 request.complete.set()
 
     def ask(self, subject: str, *, nodes: int = 1, size: int = 0) -> Request:
         """Sends a request that this number of nodes answers, each with `size` bytes."""
-        identifier = os.urandom(16).hex()
-        envelope = {
-            "requestid": identifier,
-            "senderid": "shell.example.net",
-            "callerid": CALLER,
-            "collective": "mcollective",
-            "agent": "discovery",
-            "ttl": 60,
-            "time": int(time.time()),
-            "filter": {"fact": [], "cf_class": [], "agent": ["rpcutil"], "identity": [], "compound": []},
-        }
-        message = compact({"nodes": nodes, "size": size})
-        secure = {
-            "protocol": "choria:secure:request:1",
-            "message": compact({"protocol": "choria:request:1", "message": message, "envelope": envelope}),
-            "signature": encoded(os.urandom(256)),
-            "pubcert": self.certificate,
-        }
-        reply_to = f"{REPLIES}.{identifier}"
-        self.nats.publish(subject, transport(secure, {"reply-to": reply_to, "mc_sender": "shell.example.net"}))
-        self.requests[reply_to] = Request(nodes)
-        return self.requests[reply_to]
+        call = Call("discovery", {"nodes": nodes, "size": size})
+        self.nats.publish(subject, call.payload(self.certificate))
+        self.requests[call.reply_to] = Request(nodes)
+        return self.requests[call.reply_to]
 
     async def ping(self, region: str, count: int, *, every: float = 1, size: int = 0) -> list[Request]:
         """Sends requests to one node at a fixed rate, without waiting for their answers."""
