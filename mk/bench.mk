@@ -24,7 +24,7 @@ bench-fabric: ## measure: Compare the fabric with a flat broker, NATS gateways a
 
 bench-wan: ## measure: Compare the fabric with NATS gateways and a leaf node on bad lines (root)
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
-	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/wan.py --nats-server "$$NATS_SERVER" \
+	$(WITH_NATS) && PYTHONPATH=tests/network:bench python3 -B -m wan --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(WAN_FLAGS)
 
 # One after the other, because both measure CPU time.

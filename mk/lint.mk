@@ -6,7 +6,7 @@ SCRIPTS = $$(git grep --untracked -lE '^\#!.*\b(ba|da)?sh\b' -- ':!*.md' ':!*.rs
 check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
-	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py tests/network/lines tests/chaos \
+	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py bench/wan tests/network/lines tests/chaos \
 	    tests/release/check
 
 lint: check-scripts ## test: Check format, lints and documentation

@@ -15,7 +15,7 @@ from typing import TypeVar
 from . import choria
 from .namespace import Namespace, end_with_parent
 from .relay import Change, FirewallRestart, Line, Relay
-from .systems import ADDRESSES, BROKER, HOME, System, broker_config, certify, gateway_config
+from .systems import ADDRESSES, BROKER, HOME, MAX_PENDING, System, broker_config, certify, gateway_config
 
 DOWNLOAD_PORT = 8000
 CLOSED_PORT = 8001
@@ -43,7 +43,9 @@ class Site:
         self.system, self.programs, self.folder, self.regions = system, programs, folder, regions
         self.hosts = {region: Namespace(ADDRESSES[region]) for region in regions}
         self.relay = Relay(self.hosts.values())
-        self.processes: list[subprocess.Popen[bytes]] = []
+        self.max_pending = MAX_PENDING
+        # The brokers and gateways, by names such as "eu-broker".
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.tasks = asyncio.TaskGroup()
         self.background: list[asyncio.Task[None]] = []
         self.client: choria.Client | None = None
@@ -60,17 +62,26 @@ class Site:
         for host in self.hosts.values():
             host.probe_mtu()
 
+    def tune_for_speed(self) -> None:
+        for host in self.hosts.values():
+            host.tune_for_speed()
+
+    def host_of_nodes(self, region: str) -> str:
+        """Returns the region whose broker the nodes of a region connect to."""
+        return HOME if self.system is System.FLAT else region
+
     async def start(self) -> choria.Client:
         """Starts the system, and returns the client as soon as us answers it."""
         certify(self.folder, self.regions)
         for region in self.regions:
-            (self.folder / f"{region}.conf").write_text(broker_config(self.system, region, self.regions))
+            settings = broker_config(self.system, region, self.regions, self.max_pending)
+            (self.folder / f"{region}.conf").write_text(settings)
             self.spawn(region, "broker", [self.programs.nats_server, "--config", f"{region}.conf"])
         certificate = (self.folder / f"{HOME}.pem").read_text()
         self.client = choria.Client(await self.connect(HOME, BROKER), certificate)
         self.keep(self.client.listen())
         for region in self.regions[1:]:
-            self.keep(choria.serve(await self.connect(region, BROKER), region))
+            self.keep(choria.serve(await self.connect(self.host_of_nodes(region), BROKER), region))
         for region in self.regions if self.system is System.ANTIPHON else []:
             config = self.folder / f"{region}.toml"
             config.write_text(gateway_config(region, self.regions))
@@ -110,7 +121,7 @@ class Site:
     def spawn(self, region: str, name: str, command: list[Path | str]) -> None:
         with self.hosts[region].entered(), (self.folder / f"{region}-{name}.log").open("w") as log:
             process = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log, preexec_fn=end_with_parent)
-        self.processes.append(process)
+        self.processes[f"{region}-{name}"] = process
 
     def keep(self, job: Coroutine[None, None, None]) -> None:
         """Runs a job until the end of the run. If the job fails, the run fails."""
@@ -145,7 +156,7 @@ class Site:
         return result
 
     def stop(self) -> None:
-        for process in self.processes:
+        for process in self.processes.values():
             process.kill()
             process.wait()
         self.relay.stop()

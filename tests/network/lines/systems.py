@@ -8,12 +8,16 @@ from pathlib import Path
 ADDRESSES = {"eu": "10.0.1.1", "us": "10.0.2.1", "ap": "10.0.3.1"}
 HOME = "eu"
 BROKER = ("127.0.0.1", 4222)
+# The megabytes that a broker holds for a client before it disconnects it. Choria's broker cannot change this.
+MAX_PENDING = 64
 
 
 class System(enum.Enum):
     ANTIPHON = "Antiphon"
     GATEWAYS = "NATS gateways"
     LEAF = "leaf node"
+    # The nodes connect to the client's broker, so that no line is used. This shows what the load itself can do.
+    FLAT = "one broker"
 
 
 def certify(folder: Path, regions: list[str]) -> None:
@@ -34,16 +38,16 @@ def certify(folder: Path, regions: list[str]) -> None:
         issue(region, "-CA", "ca.pem", "-CAkey", "ca-key.pem", *(f"-addext={text}" for text in extensions))
 
 
-def broker_config(system: System, region: str, regions: list[str]) -> str:
+def broker_config(system: System, region: str, regions: list[str], max_pending: int) -> str:
     """Returns the configuration of a region's nats-server."""
-    own = f"server_name: {region}\nlisten: {BROKER[0]}:{BROKER[1]}\n"
+    own = f"server_name: {region}\nlisten: {BROKER[0]}:{BROKER[1]}\nmax_pending: {max_pending}MB\n"
     # NATS gets longer timeouts wherever it has a setting. Two are fixed: 1 s for the dial of a gateway, and 2 s
     # for the last step in the handshake of a leaf node.
     files = f'cert_file: "{region}.pem", key_file: "{region}-key.pem", ca_file: "ca.pem"'
     tls = f"tls {{ {files}, verify: true, timeout: 10 }}"
     listener = f"{tls}, authorization {{ timeout: 10 }}"
     match system:
-        case System.ANTIPHON:
+        case System.ANTIPHON | System.FLAT:
             return own
         case System.GATEWAYS:
             others = ", ".join(f'{{ name: {other}, url: "nats://{ADDRESSES[other]}:7222" }}' for other in regions)
