@@ -3,8 +3,8 @@
 use std::{path::PathBuf, time::Duration};
 
 const HELP: &str =
-    "bench-fabric [--quick] [--delay MILLISECONDSms] [--rounds N] [--only WORD] [--way WORD] [--nodes N] \
-[--silence] [--members N] [--pair SECONDS] [--out FOLDER]
+    "bench-fabric [--quick] [--delay MILLISECONDSms] [--rounds N] [--only WORDS] [--way WORDS] [--nodes N] \
+[--previous PROGRAM] [--silence] [--members N] [--pair SECONDS] [--out FOLDER]
 bench-fabric --table FILE
 
 Without options, everything is measured, which takes some 15 minutes.
@@ -12,14 +12,15 @@ Without options, everything is measured, which takes some 15 minutes.
 --quick    test the benchmark itself: few messages, one round, nothing else
 --delay    delay the long-distance link, each way, for all work; default 0, and 40ms for one kind
 --rounds   the number of rounds; default 3
---only     measure only work whose name contains this word
---way      measure only ways whose name contains this word
+--only     measure only work whose name contains one of these words, which commas separate
+--way      measure only ways whose name contains one of these words
 --nodes    measure only one request that so many nodes answer, 25,000 a second
+--previous also measure this antiphon program, as the way fabric-previous; idle gateways then in each round
 --silence  with one of these: also measure how soon a silent link is detected
 --members  with one of these: also measure an idle gateway with so many others; default 30
 --pair     with one of these: also measure a pair of gateways at full speed, for so long; default 300
 --out      the folder for fabric.json and fabric.svg; default docs/bench
---table    print a table that compares a JSON file with the fabric's targets";
+--table    print the medians of a JSON file, and compare them with the fabric's targets";
 
 /// The command-line arguments, parsed.
 #[derive(Clone, Debug)]
@@ -27,8 +28,10 @@ pub(crate) struct Arguments {
     pub(crate) quick: bool,
     pub(crate) delay: Duration,
     pub(crate) rounds: usize,
-    pub(crate) only: String,
-    pub(crate) way: String,
+    pub(crate) only: Selection,
+    pub(crate) way: Selection,
+    /// Another `antiphon` program, which is measured in turn with the usual one.
+    pub(crate) previous: Option<PathBuf>,
     /// The number of nodes that answer one request, instead of the usual work.
     pub(crate) nodes: Option<usize>,
     pub(crate) silence: bool,
@@ -49,8 +52,9 @@ impl Arguments {
             quick,
             delay: Duration::ZERO,
             rounds: if quick { 1 } else { 3 },
-            only: String::new(),
-            way: String::new(),
+            only: Selection::default(),
+            way: Selection::default(),
+            previous: None,
             nodes: None,
             silence: whole,
             members: if whole { 30 } else { 0 },
@@ -69,14 +73,29 @@ impl Arguments {
                 "--rounds" => arguments.rounds = value().parse().expect("a number"),
                 "--members" => arguments.members = value().parse().expect("a number"),
                 "--pair" => arguments.pair = value().parse().expect("seconds"),
-                "--only" => arguments.only = value(),
-                "--way" => arguments.way = value(),
+                "--only" => arguments.only = Selection(value()),
+                "--way" => arguments.way = Selection(value()),
+                "--previous" => {
+                    let program = std::fs::canonicalize(value()).expect("the path of a program");
+                    arguments.previous = Some(program);
+                }
                 "--nodes" => arguments.nodes = Some(value().parse().expect("a number")),
                 "--out" => arguments.out = value().into(),
                 _ => panic!("{HELP}"),
             }
         }
         arguments
+    }
+}
+
+/// Words with commas between them. An empty selection includes every name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Selection(String);
+
+impl Selection {
+    /// Returns true if the name contains one of the words.
+    pub(crate) fn includes(&self, name: &str) -> bool {
+        self.0.split(',').any(|word| name.contains(word))
     }
 }
 

@@ -71,7 +71,7 @@ fn draw(body: &mut String, bar: &Bar, y: usize, scale: f64) -> usize {
 
 fn short(value: f64) -> String {
     match value {
-        value if value >= 100.0 => format!("{value:.0}"),
+        value if value >= 100.0 || value == 0.0 => format!("{value:.0}"),
         value if value >= 1.0 => format!("{value:.2}"),
         value => format!("{value:.4}"),
     }

@@ -14,6 +14,7 @@
 mod arguments;
 mod chart;
 mod load;
+mod medians;
 mod message;
 mod nodes;
 mod pair;
@@ -28,6 +29,7 @@ mod work;
 use std::{collections::BTreeMap, sync::Arc};
 
 use antiphon_lab::progress::{Progress, Terminal};
+use antiphon_tests::program;
 use futures_util::future::join_all;
 
 use self::{
@@ -73,8 +75,7 @@ async fn main() {
     }
     drop(places);
     if arguments.members > 0 {
-        progress.begin("Starting idle gateways", arguments.members + 1);
-        report.rest(rest::measure(arguments.members).await);
+        compare_at_rest(&mut report, &arguments, &*progress).await;
     }
     if arguments.pair > 0 {
         progress.begin("Measuring a pair of gateways at full speed", 1);
@@ -91,11 +92,12 @@ async fn bring_up(line: Line, arguments: &Arguments, progress: &dyn Progress) ->
     if works(line, arguments).is_empty() && !(line == Line::Relayed && arguments.silence) {
         return places;
     }
-    let wanted = |kind: &Kind| kind.label().contains(&arguments.way) && kind.is_compared(line);
+    let wanted =
+        |kind: &Kind| arguments.way.includes(kind.label()) && kind.is_compared(line, arguments);
     let kinds: Vec<Kind> = Kind::ALL.into_iter().filter(wanted).collect();
     progress.begin("Starting brokers and gateways", kinds.len());
     for (index, kind) in kinds.into_iter().enumerate() {
-        let place = Place::up(kind, line).await;
+        let place = Place::up(kind, line, arguments).await;
         place.set_delay(arguments.delay);
         places.insert(kind, place);
         progress.done(index + 1);
@@ -135,6 +137,19 @@ async fn compare(
     }
 }
 
+/// Measures idle gateways: once, or in each round if there is a previous program to compare with.
+async fn compare_at_rest(report: &mut Report, arguments: &Arguments, progress: &dyn Progress) {
+    let rounds = if arguments.previous.is_some() { arguments.rounds } else { 1 };
+    progress.begin("Measuring idle gateways", rounds);
+    for round in 0..rounds {
+        report.rest(Kind::Fabric, rest::measure(&program(), arguments.members).await);
+        if let Some(previous) = &arguments.previous {
+            report.rest(Kind::Previous, rest::measure(previous, arguments.members).await);
+        }
+        progress.done(round + 1);
+    }
+}
+
 /// Returns the output of the modes that compare nothing: `--pair-alone` and `--table`.
 async fn alone() -> Option<String> {
     let mut words = std::env::args().skip(1);
@@ -143,7 +158,7 @@ async fn alone() -> Option<String> {
         "--pair-alone" => Some(pair::run(value.parse().expect("seconds")).await.to_string()),
         "--table" => {
             let text = std::fs::read_to_string(&value).expect("a file of bench-fabric");
-            Some(verdict::table(&serde_json::from_str(&text).expect("JSON")))
+            Some(report::tables(&serde_json::from_str(&text).expect("JSON")))
         }
         _ => None,
     }

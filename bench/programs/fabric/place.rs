@@ -18,7 +18,7 @@ use antiphon_lab::{
 use antiphon_tests::program;
 use tempfile::TempDir;
 
-use crate::process::Watched;
+use crate::{arguments::Arguments, process::Watched};
 
 /// The most bytes that may wait in a broker for one client: bursts must fit.
 const PENDING_BYTES: u64 = 1 << 30;
@@ -33,13 +33,15 @@ pub(crate) enum Kind {
     Gateways,
     Leaf,
     Fabric,
+    /// The fabric with another program, usually that of the last release.
+    Previous,
     /// The fabric between regions with a CA each: the nodes' gateway vouches for the client.
     OwnCas,
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Flat, Self::Gateways, Self::Leaf, Self::Fabric, Self::OwnCas];
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Flat, Self::Gateways, Self::Leaf, Self::Fabric, Self::Previous, Self::OwnCas];
 
     pub(crate) fn label(self) -> &'static str {
         match self {
@@ -47,15 +49,20 @@ impl Kind {
             Self::Gateways => "nats-gateways",
             Self::Leaf => "leaf-node-s2",
             Self::Fabric => "fabric",
+            Self::Previous => "fabric-previous",
             Self::OwnCas => "fabric-own-cas",
         }
     }
 
-    /// Returns true if this way is measured over this line. `OwnCas` is measured without a relay
-    /// only: vouching costs the same for each request, whatever its path and its answers, so round
-    /// trips show the whole cost.
-    pub(crate) fn is_compared(self, line: Line) -> bool {
-        self != Self::OwnCas || line == Line::Direct
+    /// Returns true if this way has its programs, and is measured over this line.
+    pub(crate) fn is_compared(self, line: Line, arguments: &Arguments) -> bool {
+        match self {
+            Self::Flat | Self::Gateways | Self::Leaf | Self::Fabric => true,
+            Self::Previous => arguments.previous.is_some(),
+            // Vouching costs the same for each request, whatever its path and its answers, so round
+            // trips show the whole cost.
+            Self::OwnCas => line == Line::Direct,
+        }
     }
 }
 
@@ -86,14 +93,17 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    pub(crate) async fn up(kind: Kind, line: Line) -> Self {
+    pub(crate) async fn up(kind: Kind, line: Line, arguments: &Arguments) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let place = match kind {
             Kind::Flat => flat(folder.path()).await,
             Kind::Gateways => gateways(line, folder.path()).await,
             Kind::Leaf => leaf(line, folder.path()).await,
-            Kind::Fabric => fabric(line, folder.path(), false).await,
-            Kind::OwnCas => fabric(line, folder.path(), true).await,
+            Kind::Fabric | Kind::OwnCas => fabric(kind, line, folder.path(), &program()).await,
+            Kind::Previous => {
+                let previous = arguments.previous.as_ref().expect("the way is compared");
+                fabric(kind, line, folder.path(), previous).await
+            }
         };
         Self { _folder: Some(folder), ..place }
     }
@@ -122,9 +132,7 @@ impl Place {
 
     /// Returns the address of a broker's monitoring endpoint.
     pub(crate) fn monitor(&self, cluster: usize) -> SocketAddr {
-        let url = self.clusters[cluster].monitors().remove(0);
-        let port = url.rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
-        SocketAddr::from((Ipv4Addr::LOCALHOST, port))
+        loopback(&self.clusters[cluster].monitors().remove(0))
     }
 
     fn of(pki: Pki, clusters: Vec<Cluster>, relays: Vec<Relay>) -> Self {
@@ -142,6 +150,12 @@ impl Place {
             _folder: None,
         }
     }
+}
+
+/// Returns the address of a URL on this machine.
+fn loopback(url: &str) -> SocketAddr {
+    let port = url.rsplit(':').next().and_then(|port| port.parse().ok()).expect("a port");
+    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
 fn watched(cluster: &Cluster) -> Vec<Watched> {
@@ -267,12 +281,12 @@ async fn joined(monitor: SocketAddr, path: &str, sign: &str) {
 }
 
 /// Starts two regions with a gateway each, and with one CA or two.
-async fn fabric(line: Line, folder: &Path, own_cas: bool) -> Place {
-    let mut options = Options::new(&folder.join("lab"), &program());
+async fn fabric(kind: Kind, line: Line, folder: &Path, program: &Path) -> Place {
+    let mut options = Options::new(&folder.join("lab"), program);
     options.regions = 2;
     options.gateways = 1;
     options.nodes = 0;
-    options.own_cas = own_cas;
+    options.own_cas = kind == Kind::OwnCas;
     options.relayed = match line {
         Line::Direct => Relayed::Nothing,
         Line::Relayed => Relayed::Links,

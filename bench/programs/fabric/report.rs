@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use crate::{
     arguments::Arguments,
-    chart,
+    chart, medians,
     place::Kind,
-    verdict,
+    rest, verdict,
     work::{Measured, Work},
 };
 
@@ -18,7 +18,7 @@ pub(crate) struct Report {
     order: Vec<Work>,
     runs: BTreeMap<String, BTreeMap<Kind, Vec<Measured>>>,
     silence: BTreeMap<Kind, Option<Duration>>,
-    rest: Option<Value>,
+    rest: BTreeMap<Kind, Vec<Value>>,
     pair: Option<Value>,
 }
 
@@ -46,7 +46,7 @@ impl Report {
             order: Vec::new(),
             runs: BTreeMap::new(),
             silence: BTreeMap::new(),
-            rest: None,
+            rest: BTreeMap::new(),
             pair: None,
         }
     }
@@ -66,8 +66,8 @@ impl Report {
         self.pair = Some(pair);
     }
 
-    pub(crate) fn rest(&mut self, rest: Value) {
-        self.rest = Some(rest);
+    pub(crate) fn rest(&mut self, kind: Kind, rest: Value) {
+        self.rest.entry(kind).or_default().push(rest);
     }
 
     pub(crate) fn print(&self) {
@@ -79,7 +79,7 @@ impl Report {
                 self.head["rounds"]
             );
             println!(
-                "{:<16}{:>30}{:>10}{:>12}{:>8}{:>8}{:>12}{:>12}{:>10}",
+                "{:<18}{:>30}{:>10}{:>12}{:>8}{:>8}{:>12}{:>12}{:>10}",
                 "",
                 wall_name(work),
                 "ratio",
@@ -101,10 +101,10 @@ impl Report {
                 noticed.map_or("not within 100 s".to_owned(), |time| format!("{time:.1?}"));
             println!("silent link detected, {}: {noticed}", kind.label());
         }
-        if let Some(rest) = &self.rest {
-            println!("idle gateways: {rest}");
+        for (kind, runs) in &self.rest {
+            println!("idle gateways, {}: {}", kind.label(), rest::median(runs));
         }
-        println!("\n{}", verdict::table(&self.json()));
+        println!("\n{}", tables(&self.json()));
     }
 
     fn line(&self, kind: Kind, runs: &[Measured], flat: Option<f64>) {
@@ -118,7 +118,7 @@ impl Report {
         };
         let sum = |figure: fn(&Measured) -> usize| runs.iter().map(figure).sum::<usize>();
         println!(
-            "{:<16}{walls:>30}{:>10.2}{:>12.0}{:>8}{:>8}{:>12.0}{:>12.0}{:>10.1}",
+            "{:<18}{walls:>30}{:>10.2}{:>12.0}{:>8}{:>8}{:>12.0}{:>12.0}{:>10.1}",
             kind.label(),
             middle / flat.unwrap_or(f64::NAN),
             median(runs, |one| one.link_bytes as f64),
@@ -158,9 +158,11 @@ impl Report {
                 let all: Vec<Value> = runs.iter().map(Measured::json).collect();
                 let median = json!({
                     "wall_s": median(runs, wall),
+                    "lost": median(runs, |one| one.lost as f64),
                     "link_bytes": median(runs, |one| one.link_bytes as f64),
                     "cpu_s": median(runs, |one| one.cpu_s),
                     "gateway_cpu_s": median(runs, |one| one.gateway_cpu_s),
+                    "gateway_peak_mib": median(runs, |one| one.gateway_peak_mib),
                 });
                 kinds.insert(kind.label().to_owned(), json!({ "median": median, "runs": all }));
             }
@@ -174,15 +176,20 @@ impl Report {
             })
             .collect::<serde_json::Map<_, _>>()
             .into();
-        value["at_rest"] = self.rest.clone().unwrap_or_default();
+        let at_rest = |kind| self.rest.get(&kind).map(|runs| rest::median(runs));
+        value["at_rest"] = at_rest(Kind::Fabric).unwrap_or_default();
+        if let Some(previous) = at_rest(Kind::Previous) {
+            value["previous_at_rest"] = previous;
+        }
         value["pair"] = self.pair.clone().unwrap_or_default();
         value
     }
 
     /// Returns the bars of each work: the time, link bytes and CPU of each way.
     fn bars(&self) -> Vec<chart::Group> {
-        let figures: [(&str, Figure); 3] = [
+        let figures: [(&str, Figure); 4] = [
             ("time, seconds", wall),
+            ("lost answers", |one| one.lost as f64),
             ("bytes on the link, MB", |one| one.link_bytes as f64 / 1e6),
             ("CPU between client and nodes, seconds", |one| one.cpu_s),
         ];
@@ -200,6 +207,11 @@ impl Report {
         }
         groups
     }
+}
+
+/// Returns the medians and the verdicts of a JSON file, as two tables in Markdown.
+pub(crate) fn tables(run: &Value) -> String {
+    format!("{}\n{}", medians::table(run), verdict::table(run))
 }
 
 fn wall(measured: &Measured) -> f64 {

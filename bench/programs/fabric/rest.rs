@@ -1,9 +1,8 @@
 //! The memory and CPU time of an idle gateway with many peers.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use antiphon_lab::{Lab, Options};
-use antiphon_tests::program;
 use serde_json::{Value, json};
 
 use crate::process::Watched;
@@ -20,9 +19,9 @@ const STRETCHES_MAX: u32 = 18;
 
 /// Starts `members` gateways and one more, in regions of at most four, and returns the memory and
 /// CPU time that they use.
-pub(crate) async fn measure(members: usize) -> Value {
+pub(crate) async fn measure(program: &Path, members: usize) -> Value {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let mut options = Options::new(&folder.path().join("lab"), &program());
+    let mut options = Options::new(&folder.path().join("lab"), program);
     options.regions = (members + 1).div_ceil(4);
     options.gateways = 4;
     options.nodes = 0;
@@ -43,6 +42,16 @@ pub(crate) async fn measure(members: usize) -> Value {
         "cpu_ms_a_second": cpu / STRETCH.as_secs_f64() / all.len() as f64 * 1000.0,
         "after_s": (REST + STRETCH * stretches).as_secs(),
     })
+}
+
+/// Returns the run whose gateways have the median memory, with the memory of every run added.
+pub(crate) fn median(runs: &[Value]) -> Value {
+    let memory = |run: &Value| run["resident_mib"]["median"].as_f64().expect("a figure");
+    let mut sorted = runs.to_vec();
+    sorted.sort_by(|first, second| memory(first).total_cmp(&memory(second)));
+    let mut median = sorted.swap_remove(runs.len() / 2);
+    median["resident_mib"]["median_of_each_run"] = runs.iter().map(memory).collect();
+    median
 }
 
 /// Waits until the gateways are idle. Returns the CPU seconds of all in the last period, and its

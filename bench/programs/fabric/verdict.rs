@@ -11,11 +11,11 @@ struct Bar {
     holds: bool,
 }
 
-const TRIP: &str = "round-trip";
-const FAR_TRIP: &str = "round-trip-40ms";
-const BURST: &str = "burst-20000";
-const PACED: &str = "paced-50000-over-2000ms";
-const DIRECTED: &str = "directed-50000";
+pub(crate) const TRIP: &str = "round-trip";
+pub(crate) const FAR_TRIP: &str = "round-trip-40ms";
+pub(crate) const BURST: &str = "burst-20000";
+pub(crate) const PACED: &str = "paced-50000-over-2000ms";
+pub(crate) const DIRECTED: &str = "directed-50000";
 
 /// Returns the table in Markdown, without the figures that were not measured.
 pub(crate) fn table(run: &Value) -> String {

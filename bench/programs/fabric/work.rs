@@ -75,7 +75,7 @@ impl Work {
         if arguments.delay.is_zero() {
             all.push(Self::FarTrips(far, FAR));
         }
-        all.into_iter().filter(|work| work.label().contains(&arguments.only)).collect()
+        all.into_iter().filter(|work| arguments.only.includes(&work.label())).collect()
     }
 
     pub(crate) fn label(&self) -> String {
