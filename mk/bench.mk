@@ -18,9 +18,10 @@ PROGRAMS = -p antiphon-cli -p antiphon-bench --features antiphon-cli/jemalloc,an
 bench: ## measure: Measure single parts: messages, events, routes, filters, batches (BENCH_FLAGS=--quick)
 	$(CARGO) bench --locked -p antiphon-bench -- $(BENCH_FLAGS)
 
-bench-fabric: ## measure: Compare the fabric with a flat broker, NATS gateways and a leaf node (FABRIC_FLAGS=--quick)
+# Without Go, .ci/choria exits with 77, and the benchmark skips Choria Federation.
+bench-fabric: ## measure: Compare the fabric with one broker, NATS gateways, a leaf node, Choria Federation
 	$(WITH_NATS) && $(CARGO) build --locked --release $(PROGRAMS) --bin bench-fabric \
-	  && target/release/bench-fabric $(FABRIC_FLAGS)
+	  && { $(WITH_CHORIA) || [ $$? = 77 ]; } && target/release/bench-fabric $(FABRIC_FLAGS)
 
 bench-wan: ## measure: Compare the fabric with NATS gateways and a leaf node on bad lines (root)
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))

@@ -7,7 +7,8 @@ const HELP: &str =
 [--previous PROGRAM] [--silence] [--members N] [--pair SECONDS] [--out FOLDER]
 bench-fabric --table FILE
 
-Without options, everything is measured, which takes some 15 minutes.
+Without options, everything is measured, which takes some 15 minutes. Choria Federation is
+measured if the variable CHORIA has the path that .ci/choria prints.
 
 --quick    test the benchmark itself: few messages, one round, nothing else
 --delay    delay the long-distance link, each way, for all work; default 0, and 40ms for one kind
@@ -32,6 +33,8 @@ pub(crate) struct Arguments {
     pub(crate) way: Selection,
     /// Another `antiphon` program, which is measured in turn with the usual one.
     pub(crate) previous: Option<PathBuf>,
+    /// The program with Choria's commands, from the variable `CHORIA`.
+    pub(crate) choria: Option<PathBuf>,
     /// The number of nodes that answer one request, instead of the usual work.
     pub(crate) nodes: Option<usize>,
     pub(crate) silence: bool,
@@ -55,6 +58,7 @@ impl Arguments {
             only: Selection::default(),
             way: Selection::default(),
             previous: None,
+            choria: std::env::var_os("CHORIA").filter(|path| !path.is_empty()).map(PathBuf::from),
             nodes: None,
             silence: whole,
             members: if whole { 30 } else { 0 },

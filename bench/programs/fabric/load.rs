@@ -15,7 +15,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    message::{self, Caller, Request},
+    message::{self, Addressing, Caller, Request},
     nodes::{Answers, Nodes},
     place::Place,
 };
@@ -33,6 +33,7 @@ pub(crate) struct Load {
     events: mpsc::Receiver<BrokerEvent>,
     nodes: Nodes,
     caller: Caller,
+    addressing: Addressing,
     next: u64,
 }
 
@@ -58,7 +59,8 @@ impl Load {
         let nodes = Nodes::start(far.commands, far.events);
         let caller = Caller::new(&place.tls);
         let (commands, events) = (near.commands, near.events);
-        let mut load = Self { commands, events, nodes, caller, next: 1 };
+        let addressing = place.addressing;
+        let mut load = Self { commands, events, nodes, caller, addressing, next: 1 };
         load.until_reachable().await;
         load
     }
@@ -84,16 +86,17 @@ impl Load {
         answered
     }
 
-    /// Sends the request to each node in a message of its own, as a client with a list of nodes
-    /// does.
+    /// Sends the request to each node by name, as a client with a list of nodes does.
     pub(crate) async fn ask_each(&mut self, request: &Request, nodes: usize) -> Answered {
         let subscription = self.listen(request).await;
         let began = Instant::now();
-        let (commands, payload) = (self.commands.clone(), request.payload.clone());
+        let commands = self.commands.clone();
+        let request = request.clone();
+        let addressing = self.addressing;
         let publishing = tokio::spawn(async move {
-            for node in 0..nodes {
-                let subject = format!("mcollective.node.{}", message::identity(node));
-                publish(&commands, subject, payload.clone()).await;
+            for first in (0..nodes).step_by(Addressing::TARGETS_MAX) {
+                let targets = (first..nodes).take(Addressing::TARGETS_MAX).map(node_subject);
+                publish(&commands, addressing.messages(&request, targets.collect())).await;
             }
         });
         let answered = collect(&mut self.events, nodes, began, LOST_AFTER).await;
@@ -108,8 +111,7 @@ impl Load {
         let request = self.prepare(1, Duration::ZERO).await;
         let began = Instant::now();
         let subscription = self.listen(&request).await;
-        let subject = format!("mcollective.node.{}", message::identity(0));
-        self.publish(subject, &request).await;
+        self.publish(node_subject(0), &request).await;
         let answer = timeout(within, next_answer(&mut self.events)).await.ok();
         let took = began.elapsed();
         self.leave(subscription).await;
@@ -141,7 +143,7 @@ impl Load {
     }
 
     async fn publish(&self, subject: String, request: &Request) {
-        publish(&self.commands, subject, request.payload.clone()).await;
+        publish(&self.commands, self.addressing.messages(request, vec![subject])).await;
     }
 
     fn number(&mut self) -> u64 {
@@ -169,9 +171,15 @@ async fn subscribe(commands: &mpsc::Sender<BrokerCommand>, number: u64, subject:
     commands.send(order).await.expect("the connection is open");
 }
 
-async fn publish(commands: &mpsc::Sender<BrokerCommand>, subject: String, payload: bytes::Bytes) {
-    let publication = Publication { subject, headers: Vec::new(), payload };
-    commands.send(BrokerCommand::Publish(publication)).await.expect("the connection is open");
+async fn publish(commands: &mpsc::Sender<BrokerCommand>, messages: Vec<(String, bytes::Bytes)>) {
+    for (subject, payload) in messages {
+        let publication = Publication { subject, headers: Vec::new(), payload };
+        commands.send(BrokerCommand::Publish(publication)).await.expect("the connection is open");
+    }
+}
+
+fn node_subject(node: usize) -> String {
+    format!("mcollective.node.{}", message::identity(node))
 }
 
 async fn barrier(broker: &mut Broker) {

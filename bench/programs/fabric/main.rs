@@ -1,6 +1,6 @@
 //! Compares the ways in which clients on one broker can reach nodes on another: a single broker,
-//! NATS gateways, a leaf node, and the fabric, with one CA and with one for each region. Run it
-//! with `make bench-fabric`.
+//! NATS gateways, a leaf node, Choria Federation, and the fabric, with one CA and with one for each
+//! region. Run it with `make bench-fabric`.
 //!
 //! All ways get the same load: a client and emulated nodes over raw NATS connections, in this
 //! process. TLS is on everywhere. Runs are interleaved, so that other work on the machine affects
@@ -54,6 +54,9 @@ async fn main() {
         return println!("{text}");
     }
     let arguments = Arguments::read();
+    if arguments.choria.is_none() && arguments.way.includes(Kind::Federation.label()) {
+        eprintln!("Choria Federation is skipped: CHORIA is not set. Building it needs Go.");
+    }
     let progress: Arc<dyn Progress> = Arc::new(Terminal::default());
     let mut report = Report::new(&arguments);
     let direct = bring_up(Line::Direct, &arguments, &*progress).await;

@@ -46,7 +46,7 @@ pub(crate) fn table(run: &Value) -> String {
     let at_rest = |kind| match kind {
         Kind::Fabric => run["at_rest"]["resident_mib"]["median"].as_f64(),
         Kind::Previous => run["previous_at_rest"]["resident_mib"]["median"].as_f64(),
-        Kind::Flat | Kind::Gateways | Kind::Leaf | Kind::OwnCas => None,
+        Kind::Flat | Kind::Gateways | Kind::Leaf | Kind::Federation | Kind::OwnCas => None,
     };
     rows.push(Row::new("memory of an idle gateway".to_owned(), mebibytes, at_rest));
     rows.retain(|row| !row.medians.is_empty());

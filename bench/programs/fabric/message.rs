@@ -34,6 +34,39 @@ pub(crate) struct Request {
     pub(crate) payload: Bytes,
 }
 
+/// The way in which a client addresses nodes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Addressing {
+    /// One message on the subject of each target.
+    Direct,
+    /// One message with a list of targets, to the Federation Brokers of this member.
+    Federated(&'static str),
+}
+
+impl Addressing {
+    /// The most targets that Choria's client puts into one message for Federation Brokers.
+    pub(crate) const TARGETS_MAX: usize = 200;
+
+    /// Returns the subjects and payloads that bring a request to these subjects of the nodes.
+    pub(crate) fn messages(self, request: &Request, targets: Vec<String>) -> Vec<(String, Bytes)> {
+        match self {
+            Self::Direct => {
+                targets.into_iter().map(|target| (target, request.payload.clone())).collect()
+            }
+            Self::Federated(member) => {
+                let federation = Federation {
+                    request: request.id.to_string(),
+                    reply_to: String::new(),
+                    targets,
+                };
+                let transport = Transport::decode(request.payload.clone()).expect("a transport");
+                let payload = transport.edit().federation(Some(&federation)).finish();
+                vec![(format!("choria.federation.{member}.federation"), payload)]
+            }
+        }
+    }
+}
+
 /// Returns the identity of a node. Numbers start at 0.
 pub(crate) fn identity(number: usize) -> String {
     format!("n{number}.us.example.net")

@@ -1,5 +1,7 @@
 //! The compared ways from a client on one broker to nodes on another.
 
+pub(crate) mod federation;
+
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::Path,
@@ -11,14 +13,14 @@ use antiphon_lab::{
     nats::{self, Cluster, ClusterOptions},
     pki::{Pki, Profile, TlsFiles},
     ports,
-    process::Lifetime,
+    process::{Lifetime, Process},
     relay::{Direction, Relay},
     wait,
 };
 use antiphon_tests::program;
 use tempfile::TempDir;
 
-use crate::{arguments::Arguments, process::Watched};
+use crate::{arguments::Arguments, message::Addressing, process::Watched};
 
 /// The most bytes that may wait in a broker for one client: bursts must fit.
 const PENDING_BYTES: u64 = 1 << 30;
@@ -32,6 +34,7 @@ pub(crate) enum Kind {
     Flat,
     Gateways,
     Leaf,
+    Federation,
     Fabric,
     /// The fabric with another program, usually that of the last release.
     Previous,
@@ -40,14 +43,22 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Flat, Self::Gateways, Self::Leaf, Self::Fabric, Self::Previous, Self::OwnCas];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Flat,
+        Self::Gateways,
+        Self::Leaf,
+        Self::Federation,
+        Self::Fabric,
+        Self::Previous,
+        Self::OwnCas,
+    ];
 
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Flat => "flat",
             Self::Gateways => "nats-gateways",
             Self::Leaf => "leaf-node-s2",
+            Self::Federation => "choria-federation",
             Self::Fabric => "fabric",
             Self::Previous => "fabric-previous",
             Self::OwnCas => "fabric-own-cas",
@@ -58,6 +69,7 @@ impl Kind {
     pub(crate) fn is_compared(self, line: Line, arguments: &Arguments) -> bool {
         match self {
             Self::Flat | Self::Gateways | Self::Leaf | Self::Fabric => true,
+            Self::Federation => arguments.choria.is_some(),
             Self::Previous => arguments.previous.is_some(),
             // Vouching costs the same for each request, whatever its path and its answers, so round
             // trips show the whole cost.
@@ -79,6 +91,7 @@ pub(crate) enum Line {
 pub(crate) struct Place {
     pub(crate) client_url: String,
     pub(crate) nodes_url: String,
+    pub(crate) addressing: Addressing,
     /// The client's certificate.
     pub(crate) tls: TlsFiles,
     /// The nodes' certificate.
@@ -88,6 +101,7 @@ pub(crate) struct Place {
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) lab: Option<Lab>,
     relays: Vec<Relay>,
+    _federation_broker: Option<Process>,
     _pki: Option<Pki>,
     _folder: Option<TempDir>,
 }
@@ -99,6 +113,10 @@ impl Place {
             Kind::Flat => flat(folder.path()).await,
             Kind::Gateways => gateways(line, folder.path()).await,
             Kind::Leaf => leaf(line, folder.path()).await,
+            Kind::Federation => {
+                let choria = arguments.choria.as_ref().expect("the way is compared");
+                federation::up(line, folder.path(), choria).await
+            }
             Kind::Fabric | Kind::OwnCas => fabric(kind, line, folder.path(), &program()).await,
             Kind::Previous => {
                 let previous = arguments.previous.as_ref().expect("the way is compared");
@@ -140,12 +158,14 @@ impl Place {
         Self {
             client_url: url(&clusters[0]),
             nodes_url: url(clusters.last().expect("at least one")),
+            addressing: Addressing::Direct,
             tls: pki.files(USER),
             nodes_tls: pki.files(USER),
             watched: clusters.iter().flat_map(watched).collect(),
             clusters,
             lab: None,
             relays,
+            _federation_broker: None,
             _pki: Some(pki),
             _folder: None,
         }
@@ -305,12 +325,14 @@ async fn fabric(kind: Kind, line: Line, folder: &Path, program: &Path) -> Place 
     Place {
         client_url: url("eu"),
         nodes_url: url("us"),
+        addressing: Addressing::Direct,
         tls: region("eu").pki().files(USER),
         nodes_tls: region("us").pki().files(USER),
         watched: all,
         clusters: Vec::new(),
         lab: Some(lab),
         relays: Vec::new(),
+        _federation_broker: None,
         _pki: None,
         _folder: None,
     }

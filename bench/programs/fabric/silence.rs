@@ -5,7 +5,7 @@ use std::time::Duration;
 use antiphon_lab::{http, wait};
 use tokio::time::Instant;
 
-use crate::place::Place;
+use crate::place::{Place, federation};
 
 /// The longest time to wait.
 const LIMIT: Duration = Duration::from_secs(100);
@@ -37,5 +37,8 @@ async fn is_gone(place: &Place) -> bool {
     };
     let gateways = dense("/gatewayz").await;
     let leaves = dense("/leafz").await;
-    !gateways.contains("\"outbound_gateways\":{\"") && !leaves.contains("\"leafnodes\":1")
+    let clients = dense("/connz").await;
+    !gateways.contains("\"outbound_gateways\":{\"")
+        && !leaves.contains("\"leafnodes\":1")
+        && !clients.contains(federation::CONNECTION_NAME)
 }
