@@ -2,8 +2,9 @@
 //!
 //! The seed determines the topology, the paths, the requests of clients, and the faults. All faults
 //! end some time before the end of the run. After that, all regions must reach each other, also over
-//! the distant, lossy or congested lines that every fifth scenario has. Every tenth has a hub
-//! with spokes, which must reach all regions but each other.
+//! the distant, lossy or congested lines that every fifth scenario has. Every eleventh has a hub
+//! with spokes, which must reach all regions but each other. The periods of lines, spokes, list and
+//! halts have no common divisor, so all their combinations occur.
 
 mod draw;
 mod minimise;
@@ -41,23 +42,21 @@ impl Default for Shape {
 
 /// Returns the scenario for a seed.
 pub fn scenario(seed: u64, shape: &Shape) -> Scenario {
-    let changes = match seed {
-        ..=LISTED_FROM => Changes::Nothing,
-        _ if seed % LISTED_EVERY == 1 => Changes::List,
-        _ if seed.is_multiple_of(HALTS_EVERY) => Changes::Halts,
-        _ => Changes::Nothing,
+    let changes = Changes {
+        list: seed > LISTED_FROM && seed % LISTED_EVERY == 1,
+        halts: seed > LISTED_FROM && seed.is_multiple_of(HALTS_EVERY),
     };
     draw::scenario(seed, shape, changes)
 }
 
 /// Returns the scenario for a seed with halts, lifts, and gateways that start with old files.
 pub fn scenario_with_halts(seed: u64, shape: &Shape) -> Scenario {
-    draw::scenario(seed, shape, Changes::Halts)
+    draw::scenario(seed, shape, Changes { list: false, halts: true })
 }
 
 /// Returns the scenario for a seed with a signed list of regions, which changes during the faults.
 pub fn scenario_with_list(seed: u64, shape: &Shape) -> Scenario {
-    draw::scenario(seed, shape, Changes::List)
+    draw::scenario(seed, shape, Changes { list: true, halts: false })
 }
 
 /// Runs the scenario for a seed.

@@ -50,6 +50,19 @@ fn every_random_scenario_can_be_run() {
 }
 
 #[test]
+fn some_random_scenario_combines_list_halts_sites_and_renewals() {
+    let has_all = |seed| {
+        let Scenario { step, regions, .. } = swarm::scenario(seed, &swarm::Shape::default());
+        let steps = || step.iter().map(|step| step.get_ref());
+        regions.values().any(|region| !region.get_ref().spokes.is_empty())
+            && steps().any(|step| step.list.is_some())
+            && steps().any(|step| step.halt.is_some())
+            && steps().any(|step| step.renew.is_some())
+    };
+    assert!((201..=2000).any(has_all));
+}
+
+#[test]
 fn a_minimised_scenario_still_has_clients() {
     let text = "about = ''\nseeds = [1]\nrun_for = '30s'\nsettle = '20s'\n\
                 regions = { eu = {}, us = {} }\n\

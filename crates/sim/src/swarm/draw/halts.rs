@@ -2,29 +2,26 @@
 
 use std::time::Duration;
 
+use antiphon_core::policy::Halts;
+
 use super::{Draw, FAULTS, unspanned};
 use crate::{
     message::CALLER,
     process::Skew,
-    scenario::{Offset, OrderSpec, RegionSpec, Scenario, SkewSpec, Span, StepSpec},
+    scenario::{Offset, OrderSpec, PolicySpec, RegionSpec, Scenario, SkewSpec, Span, StepSpec},
 };
 
 /// A region that gives a halt, and is then lost for good.
 const LOST: &str = "lost";
 /// The time at which the operators of all gateways lift the halt that stops the clients.
 const RESUMED: Duration = Duration::from_secs(100);
+/// The time at which the certificates expire that were renewed.
+const EXPIRED: Duration = Duration::from_secs(85);
 
 impl Draw {
     /// Adds halts of three callers. One of them sends the requests of the scenario.
     pub(super) fn halts(&mut self, scenario: &mut Scenario) {
         let mut steps = Vec::new();
-        if scenario.regions.values().all(|spec| spec.get_ref().spokes.is_empty()) {
-            let spec = RegionSpec { nodes: Some(0), gateways: Some(1), ..RegionSpec::default() };
-            scenario.regions.insert(LOST.to_owned(), unspanned(spec));
-            steps.push(halt(FAULTS.0 - Duration::from_secs(2), LOST.to_owned(), "choria=c0", None));
-            let power_off = Some(vec![LOST.to_owned()]);
-            steps.push(StepSpec { at: Span(self.moment()), power_off, ..StepSpec::default() });
-        }
         for _ in 0..self.chance.within(4..=10) {
             let caller = format!("choria=c{}", self.chance.within(0..=1));
             let (at, by) = (self.moment(), self.either());
@@ -35,24 +32,92 @@ impl Draw {
                 _ => resume(at, by, &caller),
             });
         }
-        // Some scenarios with harsh lines expect early answers, because they had no restart or halt.
-        for [from, _] in scenario.expect.iter_mut().flat_map(|it| &mut it.get_mut().complete) {
-            *from = (*from).max(Span(RESUMED + Duration::from_secs(20)));
-        }
         if self.chance.happens(0.5) {
+            // Halted clients get no answers until their halt is lifted everywhere.
+            for [from, _] in scenario.expect.iter_mut().flat_map(|it| &mut it.get_mut().complete) {
+                *from = (*from).max(Span(RESUMED + Duration::from_secs(20)));
+            }
             steps.push(halt(self.moment(), self.either(), CALLER, None));
-            let regions = scenario.regions.iter().filter(|(name, _)| *name != LOST);
+            let regions = scenario.regions.iter();
             let gateways = regions.flat_map(|(name, spec)| {
                 (1..=spec.get_ref().gateways.unwrap_or(1))
                     .map(move |number| format!("{name}-{number}"))
             });
             steps.extend(gateways.map(|by| resume(RESUMED, by, CALLER)));
+        } else {
+            // With such policies, one lost lift would leave the clients halted for good.
+            steps.extend(self.policies_for_halts());
+        }
+        scenario.step.extend(steps.into_iter().map(unspanned));
+    }
+
+    /// Adds what makes gateways miss or lose orders: lost regions and files, wrong clocks, and
+    /// certificates that expire.
+    pub(super) fn faults_of_halts(&mut self, scenario: &mut Scenario) {
+        let mut steps = self.renewals();
+        if scenario.regions.values().all(|spec| spec.get_ref().spokes.is_empty()) {
+            let spec = RegionSpec { nodes: Some(0), gateways: Some(1), ..RegionSpec::default() };
+            scenario.regions.insert(LOST.to_owned(), unspanned(spec));
+            steps.push(halt(FAULTS.0 - Duration::from_secs(2), LOST.to_owned(), "choria=c0", None));
+            let power_off = Some(vec![LOST.to_owned()]);
+            steps.push(StepSpec { at: Span(self.moment()), power_off, ..StepSpec::default() });
         }
         for _ in 0..self.chance.within(1..=3) {
             steps.extend(self.old_files());
         }
         steps.extend(self.halt_with_wrong_clock());
         scenario.step.extend(steps.into_iter().map(unspanned));
+    }
+
+    /// Returns policies for half of the regions, which follow only some others, or keep halts separate.
+    fn policies_for_halts(&mut self) -> Vec<StepSpec> {
+        let mut steps = Vec::new();
+        for region in self.names.clone() {
+            if self.chance.happens(0.5) {
+                continue;
+            }
+            let mut followed = self.names.clone();
+            followed.retain(|_| self.chance.happens(0.5));
+            let policy = PolicySpec {
+                of: vec![region],
+                follow_halts: self.chance.happens(0.7).then_some(followed),
+                halts: if self.chance.happens(0.4) { Halts::Separate } else { Halts::Shared },
+                ..PolicySpec::default()
+            };
+            steps.push(StepSpec {
+                at: Span(FAULTS.0 / 2),
+                policy: Some(policy),
+                ..StepSpec::default()
+            });
+        }
+        steps
+    }
+
+    /// Returns a renewal of the certificates, in half of the scenarios. When the old ones have expired,
+    /// a gateway starts with old files or none.
+    fn renewals(&mut self) -> Vec<StepSpec> {
+        if self.chance.happens(0.5) {
+            return Vec::new();
+        }
+        // Gateways of 0.3.0 do not sign their orders again.
+        let current = self.regions.iter().filter(|(_, spec)| spec.release.is_none());
+        let renew = Some(current.map(|(name, _)| name.clone()).collect());
+        let at = self.chance.between(FAULTS.1, FAULTS.1 + Duration::from_secs(10));
+        let restore = Some(self.gateway());
+        vec![
+            StepSpec {
+                at: Span(at),
+                lasts: Some(Span(EXPIRED - at)),
+                renew,
+                ..StepSpec::default()
+            },
+            StepSpec {
+                at: Span(EXPIRED),
+                lasts: Some(Span(Duration::from_secs(1))),
+                restore,
+                ..StepSpec::default()
+            },
+        ]
     }
 
     fn moment(&mut self) -> Duration {

@@ -14,22 +14,12 @@ const LINKED: Duration = Duration::from_secs(70);
 const EVERY: Duration = Duration::from_secs(1);
 
 impl Draw {
-    /// Gives a scenario harsh lines, which stay until its end. Half of these scenarios have no other
-    /// fault, and so must answer every request.
+    /// Gives a scenario harsh lines, which stay until its end.
     pub(super) fn harshen(&mut self, scenario: &mut Scenario) {
         // Small windows and short lifetimes would lose messages that the lines can carry.
         scenario.gateway = GatewaySpec { poll: scenario.gateway.poll, ..GatewaySpec::default() };
         scenario.settle = None;
-        for traffic in scenario.traffic.iter_mut().flatten() {
-            let traffic = traffic.get_mut();
-            traffic.every = traffic.every.max(Span(EVERY));
-            traffic.count = None;
-        }
-        if self.chance.happens(0.5) {
-            scenario.step.clear();
-            let complete = Some([Span(LINKED), Span(QUIET)]);
-            scenario.expect.push(unspanned(ExpectSpec { complete, ..ExpectSpec::default() }));
-        }
+        thin_traffic(scenario);
         // Either one region is behind harsh lines, or a single line is harsh.
         let remote = self.name();
         let mut others: Vec<String> = self.names.clone();
@@ -81,5 +71,21 @@ impl Draw {
             queue: Span(queue),
             downloads: u32::try_from(self.chance.within(1..=4)).expect("at most 4"),
         }
+    }
+}
+
+/// Removes all faults, so that every request must be answered once the links are up.
+pub(super) fn remove_faults(scenario: &mut Scenario) {
+    scenario.step.clear();
+    let complete = Some([Span(LINKED), Span(QUIET)]);
+    scenario.expect.push(unspanned(ExpectSpec { complete, ..ExpectSpec::default() }));
+}
+
+/// Reduces the traffic to what harsh lines can carry.
+pub(super) fn thin_traffic(scenario: &mut Scenario) {
+    for traffic in scenario.traffic.iter_mut().flatten() {
+        let traffic = traffic.get_mut();
+        traffic.every = traffic.every.max(Span(EVERY));
+        traffic.count = None;
     }
 }
