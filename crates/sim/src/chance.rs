@@ -21,6 +21,8 @@ pub enum Concern {
     Processes,
     /// The content of random scenarios.
     Plan,
+    /// The choice of list, halts and spokes for random scenarios.
+    Features,
 }
 
 /// A stream of random numbers. The same seed and concern give the same numbers on every machine.
@@ -38,6 +40,7 @@ impl Chance {
             Concern::Nodes => 4,
             Concern::Plan => 5,
             Concern::Processes => 6,
+            Concern::Features => 7,
         });
         Self(rng)
     }

@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use toml::Spanned;
 
-use super::{LISTED_FROM, Shape};
+use super::{Features, Shape};
 use crate::{
     chance::{Chance, Concern},
     scenario::{
@@ -44,10 +44,6 @@ const FAULTS_MAX: usize = 6;
 const HARSH_EVERY: u64 = 5;
 /// The number of successive seeds of which one has misleading hints.
 const MISLEADING_EVERY: u64 = 4;
-/// The number of successive seeds of which one has a hub with spokes.
-const SPOKES_EVERY: u64 = 11;
-/// The same for the first seeds, whose worlds are known to reveal the planted defects.
-const FIRST_SPOKES_EVERY: u64 = 10;
 /// The number of successive seeds of which one has clocks that are far off.
 const CLOCKS_EVERY: u64 = 8;
 /// The number of successive seeds of which one declares the service remote where no node offers it.
@@ -59,16 +55,7 @@ const SERVER_RESTART: Duration = Duration::from_secs(2);
 /// The service that the nodes of some regions offer.
 const SERVICE: &str = "registry";
 
-/// The changes that operators make while the faults last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Changes {
-    /// True if there is a signed list of regions.
-    pub(super) list: bool,
-    /// True if there are halts and lifts.
-    pub(super) halts: bool,
-}
-
-pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
+pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario {
     let mut chance = Chance::new(seed, Concern::Plan);
     let gateways = chance.within(shape.gateways.clone());
     let count = (gateways / 2).clamp(2, 10);
@@ -104,12 +91,10 @@ pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
         expect: expect(&draw.names),
         regions: regions.into_iter().map(|(name, spec)| (name, unspanned(spec))).collect(),
     };
-    let spokes_every = if seed > LISTED_FROM { SPOKES_EVERY } else { FIRST_SPOKES_EVERY };
-    let has_spokes = seed % spokes_every == 9;
     let mut is_faultless = false;
     if seed % HARSH_EVERY == 3 {
         // A list and spokes bring faults of their own.
-        is_faultless = draw.chance.happens(0.5) && !changes.list && !has_spokes;
+        is_faultless = draw.chance.happens(0.5) && !features.list && !features.spokes;
         if is_faultless {
             lines::remove_faults(&mut scenario);
         }
@@ -118,10 +103,10 @@ pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
     if seed.is_multiple_of(MISLEADING_EVERY) {
         draw.mislead(&mut scenario);
     }
-    if changes.list {
+    if features.list {
         draw.list(&mut scenario);
     }
-    if has_spokes {
+    if features.spokes {
         draw.add_spokes(&mut scenario);
     }
     // The following steps choose among the gateways that the scenario has now.
@@ -131,14 +116,14 @@ pub(super) fn scenario(seed: u64, shape: &Shape, changes: Changes) -> Scenario {
     if seed % CLOCKS_EVERY == 6 && seed % HARSH_EVERY != 3 {
         scenario.step.extend(draw.corrected_clocks().into_iter().map(unspanned));
     }
-    if changes.halts {
+    if features.halts {
         draw.halts(&mut scenario);
         if !is_faultless {
             draw.faults_of_halts(&mut scenario);
         }
     }
     // A list and spokes have added clients.
-    if seed % HARSH_EVERY == 3 && (changes.list || has_spokes) {
+    if seed % HARSH_EVERY == 3 && (features.list || features.spokes) {
         lines::thin_traffic(&mut scenario);
     }
     if seed % REMOTE_EVERY == 1 {

@@ -50,16 +50,16 @@ fn every_random_scenario_can_be_run() {
 }
 
 #[test]
-fn some_random_scenario_combines_list_halts_sites_and_renewals() {
-    let has_all = |seed| {
-        let Scenario { step, regions, .. } = swarm::scenario(seed, &swarm::Shape::default());
+fn many_random_scenarios_combine_list_halts_sites_and_renewals() {
+    let has_all = |seed: &u64| {
+        let Scenario { step, regions, .. } = swarm::scenario(*seed, &swarm::Shape::default());
         let steps = || step.iter().map(|step| step.get_ref());
         regions.values().any(|region| !region.get_ref().spokes.is_empty())
             && steps().any(|step| step.list.is_some())
             && steps().any(|step| step.halt.is_some())
             && steps().any(|step| step.renew.is_some())
     };
-    assert!((201..=2000).any(has_all));
+    assert!((201..=1200).filter(has_all).count() >= 10);
 }
 
 #[test]

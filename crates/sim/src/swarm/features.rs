@@ -1,0 +1,29 @@
+//! The features that operators use in a random scenario.
+
+use crate::chance::{Chance, Concern};
+
+/// The last of the seeds that are known to reveal the planted defects. They have neither a list nor
+/// halts, and every tenth has spokes.
+const PLAIN_UNTIL: u64 = 200;
+
+/// The features of one scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Features {
+    /// True if there is a signed list of regions, which changes while the faults last.
+    pub(super) list: bool,
+    /// True if there are halts and lifts.
+    pub(super) halts: bool,
+    /// True if there is a hub with spokes.
+    pub(super) spokes: bool,
+}
+
+impl Features {
+    /// Draws each feature independently, so that one scenario in twenty has all three.
+    pub(super) fn of(seed: u64) -> Self {
+        if seed <= PLAIN_UNTIL {
+            return Self { list: false, halts: false, spokes: seed % 10 == 9 };
+        }
+        let mut chance = Chance::new(seed, Concern::Features);
+        Self { list: chance.happens(0.3), halts: chance.happens(0.55), spokes: chance.happens(0.3) }
+    }
+}
