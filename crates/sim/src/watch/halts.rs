@@ -122,7 +122,10 @@ impl World {
 
     fn inspect_halt(&mut self, slot: Slot, position: usize, halt: &OrderEntry) {
         let Some(effect) = self.effect(slot, halt) else { return };
-        if !halt.order.is_forever() || self.watch().halts.selective.contains(&slot) {
+        if !halt.order.is_forever()
+            || self.watch().halts.selective.contains(&slot)
+            || self.depends_on_list(&halt.order.stop)
+        {
             return;
         }
         // A gateway that has just started carries no requests, and does not know the sites yet.
@@ -168,8 +171,11 @@ impl World {
                     spokes.contains(&ours.region)
                         && own.any(|it| it.order.stop == *stop && !it.order.is_stop)
                 };
-                let is_shared =
-                    |it: &&OrderView| !spokes.contains(&it.region) && !is_lifted(&it.order.stop);
+                let is_shared = |it: &&OrderView| {
+                    !spokes.contains(&it.region)
+                        && !is_lifted(&it.order.stop)
+                        && !self.depends_on_list(&it.order.stop)
+                };
                 let mut missing = holding(theirs).filter(is_shared).map(|view| &view.order.stop);
                 if let Some(stop) =
                     missing.find(|it| !holding(ours).any(|our| our.order.stop == **it))
@@ -220,12 +226,22 @@ impl World {
             entry.order.stop == *stop
                 && known.iter().any(|held| held.region == entry.region && held.order == entry.order)
         };
+        let gateway = self.gateway(slot)?.0;
+        let list = gateway.region_list();
         Some(Observer {
             region: &self.config(slot).region,
-            policy: self.gateway(slot)?.0.policy(),
+            policy: gateway.policy(),
+            removed: list.regions().filter(|region| list.is_removed(region)).collect(),
             sites: &self.watch().spokes,
             heard: self.watch().halts.given.iter().filter(is_heard).collect(),
         })
+    }
+
+    /// Returns true if a region that the list has changed gave an order about a subject. Its halts then
+    /// end and return with the list, so only the model covers them.
+    fn depends_on_list(&self, stop: &Stop) -> bool {
+        let Watch { halts, membership, .. } = self.watch();
+        halts.entries().any(|it| it.order.stop == *stop && membership.changed.contains(&it.region))
     }
 
     fn stored_orders(&self, slot: Slot) -> Vec<OrderEntry> {

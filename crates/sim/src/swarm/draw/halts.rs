@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antiphon_core::policy::Halts;
 
-use super::{Draw, FAULTS, unspanned};
+use super::{Draw, FAULTS, list::OLD, unspanned};
 use crate::{
     message::CALLER,
     process::Skew,
@@ -19,7 +19,7 @@ const RESUMED: Duration = Duration::from_secs(100);
 const EXPIRED: Duration = Duration::from_secs(85);
 
 impl Draw {
-    /// Adds halts of three callers. One of them sends the requests of the scenario.
+    /// Adds halts of several callers. One of them sends the requests of the scenario.
     pub(super) fn halts(&mut self, scenario: &mut Scenario) {
         let mut steps = Vec::new();
         for _ in 0..self.chance.within(4..=10) {
@@ -31,6 +31,9 @@ impl Draw {
                 1 => halt(at, by, &caller, Some(short)),
                 _ => resume(at, by, &caller),
             });
+        }
+        if scenario.regions.contains_key(OLD) {
+            steps.extend(self.orders_of_removed_region());
         }
         if self.chance.happens(0.5) {
             // Halted clients get no answers until their halt is lifted everywhere.
@@ -67,6 +70,19 @@ impl Draw {
         }
         steps.extend(self.halt_with_wrong_clock());
         scenario.step.extend(steps.into_iter().map(unspanned));
+    }
+
+    /// Returns a halt and a lift, of which the region that the list removes gives one. The removal ends
+    /// its halt, or brings back the one that it has lifted.
+    fn orders_of_removed_region(&mut self) -> [StepSpec; 2] {
+        let mut by = [OLD.to_owned(), self.either()];
+        if self.chance.happens(0.5) {
+            by.reverse();
+        }
+        let [halting, lifting] = by;
+        let lifted = self.moment();
+        let halted = self.chance.between(FAULTS.0 / 2, lifted);
+        [halt(halted, halting, "choria=c2", None), resume(lifted, lifting, "choria=c2")]
     }
 
     /// Returns policies for half of the regions, which follow only some others, or keep halts separate.

@@ -8,7 +8,7 @@ use crate::scenario::{ListSpec, RegionSpec, Scenario, Span, StepSpec, TrafficSpe
 /// A region that is not listed at first.
 const NEW: &str = "new";
 /// A region that is removed, and may return.
-const OLD: &str = "old";
+pub(super) const OLD: &str = "old";
 /// A region that forges entries, and ignores removals.
 const THIEF: &str = "thief";
 

@@ -20,7 +20,7 @@ impl Draw {
         spec.spokes = "s*".parse().into_iter().collect();
         spec.transit = None;
         self.regions = [(hub.clone(), spec.clone())].into();
-        self.names = vec![hub.clone()];
+        let centres = std::mem::replace(&mut self.names, vec![hub.clone()]);
         for number in 1..=self.chance.within(2..=3) {
             let (name, spec) = (format!("s{number}"), self.spoke(&hub));
             let min = self.chance.between(Duration::from_millis(1), Duration::from_millis(150));
@@ -35,6 +35,7 @@ impl Draw {
         scenario.traffic.get_or_insert_default().extend(traffic);
         scenario.step.extend((0..FAULTS).map(|_| unspanned(self.fault())));
         scenario.expect.extend(expect(&self.names).into_iter().take(1));
+        self.names.extend(centres.into_iter().filter(|name| *name != hub));
     }
 
     /// Returns a spoke. Most of them have links only with the hub.

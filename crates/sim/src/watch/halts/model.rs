@@ -23,6 +23,8 @@ pub(super) struct Observer<'a> {
     pub(super) region: &'a RegionId,
     pub(super) policy: &'a Policy,
     pub(super) sites: &'a Spokes,
+    /// The regions that the gateway's list has removed.
+    pub(super) removed: BTreeSet<&'a RegionId>,
     pub(super) heard: Vec<&'a Command>,
 }
 
@@ -63,7 +65,9 @@ impl Observer<'_> {
 
     fn follows(&self, region: &RegionId) -> bool {
         region == self.region
-            || (self.policy.follow_halts.includes(region) && !self.policy.shut_out.contains(region))
+            || (self.policy.follow_halts.includes(region)
+                && !self.policy.shut_out.contains(region)
+                && !self.removed.contains(region))
     }
 
     fn has_ended(&self, halt: &OrderId) -> bool {
