@@ -61,7 +61,8 @@ fn auth(table: &Table<'_>) -> Option<Auth> {
     let program = table.file.program;
     // A gateway does not start without its secrets. The others only read them when they connect.
     let secret = |table: &Table<'_>, name| {
-        let file = if program == Program::Gateway { table.file(name) } else { table.path(name) };
+        let file =
+            if program == Program::Gateway { table.renewable_file(name) } else { table.path(name) };
         file.map(Secret::File).optional()
     };
     let password = table.text("user").optional().zip(secret(table, "password_file"));
@@ -89,7 +90,8 @@ fn auth(table: &Table<'_>) -> Option<Auth> {
             }
             let token = secret(table, "token_file").map(|token| Auth::Token { token });
             let choria = table.table("choria").optional().and_then(|choria| {
-                let [token, seed] = ["token", "seed"].map(|key| choria.file(key).required());
+                let [token, seed] =
+                    ["token", "seed"].map(|key| choria.renewable_file(key).required());
                 Some(Auth::Choria { token: Secret::File(token?), seed: Secret::File(seed?) })
             });
             return login.or(token).or(choria);

@@ -77,6 +77,12 @@ impl<'f, T> Field<'f, T> {
         Field { value: value.and_then(|value| table.keep(&name, convert(value))), table, name }
     }
 
+    /// Reads the renewable file that the value names, and reports an error as a temporary problem.
+    pub fn try_load<U, E: Display>(self, load: impl FnOnce(T) -> Result<U, E>) -> Field<'f, U> {
+        let Self { table, name, value } = self;
+        Field { value: value.and_then(|value| table.keep_loaded(&name, load(value))), table, name }
+    }
+
     /// Converts each element of a list or table. Reports and leaves out those for which that fails.
     pub fn try_each<U, E: Display, C: FromIterator<U>>(
         self,
@@ -106,7 +112,7 @@ impl<'f, K: Ord> Field<'f, BTreeMap<K, String>> {
 }
 
 /// Returns the path if its file can be opened.
-pub fn readable(path: PathBuf) -> Result<PathBuf, String> {
+pub(crate) fn readable(path: PathBuf) -> Result<PathBuf, String> {
     fs::File::open(&path).map_err(|error| format!("{} cannot be read: {error}", path.display()))?;
     Ok(path)
 }

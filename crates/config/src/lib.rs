@@ -21,7 +21,7 @@ mod size;
 mod table;
 
 pub use broker::{BrokerSection, TlsFiles};
-pub use field::{Field, readable};
+pub use field::Field;
 pub use file::{File, Findings, read_text};
 pub use mistake::Program;
 pub use problem::{Problem, Problems};

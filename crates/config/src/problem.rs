@@ -16,7 +16,8 @@ pub struct Problem {
     pub key: String,
     /// The reason, for example `is missing`.
     pub reason: String,
-    /// True if the problem may pass without an operator.
+    /// True if it is in a file of certificates, keys or secrets, and so may pass without an operator.
+    /// Other programs renew such files, seldom in one step, and their validity depends on the clock.
     pub is_temporary: bool,
 }
 

@@ -19,7 +19,7 @@ use toml::{
 };
 
 use crate::{
-    Field, File, Findings, Program, lines::dotted, mistake::Mistake, readable, size::Size,
+    Field, File, Findings, Program, field::readable, lines::dotted, mistake::Mistake, size::Size,
 };
 
 /// A type that only checks that a value is a table.
@@ -126,6 +126,12 @@ impl<'f> Table<'f> {
         self.path(name).try_map(readable)
     }
 
+    /// Asks for a readable file of certificates, keys or secrets, which a renewal may remove for a
+    /// moment.
+    pub fn renewable_file(&self, name: &str) -> Field<'f, PathBuf> {
+        self.path(name).try_load(readable)
+    }
+
     /// Returns the path that the file means: a relative one starts at the file's folder.
     pub fn resolve(&self, path: impl AsRef<Path>) -> PathBuf {
         let path = self.file.folder.join(path);
@@ -169,6 +175,12 @@ impl<'f> Table<'f> {
     /// Reports a problem that may pass by itself, so that a later start is worth trying.
     pub fn temporary_problem(&self, name: &str, reason: impl Display) {
         self.report(name, Mistake::Temporary(reason.to_string()));
+    }
+
+    /// Returns the content of renewable files, or reports the error like
+    /// [`Table::temporary_problem`].
+    pub fn keep_loaded<T>(&self, name: &str, loaded: Result<T, impl Display>) -> Option<T> {
+        loaded.map_err(|error| self.temporary_problem(name, error)).ok()
     }
 
     /// Returns the value of a result, or reports its error like [`Table::problem`].

@@ -25,7 +25,7 @@ use tokio::{
 
 use self::supervisor::{Watchdog, notify};
 use crate::{
-    config::{self, Config, Problems},
+    config::{self, Config},
     daemon::{Daemon, StartError, stored_link_rules},
     environment,
     operator::log,
@@ -55,10 +55,10 @@ pub enum RunPurpose {
 ///
 /// SIGHUP reloads the configuration and the policy. SIGTERM and SIGINT start a drain; a second one
 /// ends the process at once. Returns 0 after a drain, 64 for an invalid configuration or a damaged
-/// file of orders, and 2 for any other failure.
+/// file of orders, and 2 for any other failure, such as unusable certificates, keys or secrets.
 #[must_use]
 pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
-    let mut config = match read_config(path) {
+    let mut config = match config::check(path) {
         Ok(config) => config,
         Err(problems) => {
             writeln!(io::stderr(), "{problems}").ok();
@@ -108,17 +108,6 @@ pub fn run(path: &Path, purpose: RunPurpose) -> ExitCode {
             if is_damaged { Exit::Usage.into() } else { Exit::Problem.into() }
         }
     }
-}
-
-/// Reads the configuration, and once more if it is invalid. A gateway with an expired certificate is
-/// started every second, so a start may fall between the writing of the new certificate and of its
-/// key. That must not end the supervisor's attempts.
-fn read_config(path: &Path) -> Result<Config, Problems> {
-    const WRITING: Duration = Duration::from_millis(500);
-    config::check(path).or_else(|_| {
-        std::thread::sleep(WRITING);
-        config::check(path)
-    })
 }
 
 async fn drive(config: Config) -> anyhow::Result<()> {

@@ -114,20 +114,6 @@ pub enum CredentialsError {
     Trust(#[from] TrustError),
 }
 
-impl CredentialsError {
-    /// Returns true if only the dates of a certificate or its CA are wrong. That may pass without an
-    /// operator: a machine without a battery boots with an old date, and one that was off renews its
-    /// files soon after it has booted.
-    pub fn is_temporary(&self) -> bool {
-        matches!(
-            self,
-            Self::NotYetValid { .. }
-                | Self::Expired { .. }
-                | Self::Trust(TrustError::NotYetValid { .. } | TrustError::OutOfDate { .. })
-        )
-    }
-}
-
 impl Credentials {
     /// Loads PEM files: the certificate chain (the holder's certificate first), its key (PKCS#1,
     /// PKCS#8 or SEC1) and the CA bundle. They must be valid at the current system time.

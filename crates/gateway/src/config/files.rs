@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use antiphon_config::{Field, Table, readable};
+use antiphon_config::{Field, Table};
 use antiphon_errors::with_sources;
 use antiphon_identity::{CredentialFiles, CredentialsError, KeyAccess};
 
@@ -28,9 +28,8 @@ impl Files {
 
     /// Asks for a file that must be readable, unless the gateway creates it when it starts.
     pub(super) fn file<'f>(&self, table: &Table<'f>, name: &str) -> Field<'f, PathBuf> {
-        table
-            .path(name)
-            .try_map(|path| if self.is_to_be_made(&path) { Ok(path) } else { readable(path) })
+        let is_to_be_made = table.path(name).optional().is_some_and(|it| self.is_to_be_made(&it));
+        if is_to_be_made { table.path(name) } else { table.renewable_file(name) }
     }
 
     /// Reads the table `tls` of a section, and loads its files.
@@ -61,8 +60,7 @@ impl Files {
             Err(_) if files.paths().any(|path| self.is_to_be_made(path)) => {}
             // A new certificate does not mend the file of CAs.
             Err(error) if by_vault && !matches!(error, CredentialsError::Trust(_)) => {}
-            Err(error) if error.is_temporary() => table.temporary_problem("", with_sources(&error)),
-            Err(error) => table.problem("", with_sources(&error)),
+            Err(error) => table.temporary_problem("", with_sources(&error)),
         }
         files.into()
     }

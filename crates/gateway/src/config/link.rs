@@ -22,7 +22,8 @@ pub(super) fn link(root: &Table<'_>, files: &Files) -> Option<Link> {
         table.problem("tls", "is missing: links always use TLS");
     }
     let tls = table.table("tls").optional()?;
-    let tls = files.load(&tls, CredentialFiles { region_cas, ..files.credentials(&tls)? });
+    let own = files.credentials(&tls)?;
+    let tls = files.load(&tls, CredentialFiles { region_cas: region_cas?, ..own });
     Some(Link { listen: listen?, advertise: advertise?, tls, proxy, dial, dial_only })
 }
 
@@ -32,15 +33,17 @@ pub(super) fn address(text: String) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("{text:?} {hint}"))
 }
 
-/// Returns the CAs that may issue certificates for one region only, by region.
-fn region_cas(identity: &Table<'_>, files: &Files) -> BTreeMap<String, PathBuf> {
+/// Returns the CAs that may issue certificates for one region only, by region. Returns `None` if
+/// one is unusable, because our own certificate cannot be judged without it.
+fn region_cas(identity: &Table<'_>, files: &Files) -> Option<BTreeMap<String, PathBuf>> {
     let cas = identity.section("cas");
     let ca = |name: &str| {
         let path = files.file(&cas, name);
         let region: RegionId = identity.keep("cas", name.parse())?;
         let load = |path: PathBuf| TrustBundle::from_file(&path).map(|_| path.clone());
-        let path = path.try_map(|path| load(path).map_err(|error| with_sources(&error)));
+        let path = path.try_load(|path| load(path).map_err(|error| with_sources(&error)));
         Some((region.to_string(), path.optional()?))
     };
-    cas.names().into_iter().filter_map(ca).collect()
+    let all: Vec<_> = cas.names().into_iter().map(ca).collect();
+    all.into_iter().collect()
 }

@@ -170,7 +170,12 @@ fn callers(table: &Table<'_>, files: &Files) -> Option<Callers> {
     let other_cas = table.flag("other_cas").or(true).into();
     let trust = CallerTrust { other_cas, ..caller_trust(table, files) };
     let trust = Some(trust).filter(CallerTrust::has_trusted_keys)?;
-    let report = |error: CallersError| table.problem(error.key(), with_sources(&error));
+    let report = |error: CallersError| match error {
+        CallersError::Ca(_) => table.temporary_problem(error.key(), with_sources(&error)),
+        CallersError::Pattern(_) | CallersError::Key { .. } => {
+            table.problem(error.key(), with_sources(&error));
+        }
+    };
     Callers::load(trust).map_err(report).ok()
 }
 
@@ -185,10 +190,10 @@ pub(super) fn caller_trust(table: &Table<'_>, files: &Files) -> CallerTrust {
         issuers: table.texts_by_name("issuers").or_default(),
         trusted_signers: table.texts("trusted_signers").or_default(),
     };
-    if trust.ca.is_none() && !trust.crl.is_empty() {
+    if !table.has("ca") && !trust.crl.is_empty() {
         table.problem("crl", "needs ca: the CA that revoked the certificates");
     }
-    if !trust.has_trusted_keys() {
+    if !table.has("ca") && !trust.speaks_v2() {
         table.problem("", "needs ca (protocol v1) or issuers (protocol v2)");
     }
     trust

@@ -21,9 +21,10 @@ pub(super) fn proxy(link: &Table<'_>) -> Option<LinkProxy> {
     let exceptions: Vec<Exception> = link.each("no_proxy").or_default();
     let colon = "contains a colon, which HTTP does not allow";
     let user = link.text("proxy_user").check(|user| !user.contains(':'), colon);
-    let password = link.file("proxy_password_file").map(Secret::File).try_map(|password| {
-        password.read().map(|_| password.clone()).map_err(|error| with_sources(&error))
-    });
+    let password =
+        link.renewable_file("proxy_password_file").map(Secret::File).try_load(|password| {
+            password.read().map(|_| password.clone()).map_err(|error| with_sources(&error))
+        });
     let has_login = link.has("proxy_user") || link.has("proxy_password_file");
     let login = if has_login { user.required().zip(password.required()) } else { None };
     if !link.has("proxy") && (has_login || !exceptions.is_empty()) {

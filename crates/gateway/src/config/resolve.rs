@@ -58,8 +58,9 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let identity = identity(&root, link.as_ref(), &files);
     let gateway = identity.gateway.as_ref();
     let broker = broker(&root.section("broker"), &files);
-    let nodes_ca = broker.tls.as_ref().map(|tls| tls.files.ca.as_path());
-    let vouch = vouch(&root, identity.region.as_ref(), nodes_ca, &files);
+    // Not taken from `broker`, which lacks it while one of its files is missing.
+    let nodes_ca = root.section("broker").section("tls").path("ca").optional();
+    let vouch = vouch(&root, identity.region.as_ref(), nodes_ca.as_deref(), &files);
     let policy = policy::source(&root.section("policy"), teams, &files);
     let admin = admin(&root.section("admin"), gateway, &files);
     let audit = audit(&root.section("audit"), gateway);
@@ -155,7 +156,7 @@ fn broker(table: &Table<'_>, files: &Files) -> Broker {
             table.problem("tls", format_args!("is missing, but {reason}"));
         }
     }
-    table.keep("", common.auth.check().map_err(|error| with_sources(&error)));
+    table.keep_loaded("", common.auth.check().map_err(|error| with_sources(&error)));
     Broker { common, tls: files.tls(table), monitors }
 }
 

@@ -18,7 +18,7 @@ enum KeyName {
 pub(super) fn vault(table: &Table<'_>, uri: Option<String>, files: &Files) -> Option<VaultConfig> {
     let address: Option<VaultUrl> = table.parsed("address").required();
     let ca = files.file(table, "ca").optional();
-    if ca.is_none() && address.as_ref().is_some_and(|address| address.tls) {
+    if !table.has("ca") && address.as_ref().is_some_and(|address| address.tls) {
         table.problem("ca", "is missing: https needs a CA");
     }
     let wrapped = table.flag("wrapped").or(false);
@@ -35,7 +35,10 @@ pub(super) fn vault(table: &Table<'_>, uri: Option<String>, files: &Files) -> Op
         namespace: table.text("namespace").optional(),
         ca,
         auth_mount: mount("auth_mount", "approle"),
-        secret_id: table.file("secret_id_file").optional().map(|file| SecretId { file, wrapped }),
+        secret_id: table
+            .renewable_file("secret_id_file")
+            .optional()
+            .map(|file| SecretId { file, wrapped }),
         mount: mount("mount", "pki"),
         subject: Subject { common_name, dns_names, uris },
         ttl: table.duration("ttl").optional(),

@@ -114,7 +114,7 @@ fn certificate(
 }
 
 fn signer(table: &Table<'_>, files: &Files) -> Option<DelegatorFiles> {
-    let [token, seed] = ["token", "seed"].map(|name| table.file(name).required());
+    let [token, seed] = ["token", "seed"].map(|name| table.renewable_file(name).required());
     let issuer = table.text("issuer").optional();
     Some(DelegatorFiles { token: token?, seed: seed?, issuer, key_access: files.key_access })
 }
@@ -147,7 +147,7 @@ fn callers(
         return callers_with_listed_cas(entry, section, from, patterns);
     }
     let names = entry.parsed("as").required();
-    let token = entry.file("token").optional();
+    let token = entry.renewable_file("token").optional();
     let trust = caller_trust(entry, files);
     if trust.ca.is_some() && !signs_v1(section) {
         entry.problem("ca", "needs [vouch] certificate and key, to sign for these callers");
@@ -165,7 +165,7 @@ fn callers(
     if callers.speaks_v2() && !section.has("signer") {
         entry.problem("issuers", "needs [vouch] signer, to sign for these callers");
     }
-    if callers.speaks_v2() && callers.token.is_none() {
+    if callers.speaks_v2() && !entry.has("token") {
         let reason = "is missing: a token of our own issuer, whose rights these callers get";
         entry.problem("token", reason);
     }

@@ -130,8 +130,8 @@ pub(super) fn read(table: &Table<'_>) -> Option<TasksConfig> {
             let tls = tls?;
             match Server::new(&url, &tls) {
                 Ok(_) => {}
-                Err(ServerError::Tls(error)) if error.is_temporary() => {
-                    table.temporary_problem("server", error);
+                Err(ServerError::Tls(error)) => {
+                    table.temporary_problem("server", with_sources(&error));
                 }
                 Err(error) => table.problem("server", with_sources(&error)),
             }

@@ -134,11 +134,20 @@ fn environments_that_no_task_can_have_are_refused() {
 }
 
 #[test]
-fn certificate_is_a_temporary_problem_before_and_after_its_time() {
+fn certificate_is_a_temporary_problem_before_its_time_and_until_it_is_renewed() {
     use antiphon_testkit::pki::{Authority, Subject};
 
-    for subject in [Subject::nameless().far_future(), Subject::nameless().long_expired()] {
+    let other_key = Subject::nameless().key_pem();
+    for (subject, new_key) in [
+        (Subject::nameless().far_future(), None),
+        (Subject::nameless().long_expired(), None),
+        (Subject::nameless(), Some(other_key.as_str())),
+        (Subject::nameless(), Some("")),
+    ] {
         let issued = Authority::new("ca").issue(&subject);
+        if let Some(text) = new_key {
+            std::fs::write(issued.path("key.pem"), text).unwrap();
+        }
         let [certificate, key, ca] =
             ["certificate.pem", "key.pem", "ca.pem"].map(|name| issued.path(name));
         let tls = format!("{{ certificate = {certificate:?}, key = {key:?}, ca = {ca:?} }}");

@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, error::Error, fmt, fs, path::Path, sync::Arc};
 use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_identity::{
-    CredentialFiles, CredentialsError, IdentityError, OtherCas, TrustBundle, UnixTime,
+    CredentialFiles, OtherCas, TrustBundle, UnixTime,
     v1::{self, CallerLists},
-    v2::{self, PublicKey, Seed, TokenError},
+    v2::{self, PublicKey, Seed},
     vouch::{CallerGroup, CallerToken, Delegator, KeyError, Keys, PrivilegedCertificate, Trust},
 };
 
@@ -96,23 +96,19 @@ impl FileLoader {
         nodes: &CallerLists,
     ) -> Option<PrivilegedCertificate> {
         const KEY: &str = "vouch.certificate";
-        let credentials = self.good(KEY, tls.load())?;
+        let credentials = self.loaded(KEY, tls.load())?;
         let certificate = PrivilegedCertificate::new(credentials, nodes, self.now);
         let file = tls.certificate.display();
-        let problem = |error: KeyError| Problem {
-            key: KEY.to_owned(),
-            reason: format!("{file}: {}", with_sources(&error)),
-            is_temporary: is_temporary(&error),
-        };
-        certificate.map_err(|error| self.problems.push(problem(error))).ok()
+        let problem = |error: KeyError| format!("{file}: {}", with_sources(&error));
+        certificate.map_err(|error| self.add_temporary(KEY, problem(error))).ok()
     }
 
     fn delegator(&mut self, files: &DelegatorFiles) -> Option<Delegator> {
         let token = self.text("vouch.signer.token", &files.token)?;
-        let private = self.good("vouch.signer.seed", files.key_access.check(&files.seed));
-        let seed = self.good("vouch.signer.seed", Seed::from_file(&files.seed))?;
+        let private = self.loaded("vouch.signer.seed", files.key_access.check(&files.seed));
+        let seed = self.loaded("vouch.signer.seed", Seed::from_file(&files.seed))?;
         private?;
-        self.good("vouch.signer.token", Delegator::new(&token, seed, self.now))
+        self.loaded("vouch.signer.token", Delegator::new(&token, seed, self.now))
     }
 
     /// Checks that the issuer of our nodes made all tokens, because nodes reject a request if its
@@ -165,7 +161,7 @@ impl FileLoader {
         let token = callers.token.as_deref().map(|path| {
             let key = format!("{key}.token");
             let text = self.text(&key, path)?;
-            self.good(&key, CallerToken::new(&text, self.now))
+            self.loaded(&key, CallerToken::new(&text, self.now))
         });
         let none: &[String] = &[];
         let privileged = trust.privileged.as_deref().unwrap_or(none);
@@ -178,8 +174,8 @@ impl FileLoader {
             Some(ca) => {
                 // A root in the file may also be above the CAs of other regions.
                 let bundle = TrustBundle::for_callers(ca, OtherCas::Rejected);
-                let bundle = self.good(&format!("{key}.ca"), bundle)?;
-                let bundle = self.good(&format!("{key}.crl"), bundle.with_revoked(&trust.crl))?;
+                let bundle = self.loaded(&format!("{key}.ca"), bundle)?;
+                let bundle = self.loaded(&format!("{key}.crl"), bundle.with_revoked(&trust.crl))?;
                 Some(v1::Verifier::new(Arc::new(bundle), lists.clone()))
             }
         };
@@ -214,41 +210,26 @@ impl FileLoader {
 
     /// Returns the text of a file that contains a token.
     fn text(&mut self, key: &str, path: &Path) -> Option<String> {
-        let read = fs::read_to_string(path);
-        read.map_err(|error| {
-            self.add(key, format_args!("{} cannot be read: {error}", path.display()))
-        })
-        .ok()
+        let problem = |error| format!("{} cannot be read: {error}", path.display());
+        fs::read_to_string(path).map_err(|error| self.add_temporary(key, problem(error))).ok()
     }
 
-    fn good<T, E: Error + 'static>(&mut self, key: &str, read: Result<T, E>) -> Option<T> {
-        let problem = |error: E| Problem {
-            key: key.to_owned(),
-            reason: with_sources(&error),
-            is_temporary: is_temporary(&error),
-        };
-        read.map_err(|error| self.problems.push(problem(error))).ok()
+    /// Returns the content of a file, or records its problem. A renewal may mend that.
+    fn loaded<T>(&mut self, key: &str, read: Result<T, impl Error>) -> Option<T> {
+        read.map_err(|error| self.add_temporary(key, with_sources(&error))).ok()
+    }
+
+    /// Returns the value of a setting, or records its problem.
+    fn good<T>(&mut self, key: &str, read: Result<T, impl Error>) -> Option<T> {
+        read.map_err(|error| self.add(key, with_sources(&error))).ok()
     }
 
     fn add(&mut self, key: &str, reason: impl fmt::Display) {
         let reason = reason.to_string();
         self.problems.push(Problem { key: key.to_owned(), reason, is_temporary: false });
     }
-}
 
-/// Returns true if only the dates of a certificate or token are wrong. The clock may be behind, or the
-/// file may be renewed soon.
-fn is_temporary(error: &(dyn Error + 'static)) -> bool {
-    error.downcast_ref().is_some_and(CredentialsError::is_temporary)
-        || matches!(
-            error.downcast_ref(),
-            Some(
-                KeyError::Token(TokenError::NotYetValid { .. } | TokenError::Expired { .. })
-                    | KeyError::Refused(
-                        IdentityError::NotYetValid { .. }
-                            | IdentityError::Expired { .. }
-                            | IdentityError::CaExpired { .. }
-                    )
-            )
-        )
+    fn add_temporary(&mut self, key: &str, reason: String) {
+        self.problems.push(Problem { key: key.to_owned(), reason, is_temporary: true });
+    }
 }

@@ -128,13 +128,19 @@ as = "choria={name}.us"
 token = "callers-of-us.jwt"
 "#;
 
-#[test]
-fn relative_paths_start_at_the_file_from_any_folder() {
+/// Returns a fabric in which `eu` has the files of [`ALL_FILES`].
+fn with_all_files() -> Fabric {
     let fabric = Fabric::new();
     for name in ["ca.pem", "revoked.pem"] {
         fs::copy(fabric.us.path(name), fabric.eu.path(&format!("us-{name}"))).unwrap();
     }
     fs::write(fabric.eu.path("policy.toml"), "[default]\n").unwrap();
+    fabric
+}
+
+#[test]
+fn relative_paths_start_at_the_file_from_any_folder() {
+    let fabric = with_all_files();
     let absolute = fabric.eu.path("").display().to_string();
     let depth = std::env::current_dir().unwrap().components().count() - 1;
     let relative = format!("{}{}", "../".repeat(depth), absolute.trim_start_matches('/'));
@@ -151,6 +157,36 @@ fn relative_paths_start_at_the_file_from_any_folder() {
         };
         let [from, to] = [&relative, &absolute].map(|folder| folder.trim_end_matches('/'));
         assert_eq!(read(&relative).replace(from, to), read(&absolute), "{login}");
+    }
+}
+
+#[test]
+fn every_state_of_a_file_during_its_renewal_is_a_temporary_problem() {
+    let fabric = with_all_files();
+    fs::copy(fabric.eu.path("ca.pem"), fabric.eu.path("eu-ca.pem")).unwrap();
+    let all = ALL_FILES.replace(r#"{ eu = "ca.pem" }"#, r#"{ eu = "eu-ca.pem" }"#);
+    let text = all.replace("LOGIN", "choria = { token = 'gw.jwt', seed = 'gw.seed' }");
+    let certificates = ["gw.pem", "eu.privileged.mcollective.pem"];
+    let keys = ["gw-key.pem", "eu.privileged.mcollective-key.pem", "gw.seed"];
+    let cas = ["ca.pem", "eu-ca.pem", "us-ca.pem", "us-revoked.pem"];
+    for name in [&certificates[..], &keys, &cas, &["gw.jwt", "callers-of-us.jwt"]].concat() {
+        let (path, aside) = (fabric.eu.path(name), fabric.eu.path("aside"));
+        let whole = fs::read_to_string(&path).unwrap();
+        let require_temporary = |state: &str| {
+            let checked = config::check_text(&fabric.eu.path("gateway.toml"), &text);
+            let Err(problems) = checked else { panic!("{name} {state} is accepted") };
+            assert!(problems.list().iter().all(|it| it.is_temporary), "{state}: {problems}");
+        };
+
+        fs::rename(&path, &aside).unwrap();
+        require_temporary("missing");
+        fs::copy(&aside, &path).unwrap();
+        let other_key = keys.contains(&name).then(|| Subject::nameless().key_pem());
+        for content in ["", &whole[..whole.len() / 2]].into_iter().chain(other_key.as_deref()) {
+            fs::write(&path, content).unwrap();
+            require_temporary(&format!("with {} bytes", content.len()));
+        }
+        fs::rename(&aside, &path).unwrap();
     }
 }
 
