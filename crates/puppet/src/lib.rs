@@ -29,6 +29,6 @@ pub use metadata::{Implementation, Metadata, Parameter};
 pub use modules::{ModuleError, Modules};
 pub use name::{NameError, TaskName};
 pub use offer::OfferError;
-pub use server::{Server, ServerError, TlsFiles};
+pub use server::{Certificates, Server, ServerError, TlsFiles};
 pub use task::{Features, Program, ProgramError, System, Task};
 pub use types::{Type, TypeError};

@@ -55,6 +55,15 @@ pub struct TlsFiles {
     pub own: Option<(PathBuf, PathBuf)>,
 }
 
+/// The content of [`TlsFiles`]. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Certificates {
+    /// The CAs that the server's certificate is checked against.
+    pub trust: Arc<TrustBundle>,
+    /// Our certificate and its key.
+    pub own: Option<Credentials>,
+}
+
 /// The reason why a request to a Puppet Server failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -120,27 +129,49 @@ pub enum ServerError {
     Write(#[source] std::io::Error),
 }
 
+impl TlsFiles {
+    /// Reads the files. Blocks.
+    pub fn load(&self) -> Result<Certificates, CredentialsError> {
+        let Some((certificate, key)) = &self.own else {
+            return Ok(Certificates {
+                trust: Arc::new(TrustBundle::from_file(&self.ca)?),
+                own: None,
+            });
+        };
+        let own = Credentials::from_files(certificate, key, &self.ca)?;
+        Ok(Certificates { trust: Arc::clone(own.trust()), own: Some(own) })
+    }
+}
+
+/// Checks the address of a server, and adds the default port.
+fn with_port(url: &str) -> Result<String, ServerError> {
+    let wrong = |problem| ServerError::Url { url: url.to_owned(), problem };
+    let uri: Uri = url.parse().map_err(|_| wrong("expected https://host:port"))?;
+    if uri.scheme_str() != Some("https") {
+        return Err(wrong("expected https://host:port"));
+    }
+    if uri.path() != "/" || uri.query().is_some() {
+        return Err(wrong("unexpected text after the port"));
+    }
+    let host = uri.host().ok_or_else(|| wrong("the host is missing"))?;
+    Ok(format!("https://{host}:{}", uri.port_u16().unwrap_or(PORT)))
+}
+
 impl Server {
     /// Creates a client for the server at `https://host[:port]`. The port defaults to 8140. Reads
     /// the files of `tls`.
     pub fn new(url: &str, tls: &TlsFiles) -> Result<Self, ServerError> {
-        let wrong = |problem| ServerError::Url { url: url.to_owned(), problem };
-        let uri: Uri = url.parse().map_err(|_| wrong("expected https://host:port"))?;
-        if uri.scheme_str() != Some("https") {
-            return Err(wrong("expected https://host:port"));
-        }
-        if uri.path() != "/" || uri.query().is_some() {
-            return Err(wrong("unexpected text after the port"));
-        }
-        let host = uri.host().ok_or_else(|| wrong("the host is missing"))?;
-        let url = format!("https://{host}:{}", uri.port_u16().unwrap_or(PORT));
-        let own = match &tls.own {
-            Some((certificate, key)) => Some(Credentials::from_files(certificate, key, &tls.ca)?),
-            None => None,
-        };
-        let trust = TrustBundle::from_file(&tls.ca).map_err(CredentialsError::from)?;
-        let config = broker_client_config(&trust, own.as_ref());
-        Ok(Self { url, client: Client::new(Some(Arc::new(config))), patience: PATIENCE })
+        Ok(Self::at(with_port(url)?, &tls.load()?))
+    }
+
+    /// Creates a client like [`Server::new`], from files that were read before.
+    pub fn with_certificates(url: &str, tls: &Certificates) -> Result<Self, ServerError> {
+        Ok(Self::at(with_port(url)?, tls))
+    }
+
+    fn at(url: String, tls: &Certificates) -> Self {
+        let config = broker_client_config(&tls.trust, tls.own.as_ref());
+        Self { url, client: Client::new(Some(Arc::new(config))), patience: PATIENCE }
     }
 
     /// Sets how long each request may wait for a busy server: one that answers 503, with the time
