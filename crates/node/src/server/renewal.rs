@@ -56,14 +56,17 @@ impl Renewal {
 
     /// Checks the files periodically until `stop`. Files that cannot be used are logged, and the
     /// old certificates stay in use.
-    pub(super) async fn run(mut self, stop: CancellationToken) -> Exit {
+    pub(super) async fn run(self, stop: CancellationToken) -> Exit {
+        // A check may wait for a hung disk, which must not delay the stop.
+        stop.run_until_cancelled(self.watch()).await;
+        Exit::Requested
+    }
+
+    async fn watch(mut self) {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            tokio::select! {
-                () = stop.cancelled() => return Exit::Requested,
-                _ = ticks.tick() => {}
-            }
+            ticks.tick().await;
             self = tokio::task::spawn_blocking(move || self.look())
                 .await
                 .expect("reading certificates does not panic, and is not cancelled");
@@ -157,6 +160,24 @@ mod tests {
             key: Some(file("key.pem", subject.key_pem())),
             ca: Some(file("ca.pem", authority.pem())),
         }
+    }
+
+    #[tokio::test]
+    async fn hung_disk_does_not_delay_the_stop() {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut renewal, _options) = Renewal::new(&issue(folder.path()), false).unwrap();
+        renewal.seen.clear();
+        // Reading a pipe blocks while its writer is silent.
+        let pipe = folder.path().join("own.pem");
+        std::fs::remove_file(&pipe).unwrap();
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        let stop = CancellationToken::new();
+        let running = tokio::spawn(renewal.run(stop.clone()));
+        let _writer = tokio::fs::File::create(pipe).await.unwrap();
+
+        stop.cancel();
+
+        assert!(tokio::time::timeout(PERIOD, running).await.is_ok());
     }
 
     #[test]
