@@ -101,6 +101,13 @@ async fn slow_and_silent_name_servers_stop_no_connection() {
     let output = output.unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains("1 replies"), "{output:?}");
     until_printed(&fabric, &["status"], "DNS is slow for localhost").await;
+    let admin = fabric.lab.gateway("us-1").unwrap().admin();
+    let is_good = async || {
+        let output = run(&["status", "--strict", "--admin", &admin]).await;
+        let is_named = String::from_utf8_lossy(&output.stdout).contains("DNS is slow");
+        (is_named && output.status.success()).then_some(())
+    };
+    assert!(wait::until(PATIENCE, is_good).await.is_some(), "slow DNS fails --strict");
     assert!(checked.is_some(), "check cannot read a monitoring port");
 
     host.begin("silent-dns");

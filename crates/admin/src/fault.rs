@@ -201,6 +201,12 @@ impl Fault<'_> {
         }
     }
 
+    /// Returns true if it is only advice about a setup that works, which changes no exit code.
+    #[must_use]
+    pub const fn is_advice(&self) -> bool {
+        matches!(self, Self::DnsSlow(SlowLookUp { answered_after: Some(_), .. }))
+    }
+
     /// Returns its severity for the gateway that has it.
     #[must_use]
     pub fn severity(&self) -> Severity {

@@ -51,8 +51,8 @@ pub struct Trouble {
     pub pool: Pool,
     /// The duration of the look-up, so far.
     pub took: Duration,
-    /// True if the look-up returned addresses.
-    pub is_answered: bool,
+    /// True if the look-up has failed, or if a connection lacks its answer. Otherwise it is only slow.
+    pub is_failing: bool,
     /// True if this look-up or an earlier one returned addresses.
     pub has_addresses: bool,
 }

@@ -26,7 +26,7 @@ pub struct SlowLookUp {
     pub name: String,
     /// The number of further names with such look-ups.
     pub others: u64,
-    /// The duration of the look-up; `None` if it has returned no address.
+    /// The duration of the look-up; `None` if it has failed, or is overdue.
     pub answered_after: Option<Duration>,
     /// True if the gateway has addresses for the name, perhaps from an earlier look-up.
     pub has_addresses: bool,

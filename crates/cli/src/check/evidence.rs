@@ -207,8 +207,8 @@ impl Evidence {
         select: impl Fn(&Fault<'_>) -> bool,
     ) -> impl Iterator<Item = Finding> {
         self.faults().filter(move |(_, fault)| select(fault)).map(|(report, fault)| {
-            let Finding { severity, text, .. } = Finding::of(&fault);
-            Finding::new(severity, format!("{}: {text}", report.core.gateway))
+            let finding = Finding::of(&fault);
+            Finding { text: format!("{}: {}", report.core.gateway, finding.text), ..finding }
         })
     }
 

@@ -10,7 +10,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "DNS answers in time",
         meaning: "A gateway's look-up of a name has recently taken 2 s or more, or has failed. The \
                   gateway uses the last addresses that it got. Without any, as after a restart, it \
-                  cannot connect until a name server answers.",
+                  cannot connect until a name server answers. The warning about look-ups that \
+                  are slow but succeed is only advice, and does not fail --strict.",
         next: Advice::hint("test each name server in /etc/resolv.conf of that gateway"),
         test: Test::Running(names),
     },

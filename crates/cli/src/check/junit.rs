@@ -1,6 +1,9 @@
 //! Answers as JUnit XML, which CI systems can show: one suite per category, one case per check.
 
-use super::{Answer, CATEGORIES, State, show::Checked, show::next_of};
+use std::slice;
+
+use super::{Answer, CATEGORIES, State, exit, show::Checked, show::next_of};
+use crate::Exit;
 
 /// Returns the XML document. A warning fails its case only if `strict` is set.
 pub fn document(checked: &Checked, strict: bool) -> String {
@@ -27,19 +30,14 @@ fn suite(name: &str, answers: &[&Answer], strict: bool) -> String {
 }
 
 fn counts(answers: &[&Answer], strict: bool) -> String {
-    let count = |of: fn(State, bool) -> bool| {
-        answers.iter().filter(|answer| of(answer.outcome.state(), strict)).count()
-    };
-    let skipped = count(|state, _| state == State::Unknown);
-    format!(
-        "tests=\"{}\" failures=\"{}\" errors=\"0\" skipped=\"{skipped}\"",
-        answers.len(),
-        count(fails)
-    )
+    let failures = answers.iter().filter(|answer| fails(answer, strict)).count();
+    let skipped = answers.iter().filter(|answer| answer.outcome.state() == State::Unknown).count();
+    let tests = answers.len();
+    format!("tests=\"{tests}\" failures=\"{failures}\" errors=\"0\" skipped=\"{skipped}\"")
 }
 
-fn fails(state: State, strict: bool) -> bool {
-    state == State::Problem || (strict && state == State::Warning)
+fn fails(answer: &Answer, strict: bool) -> bool {
+    exit(slice::from_ref(answer), strict) != Exit::Good
 }
 
 fn case(suite: &str, answer: &Answer, strict: bool) -> String {
@@ -51,7 +49,7 @@ fn case(suite: &str, answer: &Answer, strict: bool) -> String {
     let inside = match outcome.state() {
         State::Good => format!("<system-out>{line}</system-out>"),
         State::Unknown => format!("<skipped message=\"{line}\"/>"),
-        state if fails(state, strict) => {
+        state if fails(answer, strict) => {
             let kind = state.label();
             format!("<failure message=\"{line}\" type=\"{kind}\">{details}</failure>")
         }

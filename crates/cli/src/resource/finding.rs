@@ -31,11 +31,14 @@ pub struct Finding {
     /// The command or setting that fixes it, if it is more exact than that of its check.
     #[serde(skip)]
     pub next: Option<Advice>,
+    /// True if it is about a setup that works, and so changes no exit code.
+    #[serde(skip)]
+    pub is_advice: bool,
 }
 
 impl Finding {
     pub(crate) fn new(severity: Severity, text: impl Into<String>) -> Self {
-        Self { severity, text: text.into(), next: None }
+        Self { severity, text: text.into(), next: None, is_advice: false }
     }
 
     pub(crate) fn warning(text: impl Into<String>) -> Self {
@@ -48,7 +51,7 @@ impl Finding {
 
     /// Describes a fault from the view of the gateway that has it.
     pub(crate) fn of(fault: &Fault<'_>) -> Self {
-        Self::new(fault.severity(), describe(fault))
+        Self { is_advice: fault.is_advice(), ..Self::new(fault.severity(), describe(fault)) }
     }
 
     /// Adds the command or setting that fixes the fault.
@@ -70,10 +73,11 @@ pub fn findings(report: &Report) -> Vec<Finding> {
     all
 }
 
-/// Returns the exit code for these findings. Warnings count only if `strict` is set.
+/// Returns the exit code for these findings. Warnings count only if `strict` is set, and advice never.
 #[must_use]
 pub fn exit<'a>(findings: impl IntoIterator<Item = &'a Finding>, strict: bool) -> Exit {
-    match findings.into_iter().map(|finding| finding.severity).max() {
+    let faults = findings.into_iter().filter(|finding| !finding.is_advice);
+    match faults.map(|finding| finding.severity).max() {
         Some(Severity::Problem) => Exit::Problem,
         Some(Severity::Warning) if strict => Exit::Warning,
         Some(Severity::Warning) | None => Exit::Good,

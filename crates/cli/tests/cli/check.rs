@@ -264,6 +264,26 @@ fn a_problem_fails_and_a_warning_only_the_strict() {
 }
 
 #[test]
+fn slow_dns_fails_the_strict_only_if_look_ups_fail() {
+    for (answered_after, exit) in
+        [(Some(std::time::Duration::from_secs(5)), Exit::Good), (None, Exit::Warning)]
+    {
+        let mut evidence = good::evidence();
+        let look_up = antiphon_admin::SlowLookUp {
+            answered_after,
+            has_addresses: true,
+            ..Default::default()
+        };
+        cases::first(&mut evidence).daemon.host.dns = Some(look_up);
+
+        let answers = check::run(&evidence);
+
+        assert_eq!(failed(&answers), BTreeSet::from(["RUNT-050"]));
+        assert_eq!(check::exit(&answers, true), exit);
+    }
+}
+
+#[test]
 fn a_single_gateway_is_judged_by_what_it_knows() {
     let mut evidence = good::evidence();
     evidence.asked.truncate(1);

@@ -12,7 +12,7 @@ use std::{
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::{Pool, Trouble};
+use super::{LOOK_UP_TIMEOUT, Pool, Trouble};
 
 /// Limit for the threads of each pool. Further names wait in turn.
 pub(super) const THREADS_MAX: usize = 32;
@@ -244,20 +244,41 @@ impl Name {
 
     fn trouble(&self, host: &str) -> Option<Trouble> {
         let has_addresses = !self.addresses.is_empty();
-        let trouble = |pool, took, is_answered| Trouble {
+        let trouble = |pool, took, is_failing| Trouble {
             name: host.to_owned(),
             pool,
             took,
-            is_answered,
+            is_failing,
             has_addresses,
         };
         // Without earlier addresses, a quick failure shows in the error of the connection.
         if let Some(last) = self.recent()
             && (last.took >= SLOW || (last.error.is_some() && has_addresses))
         {
-            return Some(trouble(last.pool, last.took, last.error.is_none()));
+            return Some(trouble(last.pool, last.took, last.error.is_some()));
         }
         let pending = self.pending.as_ref().filter(|pending| pending.since.elapsed() >= SLOW)?;
-        Some(trouble(pending.pool, pending.since.elapsed(), false))
+        let took = pending.since.elapsed();
+        // The next name server may still answer, and the last good addresses serve until then.
+        Some(trouble(pending.pool, took, !has_addresses || took >= LOOK_UP_TIMEOUT))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pending_look_up_fails_only_without_addresses_or_when_it_is_overdue() {
+        let is_failing = |addresses: &[SocketAddr], took| {
+            let (since, ended) = (Instant::now() - took, CancellationToken::new());
+            let pending = Some(Pending { pool: Pool::Servers, since, ended });
+            let name = Name { addresses: addresses.to_vec(), pending, finished: None };
+            name.trouble("broker").unwrap().is_failing
+        };
+        let known = ["192.0.2.1:0".parse().unwrap()];
+        assert!(!is_failing(&known, SLOW));
+        assert!(is_failing(&known, LOOK_UP_TIMEOUT));
+        assert!(is_failing(&[], SLOW));
     }
 }

@@ -68,7 +68,7 @@ async fn addresses_outlast_a_failure_but_not_the_removal_of_the_name() {
     dns.broker().await;
     dns.answer("Temporary failure in name resolution").await;
     let [trouble] = &dns.resolver.troubles()[..] else { panic!("one name") };
-    assert!(trouble.has_addresses && !trouble.is_answered);
+    assert!(trouble.has_addresses && trouble.is_failing);
 
     assert!(dns.broker().await.is_some());
     dns.answer("Name or service not known").await;

@@ -15,16 +15,17 @@ pub(crate) fn host() -> HostFacts {
     }
 }
 
-/// Returns the look-up that matters most: a name without addresses, and a broker before a peer.
+/// Returns the look-up that matters most: a name without addresses, then one that fails, and a
+/// broker before a peer.
 fn slow_look_up() -> Option<SlowLookUp> {
     let troubles = dns::troubles();
     let worst = troubles
         .iter()
-        .min_by_key(|trouble| (trouble.has_addresses, trouble.pool, trouble.is_answered))?;
+        .min_by_key(|trouble| (trouble.has_addresses, !trouble.is_failing, trouble.pool))?;
     Some(SlowLookUp {
         name: worst.name.clone(),
         others: troubles.len() as u64 - 1,
-        answered_after: worst.is_answered.then_some(worst.took),
+        answered_after: (!worst.is_failing).then_some(worst.took),
         has_addresses: worst.has_addresses,
     })
 }
