@@ -106,10 +106,8 @@ mod soak {
         operator.until_linked(&GATEWAYS).await;
 
         write_crl(&operator, &["us-2", "a node"]);
-        let named = ["in use at us-2:", "2 certificates newly revoked"];
-        // The exit code is 3 if us-2 is shut out before it has confirmed the change.
-        let revoke = format!("{REVOKE_CRL} --wait 1s || test $? = 3");
-        expect(&operator, "us-1", &revoke, (0, &named)).await;
+        let named = ["in use at us-2:", "2 certificates newly revoked", "confirmed by 3 of 4"];
+        expect(&operator, "us-1", &format!("{REVOKE_CRL} --wait 60s"), (3, &named)).await;
         operator.until_linked(&GATEWAYS[..3]).await;
     }
 }

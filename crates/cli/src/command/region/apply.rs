@@ -112,8 +112,11 @@ impl SubmitArgs {
                     || (report.core.is_uncompared && regions.len() > 1);
             let before = if is_repaired { &after } else { &before };
             let targets = confirmations::targets(&report, before, &after, &loaded.refused);
-            let expected =
-                confirmations::Expected { entries: in_force(&after, regions), list: after };
+            let expected = confirmations::Expected {
+                entries: in_force(&after, regions),
+                list: after,
+                shut_out: revoked.unwrap_or_default(),
+            };
             let confirmed =
                 confirmations::wait(&asked, &report.core, targets, expected, self.wait).await?;
             if !change.entries.iter().all(SignedEntry::is_admission) {

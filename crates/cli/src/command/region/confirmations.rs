@@ -30,6 +30,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(super) struct Expected {
     pub(super) entries: Vec<SignedEntry>,
     pub(super) list: RegionList,
+    /// The running gateways whose certificates a CRL among the entries revokes.
+    pub(super) shut_out: BTreeSet<GatewayId>,
 }
 
 /// The state of a change at one gateway.
@@ -78,7 +80,8 @@ fn listed(list: &RegionList) -> BTreeMap<&GatewayId, &RegionId> {
 }
 
 /// Asks gateways until all have confirmed the entries, or until `limit` has passed. Those of regions
-/// that are away or have never joined are only named. Shows the result, and returns its exit code.
+/// that are away or have never joined are only named, as are those that a CRL shuts out. Shows the
+/// result, and returns its exit code.
 pub(super) async fn wait(
     asked: &AdminConnection,
     core: &Snapshot,
@@ -94,7 +97,12 @@ pub(super) async fn wait(
     let is_off =
         |it: &mut Target| away.contains(&it.region) || core.never_joined.contains(&it.region);
     let off: Vec<Target> = waiting.extract_if(.., is_off).collect();
-    let mut results = BTreeMap::new();
+    // Whether such a gateway answers before its links close is a race, which must not decide the result.
+    let is_shut_out =
+        |it: &mut Target| it.gateway != core.gateway && expected.shut_out.contains(&it.gateway);
+    let revoked = || Progress::Pending("the CRL revokes its certificate".to_owned());
+    let mut results: BTreeMap<_, _> =
+        waiting.extract_if(.., is_shut_out).map(|it| (it.gateway, revoked())).collect();
     let mut pause = PAUSE_MIN;
     loop {
         let (answers, silent) = ask_all(asked, waiting.clone(), |asked, target| {
@@ -122,7 +130,7 @@ pub(super) async fn wait(
     }
 }
 
-fn progress(view: &RegionsView, Expected { entries, list }: &Expected) -> Progress {
+fn progress(view: &RegionsView, Expected { entries, list, .. }: &Expected) -> Progress {
     let Some(settings) = &view.settings else {
         return Progress::Refuses("it uses no list: add [regions] to its file".to_owned());
     };
