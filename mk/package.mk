@@ -97,6 +97,7 @@ test-arm64: program ## package: Build packages and image for arm64, and run thei
 # scripts, which it does if its configuration has any key under their `links` name.
 C_LIBRARIES = zstd ring_core_$(shell $(CARGO) pkgid ring | sed 's/.*@//' | tr . _)_
 check-macos: ## package: Check that the Rust code of the command compiles for macOS
+	.ci/debian-packages clang
 	@command -v clang >/dev/null || { echo "skipped: clang is not installed"; exit 77; }
 	CC_aarch64_apple_darwin=clang .ci/cross-rust aarch64-apple-darwin check --target-dir target/cross --locked -p antiphon-cli \
 	  $(foreach library,$(C_LIBRARIES),--config 'target.aarch64-apple-darwin.$(library).skipped="yes"')
