@@ -38,6 +38,11 @@ impl PriorityQueues {
         }
     }
 
+    /// Notes whether the broker delivers replies faster than the gateway can compress them.
+    pub(crate) fn set_overloaded(&mut self, is_overloaded: bool) {
+        self.messages.set_overloaded(is_overloaded);
+    }
+
     /// Returns the queues of one priority.
     pub(crate) fn of(&self, priority: Priority) -> &Queues {
         match priority {

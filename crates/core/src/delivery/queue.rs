@@ -3,17 +3,22 @@
 //!
 //! The bytes are limited for each destination region, so a slow region delays no other region. A
 //! large backlog is compressed, and counts with its compressed size. If a queue is full all the
-//! same, the request with the longest backlog loses its latest frames.
+//! same, the request with the longest backlog loses its latest frames. So it does while the gateway is
+//! *overloaded*: when its broker delivers replies faster than it can compress them.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use super::{
+    compressor::Compressor,
     queued::Queued,
     turns::{Service, Turns},
 };
 use crate::{
     DropReason,
-    model::id::{GatewayId, RegionId},
+    model::{
+        frame::Body,
+        id::{GatewayId, RegionId},
+    },
 };
 
 /// Interval between searches for frames to drop or to compress.
@@ -45,6 +50,9 @@ pub(crate) struct Queues {
     next_sweep: Option<Duration>,
     /// The time of the last search for room because a region had none.
     looked: Option<Duration>,
+    compressor: Compressor,
+    /// True while the gateway has no time to compress long backlogs of replies.
+    is_overloaded: bool,
 }
 
 /// The lanes for one next hop. They take turns.
@@ -66,6 +74,8 @@ impl Queues {
             bytes_max,
             next_sweep: None,
             looked: None,
+            compressor: Compressor::default(),
+            is_overloaded: false,
         }
     }
 
@@ -74,17 +84,24 @@ impl Queues {
         self.bytes_max = bytes_max;
     }
 
+    pub(crate) fn set_overloaded(&mut self, is_overloaded: bool) {
+        self.is_overloaded = is_overloaded;
+    }
+
     /// Adds a frame, and returns the frames that have to be dropped to stay within the limit. The
     /// new frame may be among them.
     pub(crate) fn push(&mut self, lane: Lane, mut queued: Queued, now: Duration) -> Discarded {
         let region = queued.frame.end.to.clone();
-        let size = self.sizes.entry(region.clone()).or_default();
-        if *size + queued.size() > self.bytes_max / 2 {
-            queued.compress();
+        if self.size(&region) + queued.size() > self.bytes_max / 2 {
+            if self.is_overloaded && self.extends_long_backlog_of_replies(&lane, &queued) {
+                return vec![(queued, DropReason::QueueFull)];
+            }
+            queued.compress(&mut self.compressor);
         }
         if queued.size() > self.bytes_max {
             return vec![(queued, DropReason::QueueFull)];
         }
+        let size = self.sizes.entry(region.clone()).or_default();
         *size += queued.size();
         let full = (*size > self.bytes_max).then(|| region.clone());
         let lanes = self.lanes.entry(lane).or_default();
@@ -141,6 +158,9 @@ impl Queues {
             self.compress(region, SWEEP_BYTES_MAX / backlogs.len() as u64, has_waited);
         }
         self.next_sweep = (!self.is_empty()).then(|| now + SWEEP);
+        if self.is_empty() {
+            self.compressor = Compressor::default();
+        }
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
@@ -192,6 +212,15 @@ impl Queues {
         lanes.into_iter().flat_map(|lanes| lanes.by_region.values()).flat_map(Turns::iter)
     }
 
+    /// Returns true for replies whose request has a backlog at least half as long as the longest of
+    /// their lane. If only the longest counted, two inventories would take turns in being compressed.
+    fn extends_long_backlog_of_replies(&self, lane: &Lane, queued: &Queued) -> bool {
+        let end = &queued.frame.end;
+        let turns = self.lanes.get(lane).and_then(|lanes| lanes.by_region.get(&end.to));
+        let is_long = |turns: &Turns| turns.backlog_of(end.flow) * 2 > turns.longest_backlog();
+        matches!(end.body, Body::Reply(_)) && turns.is_some_and(is_long)
+    }
+
     /// Brings a region's queue back within its limit.
     fn make_room(&mut self, region: &RegionId, now: Duration) -> Discarded {
         let mut discarded = Vec::new();
@@ -228,7 +257,7 @@ impl Queues {
         let lanes = self.lanes.values_mut().filter_map(|lanes| lanes.by_region.get_mut(region));
         let backlog = lanes.flat_map(Turns::backlog_mut);
         for queued in backlog.filter(|queued| queued.is_compressible() && chosen(queued)) {
-            queued.compress();
+            queued.compress(&mut self.compressor);
             shrink(&mut self.sizes, region, queued.weight - queued.size());
             budget = budget.saturating_sub(queued.weight);
             if budget == 0 {

@@ -5,13 +5,11 @@ use std::{ops::Range, time::Duration};
 use bytes::Bytes;
 use memchr::memmem;
 
-use super::packing::{pack, unpack};
+use super::compressor::{CompressedBytes, Compressor};
 use crate::model::frame::{Body, Frame};
 
 /// Smallest weight of a frame that is worth compressing, in bytes.
 const COMPRESSED_WEIGHT_MIN: u64 = 2 << 10;
-/// The fastest regular level of zstd, because the gateway handles no event while it compresses.
-const LEVEL: zstd_safe::CompressionLevel = 1;
 /// Memory that each payload takes in a compressed frame besides its content, in bytes.
 const PAYLOAD_OVERHEAD: u64 = 48;
 
@@ -42,12 +40,10 @@ enum Storage {
 }
 
 /// The content of a frame: its verbatim part, if any, and then the payloads that this part does not
-/// contain. The content is packed and then compressed with zstd.
+/// contain.
 #[derive(Debug)]
 struct Compressed {
-    bytes: Box<[u8]>,
-    packed_len: usize,
-    content_len: usize,
+    content: CompressedBytes,
     verbatim_len: Option<usize>,
     /// The position of each payload in the content.
     payloads: Vec<Range<usize>>,
@@ -75,13 +71,13 @@ impl Queued {
     }
 
     /// Compresses the payloads, if that saves at least an eighth of the weight.
-    pub(crate) fn compress(&mut self) {
+    pub(crate) fn compress(&mut self, compressor: &mut Compressor) {
         if !self.is_compressible() {
             return;
         }
         let worthwhile = |compressed: &Compressed| compressed.size <= self.weight / 8 * 7;
-        let Some(compressed) = Compressed::new(&mut self.frame, self.weight).filter(worthwhile)
-        else {
+        let compressed = Compressed::new(&mut self.frame, self.weight, compressor);
+        let Some(compressed) = compressed.filter(worthwhile) else {
             self.storage = Storage::Incompressible;
             return;
         };
@@ -94,7 +90,7 @@ impl Queued {
     #[must_use]
     pub(crate) fn expand(&mut self) -> bool {
         let Storage::Compressed(compressed) = &self.storage else { return true };
-        let Some(content) = compressed.content() else { return false };
+        let Some(content) = compressed.content.expand().map(Bytes::from) else { return false };
         self.frame.verbatim = compressed.verbatim_len.map(|len| content.slice(..len));
         for (payload, range) in payloads_mut(&mut self.frame.end.body).zip(&compressed.payloads) {
             *payload = content.slice(range.clone());
@@ -105,7 +101,7 @@ impl Queued {
 }
 
 impl Compressed {
-    fn new(frame: &mut Frame, weight: u64) -> Option<Self> {
+    fn new(frame: &mut Frame, weight: u64, compressor: &mut Compressor) -> Option<Self> {
         let verbatim = frame.verbatim.as_deref().unwrap_or_default();
         let mut content = verbatim.to_vec();
         let mut payloads = Vec::new();
@@ -126,26 +122,14 @@ impl Compressed {
             payloads.push(start..start + payload.len());
             size = size.saturating_sub(payload.len() as u64) + PAYLOAD_OVERHEAD;
         }
-        let mut packed = Vec::with_capacity(content.len());
-        pack(&content, &mut packed);
-        let mut bytes = Vec::with_capacity(zstd_safe::compress_bound(packed.len()));
-        zstd_safe::compress(&mut bytes, &packed, LEVEL).ok()?;
+        let similar = matches!(frame.end.body, Body::Reply(_)).then_some(frame.end.flow);
+        let content = compressor.compress(&content, similar)?;
         Some(Self {
-            size: size + bytes.len() as u64,
-            bytes: bytes.as_slice().into(),
-            packed_len: packed.len(),
-            content_len: content.len(),
+            size: size + content.size(),
+            content,
             verbatim_len: frame.verbatim.as_ref().map(Bytes::len),
             payloads,
         })
-    }
-
-    fn content(&self) -> Option<Bytes> {
-        let mut packed = Vec::with_capacity(self.packed_len);
-        zstd_safe::decompress(&mut packed, &self.bytes).ok()?;
-        let mut content = Vec::with_capacity(self.content_len);
-        unpack(&packed, &mut content, self.content_len).ok()?;
-        (content.len() == self.content_len).then(|| content.into())
     }
 }
 
@@ -179,7 +163,7 @@ mod tests {
     fn compression_restores_every_payload() {
         let frame = replies_frame("us", 1, vec![transport(1), Bytes::new(), transport(1)]);
         let mut queued = queued(&frame);
-        queued.compress();
+        queued.compress(&mut Compressor::default());
         assert!(queued.size() < 7000, "base64 and the repetition are gone: {}", queued.size());
         assert_eq!((queued.frame.units(), queued.weight), (3, frame.weight()));
         assert!(queued.expand());
@@ -192,9 +176,9 @@ mod tests {
         let verbatim = [b"head", &*payloads[0], b"between", &*payloads[1], b"signature"].concat();
         let frame = Frame { verbatim: Some(verbatim.into()), ..replies_frame("us", 1, payloads) };
         let mut queued = queued(&frame);
-        queued.compress();
+        queued.compress(&mut Compressor::default());
         let Storage::Compressed(compressed) = &queued.storage else { panic!("{queued:?}") };
-        assert_eq!(Some(compressed.content_len), compressed.verbatim_len);
+        assert_eq!(compressed.content.expand().map(|all| all.len()), compressed.verbatim_len);
         assert_eq!(queued.frame.verbatim, None);
         assert!(queued.expand());
         assert_eq!(queued.frame, frame);
@@ -204,7 +188,7 @@ mod tests {
     fn compression_of_noise_is_tried_once() {
         let frame = replies_frame("us", 1, vec![noise(1, 10_000)]);
         let mut queued = queued(&frame);
-        queued.compress();
+        queued.compress(&mut Compressor::default());
         assert!(!queued.is_compressible());
         assert_eq!((queued.size(), queued.frame), (frame.weight(), frame));
     }

@@ -114,6 +114,11 @@ impl Turns {
         self.tagged.last_key_value().map_or(0, |((tag, _), _)| tag - self.clock)
     }
 
+    /// Returns the bytes that a flow has waiting, as far as tags show it.
+    pub(super) fn backlog_of(&self, flow: u64) -> u64 {
+        self.shares.get(&flow).map_or(0, |share| share.tag.saturating_sub(self.clock))
+    }
+
     /// Takes out the frame that would leave last.
     pub(super) fn pop_last(&mut self) -> Option<Queued> {
         let Some(((tag, _), entry)) = self.tagged.pop_last() else {

@@ -50,6 +50,12 @@ pub enum Event {
     BrokerDown,
     /// A message from the region's broker.
     FromBroker(FromBroker),
+    /// The gateway has become overloaded, or is no longer. It is overloaded while it is so far behind
+    /// its broker that the broker may soon disconnect it.
+    Overload {
+        /// True at the beginning.
+        is_overloaded: bool,
+    },
     /// A subscription has ended: no more messages will arrive from it.
     Unsubscribed {
         /// The subscription that ended.

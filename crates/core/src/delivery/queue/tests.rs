@@ -1,7 +1,12 @@
+use std::cell::Cell;
+
 use bytes::Bytes;
 
 use super::*;
-use crate::testing::{at, noise, replies_frame};
+use crate::{
+    RequestBody, Target,
+    testing::{at, noise, replies_frame},
+};
 
 const LARGE: usize = 100_000;
 /// A limit that holds three large frames.
@@ -11,8 +16,10 @@ fn queued(to: &str, flow: u64, payload: Bytes) -> Queued {
     Queued::new(replies_frame(to, flow, vec![payload]), at(0).mono, at(60).mono)
 }
 
+/// Returns a frame that resembles no other one, and so cannot be compressed.
 fn large(to: &str, flow: u64) -> Queued {
-    queued(to, flow, noise(flow, LARGE))
+    thread_local!(static SEED: Cell<u64> = const { Cell::new(1000) });
+    queued(to, flow, noise(SEED.replace(SEED.get() + 1), LARGE))
 }
 
 fn over(peer: &str) -> Lane {
@@ -83,6 +90,45 @@ fn limit_counts_compressed_bytes() {
     let mut frames = drain(&mut queues);
     assert_eq!((frames.len(), queues.sizes().count()), (30, 0));
     assert!(frames.iter_mut().all(|at| at.expand() && *at.frame.end.body.payload() == payload));
+}
+
+#[test]
+fn similar_replies_fit_although_each_is_incompressible() {
+    let mut queues = Queues::new(BYTES_MAX);
+    let reply = |node| Bytes::from([noise(0, LARGE / 2), noise(node, 100)].concat());
+    for node in 1..=100 {
+        assert_eq!(push(&mut queues, over("p"), queued("a", 1, reply(node)), 0), []);
+    }
+    for (node, mut frame) in (1..).zip(drain(&mut queues)) {
+        assert!(frame.expand());
+        assert_eq!(*frame.frame.end.body.payload(), reply(node));
+    }
+}
+
+#[test]
+fn overload_drops_only_replies_of_long_backlogs_that_would_need_compression() {
+    let mut queues = Queues::new(BYTES_MAX);
+    let reply = |flow| queued("a", flow, vec![0; LARGE / 5].into());
+    queues.set_overloaded(true);
+    for flow in [1, 2].repeat(4) {
+        assert_eq!(push(&mut queues, over("p"), reply(flow), 0), [], "below half of the limit");
+    }
+    for flow in [1, 2] {
+        assert_eq!(push(&mut queues, over("p"), reply(flow), 0), [(flow, DropReason::QueueFull)]);
+    }
+    assert_eq!(push(&mut queues, over("p"), reply(3), 0), [], "another user's answer");
+    let mut request = reply(1);
+    request.frame.end.body = Body::Request(RequestBody {
+        request: "0".repeat(32).try_into().unwrap(),
+        collective: "mcollective".to_owned(),
+        target: Target::Broadcast { agent: "rpcutil".to_owned() },
+        reply_to: String::new(),
+        federated: None,
+        payload: request.frame.end.body.payload().clone(),
+    });
+    assert_eq!(push(&mut queues, over("p"), request, 0), []);
+    queues.set_overloaded(false);
+    assert_eq!(push(&mut queues, over("p"), reply(1), 0), []);
 }
 
 #[test]
