@@ -11,7 +11,7 @@ use std::sync::{
 use tokio::sync::Notify;
 
 /// The memory that a message needs besides its bytes, for the structs that carry it.
-const MESSAGE_OVERHEAD_BYTES: usize = 256;
+pub const MESSAGE_OVERHEAD_BYTES: usize = 256;
 
 /// The budget for messages that subscribers hold. Clones share one budget.
 ///

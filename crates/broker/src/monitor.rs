@@ -220,6 +220,12 @@ impl Monitors {
         self.own.set_connection(server);
     }
 
+    /// Returns the bytes that the caller's server would still hold for it, before it disconnects the
+    /// caller as a slow consumer. Returns `None` if no monitor shows the caller's connection.
+    pub async fn own_room(&self) -> Option<u64> {
+        self.own.room(&self.servers, self.tls.as_ref()).await
+    }
+
     /// Reads the subscriptions of every client, and calls `on` with each connection at least once.
     /// Connections that begin or end in the meantime may be missed. Reads several servers at once.
     pub async fn read(&self, on: impl FnMut(&Subscriber<'_>) + Send) -> Coverage {

@@ -4,7 +4,10 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use antiphon_admin::Use;
-use antiphon_broker::{Broker, BrokerConfig, ConfigError, MonitorUrl, Monitors, TlsOptions};
+use antiphon_broker::{
+    Broker, BrokerConfig, ConfigError, MonitorUrl, Monitors, TlsOptions,
+    budget::MESSAGE_OVERHEAD_BYTES,
+};
 use antiphon_config::BrokerSection;
 use antiphon_core::IDENTITIES_MAX;
 use antiphon_identity::{
@@ -184,7 +187,9 @@ fn broker_options(
     options.limits_interval = Some(BROKER_LIMITS);
     options.memory_bytes_max = usize::try_from(config.intake_bytes).unwrap_or(usize::MAX);
     let orders = config.limits.publish_messages_max + FURTHER_COMMANDS_MAX;
-    options.queue_len_max = usize::try_from(orders).unwrap_or(usize::MAX);
+    // Bytes end the reading of the broker, not the number of messages.
+    let messages = config.intake_bytes / MESSAGE_OVERHEAD_BYTES as u64;
+    options.queue_len_max = usize::try_from(orders.max(messages)).unwrap_or(usize::MAX);
     Ok(options)
 }
 

@@ -21,6 +21,7 @@ mod links;
 mod one_way;
 mod open_links;
 mod orders;
+mod overload;
 mod policy;
 mod query;
 mod rates;
@@ -170,6 +171,8 @@ pub(crate) struct State {
     route_cache: RouteCache,
     lifecycle: Lifecycle,
     pings: broker_pings::BrokerPings,
+    /// The last value of [`Event::Overload`].
+    is_overloaded: bool,
     stopping: bool,
 }
 

@@ -1,4 +1,5 @@
-//! The account of the caller's connection. Clients of other accounts do not get its messages.
+//! The caller's own connection, as its server shows it. Above all its account, because clients of
+//! other accounts do not get its messages.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -6,7 +7,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 
 use super::{
     MonitorUrl,
-    documents::{Connz, Varz},
+    documents::{Connection, Connz, Varz},
     http::Client,
 };
 use crate::{config::TlsOptions, port::ServerInfo};
@@ -42,16 +43,22 @@ impl OwnAccount {
             state.connection.clone().filter(|own| own.connection > 0 && !state.is_current)
         };
         let Some(own) = wanted else { return };
-        let mut asking: FuturesUnordered<_> =
-            servers.iter().map(|url| account_of(&own, url, tls)).collect();
-        while let Some(answer) = asking.next().await {
-            if answer.is_some() {
-                let mut state = self.state();
-                state.is_current = state.connection.as_ref() == Some(&own);
-                state.account = answer;
-                return;
-            }
-        }
+        let Some((_, Connection { account, .. })) = find(&own, servers, tls).await else { return };
+        let mut state = self.state();
+        state.is_current = state.connection.as_ref() == Some(&own);
+        state.account = Some(if account.is_empty() { DEFAULT.to_owned() } else { account });
+    }
+
+    /// Returns the bytes that the caller's server would still hold for the connection before it
+    /// closes it. Returns `None` if no monitor shows the connection.
+    pub(super) async fn room(
+        &self,
+        servers: &[MonitorUrl],
+        tls: Option<&TlsOptions>,
+    ) -> Option<u64> {
+        let own = self.state().connection.clone().filter(|own| own.connection > 0)?;
+        let (varz, connection) = find(&own, servers, tls).await?;
+        Some(varz.max_pending.saturating_sub(connection.pending_bytes))
     }
 
     /// Returns the caller's account on a server. It is unknown outside the caller's cluster, because
@@ -69,20 +76,35 @@ impl OwnAccount {
     }
 }
 
-/// Returns the account of a connection, or `None` if this monitor does not show it. The reading that
-/// follows reports monitors that do not answer.
-async fn account_of(
+/// Returns a connection and its server, from the first monitor that shows them. The readings of the
+/// subscriptions report monitors that do not answer.
+async fn find(
+    own: &ServerInfo,
+    servers: &[MonitorUrl],
+    tls: Option<&TlsOptions>,
+) -> Option<(Varz, Connection)> {
+    let mut asking: FuturesUnordered<_> =
+        servers.iter().map(|url| find_at(own, url, tls)).collect();
+    while let Some(answer) = asking.next().await {
+        if answer.is_some() {
+            return answer;
+        }
+    }
+    None
+}
+
+async fn find_at(
     own: &ServerInfo,
     url: &MonitorUrl,
     tls: Option<&TlsOptions>,
-) -> Option<String> {
+) -> Option<(Varz, Connection)> {
     let mut client = Client::connect(url, tls).await.ok()?;
-    if client.get::<Varz>("/varz").await.ok()?.server_id != own.id {
+    let varz: Varz = client.get("/varz").await.ok()?;
+    if varz.server_id != own.id {
         return None;
     }
     let page: Connz = client.get(&format!("/connz?auth=1&cid={}", own.connection)).await.ok()?;
-    let account = page.connections.into_iter().next()?.account;
-    Some(if account.is_empty() { DEFAULT.to_owned() } else { account })
+    Some((varz, page.connections.into_iter().next()?))
 }
 
 /// Returns false if both accounts are known, and differ.

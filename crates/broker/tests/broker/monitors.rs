@@ -150,6 +150,24 @@ async fn only_the_account_of_our_own_connection_counts() {
     }
 }
 
+#[tokio::test]
+async fn room_of_the_own_connection_is_what_max_pending_leaves() {
+    let (ours, other) =
+        (NatsServer::start("max_pending: 200MB").await, NatsServer::start("").await);
+    let monitor = |server: &NatsServer| server.monitor().parse().unwrap();
+    let mut gateway = Client::start(config(&[ours.url()]));
+    let connection = gateway.connected().await;
+    let both = Monitors::new(vec![monitor(&other), monitor(&ours)], None);
+    let only_other = Monitors::new(vec![monitor(&other)], None);
+    assert_eq!(both.own_room().await, None, "before the connection is known");
+    both.set_connection(&connection);
+    only_other.set_connection(&connection);
+
+    let room = both.own_room().await.unwrap();
+    assert!((199 << 20..=200 << 20).contains(&room), "{room}");
+    assert_eq!(only_other.own_room().await, None);
+}
+
 /// Returns a page with these connections, of 1,200 in all.
 fn connections(numbers: std::ops::Range<u32>) -> String {
     let connections: Vec<_> = numbers.map(|cid| serde_json::json!({"cid": cid + 1})).collect();

@@ -94,7 +94,8 @@ pub(super) const CHECKS: &[Check] = &[
         code: "BROK-007",
         title: "Gateways keep up with their broker",
         meaning: "Most of the memory for messages from the broker is in use. When it is full, the \
-                  gateway stops reading, and messages wait in the broker, up to its max_pending.",
+                  gateway drops the answers of the largest requests, unless the broker's \
+                  max_pending has room for them.",
         next: Advice::run_and(
             "antiphon status",
             " ",

@@ -5,6 +5,7 @@ mod asked;
 mod audited;
 mod discovered;
 mod listed;
+mod overloaded;
 mod reloaded;
 mod renewed;
 mod secured;
@@ -12,7 +13,7 @@ mod secured;
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use antiphon_admin::{Purpose, Report};
-use antiphon_broker::{BrokerEvent, Operation, Publication};
+use antiphon_broker::{BrokerEvent, Operation, Publication, memory::MemoryLimits};
 use antiphon_config::BrokerSection;
 use antiphon_core::Incarnation;
 use antiphon_identity::PeerIdentity;
@@ -83,11 +84,13 @@ impl Fabric {
         let identity =
             PeerIdentity { region: region.to_owned(), gateway: Some(gateway.to_owned()) };
         let place = self.network.add_gateway(endpoint(gateway), identity, NEXT_YEAR);
+        let memory_bytes_max = usize::try_from(config.intake_bytes).unwrap();
+        let limits = MemoryLimits { memory_bytes_max, ..MemoryLimits::default() };
         let environment = Environment {
             jetstream: None,
             clock: self.clock,
             seed: 7,
-            broker: self.bus(region).connect(gateway),
+            broker: self.bus(region).connect_with(gateway, limits),
             monitors: None,
             links: LinkSource::Memory(place),
             enrolment: None,

@@ -33,7 +33,7 @@ pub(crate) struct BrokerOut {
     /// The open barrier, and when it was requested. The core requests one at a time.
     barrier: Option<(BarrierId, Instant)>,
     latency: Histogram,
-    budget: MemoryBudget,
+    pub(super) budget: MemoryBudget,
     stats: Arc<Stats>,
     counts: BrokerCounts,
     /// True once an outage has been logged at WARN. Further failures are logged at DEBUG.
@@ -164,6 +164,7 @@ impl BrokerOut {
 
 impl Shell {
     pub(super) fn on_broker(&mut self, event: BrokerEvent) {
+        self.follow_overload();
         match event {
             BrokerEvent::Connected(server) => self.on_connected(server),
             BrokerEvent::Moved(server) => {

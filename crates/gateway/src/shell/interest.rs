@@ -1,6 +1,7 @@
 //! Reads the brokers' subscription lists for the core, in a task beside the shell's loop.
 
 mod events;
+mod room;
 mod services;
 mod splits;
 
@@ -25,10 +26,13 @@ use tokio::{
 
 use self::{
     events::Confirmations,
+    room::follow_room,
     services::{QuestionLog, follow_starts},
     splits::follow_splits,
 };
 use crate::nodes::{FoundNode, Nodes};
+
+pub(super) use room::BrokerRoom;
 
 /// Limit for queued reads. The core requests one at a time.
 const READS_MAX: usize = 2;
@@ -51,6 +55,7 @@ pub(crate) struct InterestOut {
     /// When a host last announced its start.
     started: watch::Sender<Option<Instant>>,
     published: Arc<Notify>,
+    room: Arc<BrokerRoom>,
 }
 
 /// The subscriptions that a read has to find.
@@ -75,6 +80,7 @@ pub(crate) struct Reader {
     log: Arc<QuestionLog>,
     starts: Confirmations,
     published: Arc<Notify>,
+    room: Arc<BrokerRoom>,
 }
 
 /// Creates the shell's handle, the task, and the channel of the results.
@@ -90,7 +96,9 @@ pub(crate) fn interest(
     let log = Arc::<QuestionLog>::default();
     let (started, starts) = watch::channel(None);
     let published = Arc::<Notify>::default();
+    let room = Arc::<BrokerRoom>::default();
     let reader = Reader {
+        room: Arc::clone(&room),
         published: Arc::clone(&published),
         log: Arc::clone(&log),
         starts: Confirmations::new(starts),
@@ -101,7 +109,8 @@ pub(crate) fn interest(
         streams: found_streams,
         facts,
     };
-    (InterestOut { monitors, reads, questions, streams, log, started, published }, reader, events)
+    let out = InterestOut { monitors, reads, questions, streams, log, started, published, room };
+    (out, reader, events)
 }
 
 impl InterestOut {
@@ -133,6 +142,10 @@ impl InterestOut {
         self.published.notify_one();
     }
 
+    pub(super) fn broker_room(&self) -> &BrokerRoom {
+        &self.room
+    }
+
     pub(crate) fn read(&self, wanted: WantedSubscriptions) {
         if self.reads.try_send(wanted).is_err() {
             tracing::debug!(
@@ -161,6 +174,7 @@ impl Reader {
             log,
             starts,
             published,
+            room,
         } = self;
         let (on_duty, duty) = watch::channel(Duration::ZERO);
         let reading = async {
@@ -217,6 +231,7 @@ impl Reader {
             ((), ()) = futures_util::future::join(reading, asking) => {}
             () = follow_streams(&monitors, &streams) => {}
             () = follow_splits(&monitors, &published, &facts) => {}
+            () = follow_room(&monitors, &room) => {}
             () = follow_starts(&monitors, starts, duty, &facts) => {}
         }
     }
