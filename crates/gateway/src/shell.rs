@@ -102,6 +102,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// in between.
 const AT_ONCE: usize = 32;
 
+/// The time after which the busy loop lets other tasks run on its thread.
+const TIME_SLICE: Duration = Duration::from_millis(2);
+
 /// The reason why the shell failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -186,13 +189,22 @@ impl Shell {
         self.restore_orders();
         self.restore_regions();
         self.drive(Event::Tick);
+        let mut busy = Duration::ZERO;
         while !self.state.stopping {
             let deadline = self.next_deadline();
             let input = self.inputs.next(deadline).await;
+            let begun = Instant::now();
             self.handle(input)?;
-            self.handle_queued();
+            self.handle_queued(begun + TIME_SLICE);
             self.follow_list();
             self.store_regions();
+            busy += begun.elapsed();
+            // The runtime counts the inputs of a task, not its time. While this task compresses large
+            // replies, the runtime might not look at any socket for seconds, not even the broker's.
+            if busy >= TIME_SLICE {
+                busy = Duration::ZERO;
+                tokio::task::yield_now().await;
+            }
         }
         self.close_links().await;
         self.close_broker().await;
@@ -200,12 +212,13 @@ impl Shell {
         Ok(())
     }
 
-    /// Handles the events of links and broker that are already queued, up to [`AT_ONCE`] of each.
-    /// Timers and other inputs are then checked once for all of them, not once for each.
+    /// Handles the events of links and broker that are already queued, up to [`AT_ONCE`] of each,
+    /// and no further ones after `until`. Timers and other inputs are then checked once for all of
+    /// them, not once for each.
     ///
     /// Takes no events while the shell stops, because the code that closes links and broker waits
     /// for the last event of each.
-    fn handle_queued(&mut self) {
+    fn handle_queued(&mut self, until: Instant) {
         for _ in 0..AT_ONCE {
             let mut idle = true;
             // A request to many nodes needs a verdict for every 100 messages, and the later ones
@@ -227,7 +240,7 @@ impl Shell {
                 self.on_broker(event);
                 idle = false;
             }
-            if idle {
+            if idle || Instant::now() >= until {
                 return;
             }
         }
