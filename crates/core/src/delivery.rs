@@ -1,6 +1,7 @@
 //! Messages in transit: sessions, queues, accounts and records of requests.
 
 pub(crate) mod account;
+pub(crate) mod burst;
 pub(crate) mod compressor;
 pub(crate) mod observations;
 pub(crate) mod packing;

@@ -1,8 +1,9 @@
 //! Replies to one request, collected so that they cross a link in one frame.
 //!
 //! Thousands of nodes answer a broadcast, and all of them return the same request id and return
-//! address. This module collects replies while more messages are waiting behind them, so a single
-//! reply is never delayed. A batch is also limited in time, in replies and in bytes.
+//! address. This module collects replies while more messages are waiting behind them, or during a
+//! [burst](super::burst). So a reply to an idle gateway is never delayed. A batch is also limited in
+//! time, in replies and in bytes.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -105,13 +106,18 @@ impl<R: Clone> ReplyBatch<R> {
     }
 
     /// Adds a reply. If the frame has no room for it, returns a batch with the earlier replies.
-    pub(crate) fn add(&mut self, payload: Bytes, room: BatchLimits) -> Option<Box<Self>> {
+    pub(crate) fn add(
+        &mut self,
+        payload: Bytes,
+        room: BatchLimits,
+        now: Duration,
+    ) -> Option<Box<Self>> {
         let bytes = payload.len() as u64 + EACH;
         let fits = self.payloads.len() < room.replies && self.bytes + bytes <= room.bytes;
         let before = (!fits && !self.payloads.is_empty()).then(|| {
             Box::new(Self {
                 read: self.read.clone(),
-                since: self.since,
+                since: std::mem::replace(&mut self.since, now),
                 payloads: std::mem::take(&mut self.payloads),
                 address: self.address.clone(),
                 bytes: std::mem::take(&mut self.bytes),
@@ -154,7 +160,7 @@ mod tests {
         let (address, now) = (address(request), Duration::ZERO);
         let batch = collector.take(&address);
         let mut batch = batch.unwrap_or_else(|| ReplyBatch::new(&address, request, now));
-        let before = batch.add(vec![0; bytes].into(), room);
+        let before = batch.add(vec![0; bytes].into(), room, now);
         let last = if batch.is_full(room) { Some(batch) } else { collector.keep(batch) };
         let sizes = |closed: Box<ReplyBatch<u32>>| {
             (closed.read, closed.payloads.iter().map(Bytes::len).collect())

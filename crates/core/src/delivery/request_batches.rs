@@ -2,8 +2,8 @@
 //!
 //! A client that addresses ten thousand nodes publishes the same bytes ten thousand times, on as
 //! many subjects. This module gathers the copies into an open *batch* while more messages are
-//! waiting behind them, so a single request is never delayed. A batch is also limited in time, in
-//! identities and in bytes.
+//! waiting behind them, or during a [burst](super::burst). So a request to an idle gateway is never
+//! delayed. A batch is also limited in time, in identities and in bytes.
 //!
 //! There is at most one open batch for each reply subject. Any other message with that reply
 //! subject closes the batch first, so the messages of one client keep their order. A repeated
@@ -21,7 +21,7 @@ use crate::model::{hash, id::RegionId};
 
 /// Longest time that a batch stays open. It covers a pause between two reads from the broker, and
 /// is too short for clients to notice.
-pub(crate) const WINDOW: Duration = Duration::from_millis(2);
+pub(crate) const WINDOW: Duration = Duration::from_millis(5);
 /// Limit on the open batches, and so on the clients whose copies may interleave. A further batch
 /// closes the oldest one.
 pub(crate) const OPEN_MAX: usize = 32;
@@ -188,7 +188,7 @@ impl<R> RequestBatch<R> {
 
 /// Returns true if the payloads are equal. Compares the bytes only if they are at different
 /// addresses.
-fn same(payload: &Bytes, other: &Bytes) -> bool {
+pub(crate) fn same(payload: &Bytes, other: &Bytes) -> bool {
     (payload.as_ptr() == other.as_ptr() && payload.len() == other.len()) || payload == other
 }
 

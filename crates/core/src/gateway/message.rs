@@ -98,8 +98,9 @@ use self::{
 use crate::{
     Config, Creator,
     delivery::{
-        account::Account, observations::Observations, priority_queues::PriorityQueues,
-        reply_batches::ReplyBatches, request_batches::RequestBatches,
+        account::Account, burst::Burst, observations::Observations,
+        priority_queues::PriorityQueues, reply_batches::ReplyBatches,
+        request_batches::RequestBatches,
     },
 };
 
@@ -108,6 +109,7 @@ use crate::{
 pub(crate) struct Traffic {
     me: Creator,
     pub(crate) parsed_requests: ParsedRequests,
+    pub(crate) burst: Burst,
     /// Directed requests whose copies are being gathered.
     pub(crate) request_batches: RequestBatches<FirstCopy>,
     /// Requests that hints kept from some regions, until the others have reported.
@@ -142,6 +144,7 @@ impl Traffic {
         Self {
             me,
             parsed_requests: ParsedRequests::default(),
+            burst: Burst::default(),
             request_batches: RequestBatches::new(),
             fallbacks: Fallbacks::new(config),
             reply_batches: ReplyBatches::new(),

@@ -10,13 +10,13 @@ use bytes::Bytes;
 
 use crate::{
     Target,
-    delivery::request_batches::{OPEN_MAX, PAYLOAD_BYTES_MAX},
+    delivery::request_batches::{OPEN_MAX, PAYLOAD_BYTES_MAX, same},
     gateway::message::read::{IncomingRequest, MessageRejection, Reader},
 };
 
 /// Requests of which further copies may follow, the oldest first.
 ///
-/// Limits: [`OPEN_MAX`] requests of [`PAYLOAD_BYTES_MAX`] bytes, while further messages are waiting.
+/// Limits: [`OPEN_MAX`] requests of [`PAYLOAD_BYTES_MAX`] bytes, while copies are gathered.
 #[derive(Debug, Default)]
 pub(crate) struct ParsedRequests(VecDeque<IncomingRequest>);
 
@@ -26,7 +26,7 @@ impl ParsedRequests {
     }
 
     fn find(&self, payload: &Bytes) -> Option<&IncomingRequest> {
-        self.0.iter().rev().find(|request| request.payload == *payload)
+        self.0.iter().rev().find(|request| same(&request.payload, payload))
     }
 
     fn add(&mut self, request: &IncomingRequest) {

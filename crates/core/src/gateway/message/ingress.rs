@@ -73,8 +73,9 @@ impl Gateway {
             Some(subject) => self.send_event(&NodeEvent { subject, payload }),
             None => self.dispatch_by_subject(&subject, payload),
         }
-        if !more {
-            // No further message is waiting, so there is nothing to gather.
+        let is_burst = self.traffic.burst.on_message(self.now.mono);
+        if !more && !is_burst {
+            // No further message is waiting or likely, so there is nothing to gather.
             self.send_request_batches();
             self.send_reply_batches();
         }

@@ -70,7 +70,7 @@ impl Gateway {
             );
         }
         let room = BatchLimits::for_several(self.config.limits.frame_bytes_max);
-        let before = batch.add(transport.without_federation(), room);
+        let before = batch.add(transport.without_federation(), room, self.now.mono);
         let last =
             if batch.is_full(room) { Some(batch) } else { self.traffic.reply_batches.keep(batch) };
         for batch in [before, last].into_iter().flatten() {

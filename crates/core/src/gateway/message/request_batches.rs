@@ -70,6 +70,7 @@ impl Gateway {
     /// Sends the requests that have been gathered for long enough.
     pub(crate) fn send_due_request_batches(&mut self) {
         while let Some(batch) = self.traffic.request_batches.close_due(self.now.mono) {
+            self.traffic.parsed_requests.clear();
             self.send_batch(batch);
         }
     }

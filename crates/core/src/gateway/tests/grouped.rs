@@ -47,6 +47,20 @@ fn a_single_reply_is_sent_at_once_and_a_batch_after_its_window() {
 }
 
 #[test]
+fn replies_of_a_burst_share_a_frame_although_no_more_messages_wait() {
+    let mut bench = Bench::new();
+    let reply = answer("one");
+    for _ in 0..41 {
+        bench.publish(REPLY_SUBJECT, reply.clone());
+    }
+    assert_eq!(sent(&bench), [("one", 1); 31], "before the burst is recognised");
+    bench.wait(1);
+    assert_eq!(sent(&bench)[31..], [("one", 10)]);
+    bench.publish(REPLY_SUBJECT, answer("two"));
+    assert_eq!(sent(&bench).last(), Some(&("two", 1)), "the burst is over");
+}
+
+#[test]
 fn each_reply_of_a_frame_is_published_and_confirmed_separately() {
     let mut bench = Bench::new();
     let (_, good) = golden("v1-ping.json", 1);
