@@ -118,8 +118,15 @@ impl Gateway {
         let before = std::mem::replace(&mut self.now, now);
         self.follow_clock(before);
         let is_sign_of_life = matches!(&event, Event::Link(fact) if fact.is_sign_of_life());
+        let has_successor = matches!(&event, Event::FromBroker(message) if message.more);
+        let next_unit = self.traffic.account.next_unit();
         self.on_event(event);
-        if !is_sign_of_life || !self.is_settled(now.mono) {
+        let was_only_gathered = has_successor
+            && self.actions.is_empty()
+            && self.traffic.account.next_unit() == next_unit;
+        if was_only_gathered && !self.is_due(now.mono) {
+            self.settle_soon();
+        } else if !is_sign_of_life || !self.is_settled(now.mono) {
             self.settle();
         }
         std::mem::take(&mut self.actions)

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::{
     Gateway,
+    delivery::request_batches::WINDOW,
     gateway::{fabric::drain::Drain, task::Task},
 };
 
@@ -126,8 +127,18 @@ impl Gateway {
     /// Returns true if no step has work after a sign of life. Most events are signs of life, and
     /// most of these change only the time at which a peer was last heard.
     pub(crate) fn is_settled(&self, now: Duration) -> bool {
-        let due = self.deadline.is_some_and(|deadline| deadline <= now);
-        !due && !STEPS.iter().any(|step| step.is_woken(self))
+        !self.is_due(now) && !STEPS.iter().any(|step| step.is_woken(self))
+    }
+
+    pub(crate) fn is_due(&self, now: Duration) -> bool {
+        self.deadline.is_some_and(|deadline| deadline <= now)
+    }
+
+    /// Leaves the steps to a later event, or to a tick when a batch that opens now is due. They would
+    /// take longer than gathering a reply does, and have nothing to send yet.
+    pub(crate) fn settle_soon(&mut self) {
+        let soon = self.now.mono + WINDOW;
+        self.deadline = Some(self.deadline.map_or(soon, |deadline| deadline.min(soon)));
     }
 }
 
