@@ -18,7 +18,11 @@ const ROOM_BYTES_MAX: usize = 1024 * 1024;
 /// in memory.
 const SHARE_MAX: usize = 8;
 
-/// The bytes received from a server. At most one message and one read.
+/// The size below which a payload is always copied, in bytes. The block can then be used for the next
+/// read, while it is still in the processor's cache.
+const SHARED_BYTES_MIN: usize = 8 * 1024;
+
+/// The bytes received from a server. At most two messages and one read.
 #[derive(Debug, Default)]
 pub(crate) struct Incoming {
     /// Operations that were read early and put back.
@@ -27,6 +31,9 @@ pub(crate) struct Incoming {
     decoder: Decoder,
     /// The size of the memory block that contains the buffer, in bytes.
     block_bytes: usize,
+    /// The latest payload that was copied. A client that asks many nodes publishes the same bytes for
+    /// each, and all these messages share one copy.
+    copied: Bytes,
 }
 
 impl Incoming {
@@ -37,9 +44,12 @@ impl Incoming {
         }
         let mut op = self.decoder.decode(&mut self.buffer)?;
         if let Some(ServerOp::Message(message)) = &mut op
-            && message.payload.len() < self.block_bytes / SHARE_MAX
+            && message.payload.len() < SHARED_BYTES_MIN.max(self.block_bytes / SHARE_MAX)
         {
-            message.payload = Bytes::copy_from_slice(&message.payload);
+            if message.payload != self.copied {
+                self.copied = Bytes::copy_from_slice(&message.payload);
+            }
+            message.payload = self.copied.clone();
         }
         Ok(op)
     }
@@ -90,8 +100,19 @@ mod tests {
             read(&mut incoming, [large.as_bytes(), b"MSG a 1 1\r\ny\r\n"].concat().as_slice());
         assert_eq!(messages.len(), 2);
         assert!(incoming.is_empty());
+        drop(incoming);
         let small = messages.into_iter().nth(1).unwrap();
         assert!(small.payload.is_unique(), "a copy of its own");
+    }
+
+    #[test]
+    fn equal_payloads_in_a_row_share_their_memory() {
+        let mut incoming = Incoming::default();
+        let messages =
+            read(&mut incoming, b"MSG a 1 1\r\nx\r\nMSG b 1 1\r\nx\r\nMSG c 1 1\r\ny\r\n");
+        let payloads: Vec<_> = messages.iter().map(|message| &*message.payload).collect();
+        assert_eq!(payloads, [b"x", b"x", b"y"]);
+        assert_eq!(payloads[0].as_ptr(), payloads[1].as_ptr());
     }
 
     #[test]
