@@ -96,10 +96,14 @@ impl Encoder {
         let header_bytes = headers::encoded_len(headers);
         let total_bytes = header_bytes + payload.len();
         self.buffer.reserve(subject.len() + total_bytes + 64);
-        match header_bytes {
-            0 => self.line(format_args!("PUB {subject} {total_bytes}")),
-            _ => self.line(format_args!("HPUB {subject} {header_bytes} {total_bytes}")),
+        // This line is written for every message, and `line` would take several times as long.
+        self.buffer.extend_from_slice(if header_bytes == 0 { b"PUB " } else { b"HPUB " });
+        self.buffer.extend_from_slice(subject.as_bytes());
+        if header_bytes > 0 {
+            self.argument(header_bytes);
         }
+        self.argument(total_bytes);
+        self.buffer.extend_from_slice(b"\r\n");
         headers::encode(headers, &mut self.buffer);
         self.buffer.extend_from_slice(payload);
         self.buffer.extend_from_slice(b"\r\n");
@@ -110,6 +114,11 @@ impl Encoder {
         self.line(format_args!("PUB {subject} {reply} {}", payload.len()));
         self.buffer.extend_from_slice(payload);
         self.buffer.extend_from_slice(b"\r\n");
+    }
+
+    fn argument(&mut self, number: usize) {
+        self.buffer.extend_from_slice(b" ");
+        self.buffer.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
     }
 
     fn line(&mut self, line: std::fmt::Arguments<'_>) {

@@ -11,7 +11,20 @@ const GROUP_BYTES_MAX: usize = 512;
 /// No token may be empty or a wildcard, or contain white space or control characters.
 pub fn is_publishable(subject: &str) -> bool {
     let is_plain = |token: &str| is_word(token) && token != "*" && token != ">";
-    subject.len() <= SUBJECT_BYTES_MAX && subject.split('.').all(is_plain)
+    subject.len() <= SUBJECT_BYTES_MAX
+        && (is_ordinary(subject.as_bytes()) || subject.split('.').all(is_plain))
+}
+
+/// Returns true for tokens of ASCII without any wildcard character, as nearly all subjects have. The
+/// loops never end early, so the compiler can vectorise them.
+fn is_ordinary(subject: &[u8]) -> bool {
+    let is_odd = |byte: u8| !byte.is_ascii_graphic() | (byte == b'*') | (byte == b'>');
+    let has_odd_byte = subject.iter().fold(false, |found, byte| found | is_odd(*byte));
+    let pairs = subject.iter().zip(subject.get(1..).unwrap_or_default());
+    let has_two_dots =
+        pairs.fold(false, |found, (byte, next)| found | ((*byte == b'.') & (*next == b'.')));
+    let is_end = |byte: Option<&u8>| byte.is_some_and(|byte| *byte != b'.');
+    !has_odd_byte && !has_two_dots && is_end(subject.first()) && is_end(subject.last())
 }
 
 /// The subject of a subscription, possibly with wildcards, and its queue group.
