@@ -107,7 +107,7 @@ fn filter(place: &Place, known: &Known, is_advertised: IsAdvertised<'_>) -> Filt
     let begin = read.partition_point(|identity| identity.shard(shards) < shard);
     let end = read.partition_point(|identity| identity.shard(shards) <= shard);
     let read = read.get(begin..end).unwrap_or_default().iter().copied();
-    let fresh = known.fresh().filter(|identity| identity.shard(shards) == shard);
+    let fresh = known.fresh_in(shard, shards);
     let identities: Vec<IdentityHash> =
         read.chain(fresh).filter(|identity| is_advertised(&place.collective, *identity)).collect();
     Filter::build(identities.iter().copied(), identities.len())

@@ -289,6 +289,14 @@ impl Known {
         self.fresh.keys().copied()
     }
 
+    /// Returns those of [`Self::fresh`] that are in one of `shards` shards.
+    pub(crate) fn fresh_in(&self, shard: u16, shards: u16) -> impl Iterator<Item = IdentityHash> {
+        let later = self.fresh.range(IdentityHash::first_of_shard(shard, shards)..);
+        later
+            .map(|(identity, _)| *identity)
+            .take_while(move |identity| identity.shard(shards) == shard)
+    }
+
     fn on_seen(&mut self, identity: IdentityHash, now: Duration) -> bool {
         if self.read.binary_search(&identity).is_ok() {
             return false;

@@ -42,6 +42,12 @@ impl IdentityHash {
         let shard = self.0.checked_shr(64 - bits).unwrap_or_default();
         u16::try_from(shard).unwrap_or_default()
     }
+
+    /// Returns the smallest hash of a shard; see [`Self::shard`].
+    pub(crate) fn first_of_shard(shard: u16, shards: u16) -> Self {
+        let bits = shards.max(1).trailing_zeros();
+        Self(u64::from(shard).checked_shl(64 - bits).unwrap_or_default())
+    }
 }
 
 /// A Bloom filter. Any bytes are a valid filter, and a filter without bytes is empty.
