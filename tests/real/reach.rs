@@ -4,7 +4,10 @@ pub(crate) mod user;
 
 use std::{cell::Cell, fs, path::Path, time::Duration};
 
-use antiphon_lab::{Relayed, relay::Direction};
+use antiphon_lab::{
+    Relayed,
+    relay::{Direction, Relay},
+};
 use antiphon_tests::{Fabric, program};
 use futures_util::future::join_all;
 
@@ -30,7 +33,12 @@ pub(crate) async fn assert_dead_gateway_is_noticed(
 
     let lines =
         ["ping", "find", "find -C profiles::base", "playbook plan ping.yaml -o json"].repeat(2);
-    for ended in join_all(lines.iter().map(|line| user.run(line))).await {
+    let (hasty, others) = tokio::join!(
+        user.run("find -F region=eu --discovery-timeout 0.2"),
+        join_all(lines.iter().map(|line| user.run(line)))
+    );
+    assert!(gateway.starts_with("eu") || hasty.fails_with("region us"), "{gateway}: {hasty:#?}");
+    for ended in others {
         let is_whole = fabric.nodes_of("us").iter().all(|node| ended.out.contains(node));
         assert!(is_whole || ended.fails_with("region us"), "{gateway}: {ended:#?}");
     }
@@ -79,6 +87,28 @@ async fn dead_gateway_at_either_end_is_noticed() {
     let user = User::of(&fabric);
     for gateway in ["eu-2", "us-2"] {
         assert_dead_gateway_is_noticed(&mut fabric, &user, gateway).await;
+    }
+}
+
+/// On a busy machine, such routes also arise with all links up, because two can be cheaper than one.
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_that_return_through_a_dead_sibling_are_not_missed() {
+    let fabric = Fabric::up(|options| {
+        options.regions = 2;
+        options.relayed = Relayed::LinksAndBrokers;
+    })
+    .await;
+    let user = User::of(&fabric);
+    for other in ["eu-1", "us-1"] {
+        let relays = [fabric.lab.link_relay("us-2", other), fabric.lab.link_relay(other, "us-2")];
+        relays.into_iter().flatten().for_each(Relay::cut);
+    }
+    user.until_good().await;
+    fabric.lab.gateway("eu-2").unwrap().process().pause();
+
+    for ended in join_all([(); 8].map(|()| user.run("find -C profiles::base"))).await {
+        let is_whole = fabric.nodes_of("us").iter().all(|node| ended.out.contains(node));
+        assert!(is_whole || ended.fails_with("region us"), "{ended:#?}");
     }
 }
 

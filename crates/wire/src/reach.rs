@@ -115,7 +115,7 @@ pub struct RegionReport {
     /// The reason, for people, why nodes or answers may be missing although the request arrived.
     #[serde(skip_serializing_if = "is_default")]
     pub doubt: Option<String>,
-    /// One of its several gateways that has missed a ping, but does not count as lost yet.
+    /// A gateway through which its answers may return, and which has not answered a ping.
     #[serde(skip_serializing_if = "is_default")]
     pub overdue_gateway: Option<String>,
     /// The time that the clocks of its gateways show.

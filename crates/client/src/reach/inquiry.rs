@@ -79,9 +79,10 @@ struct Attempt {
     /// The reason why the latest question will get no answer.
     silence: Option<Silence>,
     listen_until: Instant,
-    /// The time until which replies may follow a late receipt.
+    /// The time until which replies may follow a late receipt, or a link that has recovered.
     extended_until: Instant,
-    awaits_receipt: bool,
+    /// True while a receipt or a link is late.
+    is_late: bool,
     review_at: Instant,
 }
 
@@ -97,7 +98,7 @@ impl Attempt {
             silence: (client.ask_gateways == AskGateways::Off).then_some(Silence::TurnedOff),
             listen_until: now,
             extended_until: now,
-            awaits_receipt: false,
+            is_late: false,
             review_at: now,
         }
     }
@@ -121,15 +122,19 @@ impl Attempt {
         (self.sent.at + self.answers.receipt_wait()).max(self.listen_until + DOUBT_WAIT)
     }
 
-    /// Listens longer after a late receipt. The replies of that region follow it, and without them its
-    /// nodes would seem not to match.
-    fn follow_receipts(&mut self, judgement: &Judgement, now: Instant) {
-        let awaits_receipt = judgement.remedies.contains(&Remedy::AwaitReceipt);
+    /// Listens longer after a late receipt or link. The replies of that region follow, and without them
+    /// its nodes would seem not to match. They get as long again, because TCP may have to repeat them.
+    fn follow_delays(&mut self, judgement: &Judgement, now: Instant) {
+        let is_late = [Remedy::AwaitReceipt, Remedy::AwaitLink]
+            .iter()
+            .any(|remedy| judgement.remedies.contains(remedy));
         let is_listening = self.listen_until > self.began;
-        if self.awaits_receipt && !awaits_receipt && is_listening && now < self.receipt_deadline() {
-            self.extended_until = now + (now - self.began) / 2;
+        // A link that is late again and again must not keep the client listening for ever.
+        if self.is_late && !is_late && is_listening && self.extended_until < self.receipt_deadline()
+        {
+            self.extended_until = now + (now - self.began);
         }
-        self.awaits_receipt = awaits_receipt;
+        self.is_late = is_late;
     }
 
     /// Returns true if a later answer may improve the judgement.
@@ -143,9 +148,7 @@ impl Attempt {
             && answers
                 .silent_siblings()
                 .any(|sibling| !sibling.is_older && sibling.heard_ms.is_some());
-        let is_late = self.awaits_receipt
-            || judgement.remedies.contains(&Remedy::AwaitLink)
-            || (lacks_trace && answers.has_silent_carrier());
+        let is_late = self.is_late || (lacks_trace && answers.has_silent_carrier());
         let lacks_answer = answers.as_of().is_none() || lacks_trace || lacks_sibling;
         (is_late && now < self.receipt_deadline())
             || (lacks_answer && now < self.began + FIRST_ANSWER_WAIT)
@@ -196,11 +199,11 @@ impl Inquiry {
         }
     }
 
-    /// Continues with a repetition of the request. The replies so far still count, unless their gateway
-    /// has fallen silent and may have swallowed others.
+    /// Continues with a repetition of the request. The replies so far still count, except for those
+    /// of regions in doubt, whose other replies may have been swallowed.
     pub(super) fn repeat(&mut self, client: &Client, sent: Sent) {
-        if self.attempt.answers.has_silent_carrier() {
-            self.observed.answered.clear();
+        for missing in self.judge().missing.regions {
+            self.observed.answered.remove(&missing.region);
         }
         self.attempt = Attempt::new(client, sent);
     }
@@ -310,7 +313,7 @@ impl Inquiry {
             return if now < end { Step::WaitUntil(end) } else { Step::End };
         }
         let judgement = self.judge();
-        self.attempt.follow_receipts(&judgement, now);
+        self.attempt.follow_delays(&judgement, now);
         let attempt = &self.attempt;
         let end = attempt.end();
         let may_improve = attempt.may_improve(&judgement, now);

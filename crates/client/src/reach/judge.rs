@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use antiphon_output::human;
-use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind};
+use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport};
 
 use super::Audience;
 use super::answers::{Answers, Region};
@@ -55,7 +55,8 @@ pub(crate) struct Judgement {
 pub(super) enum Remedy {
     /// A receipt, or the first reply of a region that must answer, may be on its way.
     AwaitReceipt,
-    /// A link is late, and will soon be heard or given up.
+    /// A link is late, and will soon be heard or given up. Routes then avoid it, so a discovery can be
+    /// sent again.
     AwaitLink,
     /// The request has left no trace. A discovery can be sent again.
     Repeat,
@@ -112,7 +113,9 @@ impl Judgement {
 
     /// Returns true if the same discovery may have a better result.
     pub(super) fn is_worth_repeating(&self) -> bool {
-        self.remedies.contains(&Remedy::Repeat) && !self.remedies.contains(&Remedy::None)
+        let may_help =
+            [Remedy::Repeat, Remedy::AwaitLink].iter().any(|it| self.remedies.contains(it));
+        may_help && !self.remedies.contains(&Remedy::None)
     }
 
     fn add(&mut self, region: &Region<'_>, verdict: Verdict) {
@@ -173,12 +176,8 @@ impl Judge<'_> {
         if !(has_answered || is_confirmed || report.is_local) {
             return self.without_receipt(region);
         }
-        if let Some(doubt) = &report.doubt {
-            return Verdict::InDoubt(doubt.clone(), Remedy::None);
-        }
-        if let Some(gateway) = &report.overdue_gateway {
-            let reason = format!("answers may be going to its silent gateway {gateway}");
-            return Verdict::InDoubt(reason, Remedy::AwaitLink);
+        if let Some(verdict) = doubt_about_answers(report) {
+            return verdict;
         }
         // Replies return to the gateway that took the request, so only the first may have arrived.
         if report.delivery == Some(Delivery::InDoubt) && self.answers.has_silent_carrier() {
@@ -211,14 +210,14 @@ impl Judge<'_> {
             Some(Delivery::Refused(reason) | Delivery::Dropped(reason)) => {
                 Verdict::Missing(dropped(reason))
             }
-            Some(Delivery::Confirmed | Delivery::NotNeeded) | None => self.without_carrier(),
+            Some(Delivery::Confirmed | Delivery::NotNeeded) | None => self.without_carrier(report),
         }
     }
 
     /// Judges a region for which no gateway that answers has taken the whole request.
-    fn without_carrier(&self) -> Verdict {
+    fn without_carrier(&self, report: &RegionReport) -> Verdict {
         if self.observed.mute_gateway.is_some() {
-            return Verdict::Predicted;
+            return doubt_about_answers(report).unwrap_or(Verdict::Predicted);
         }
         let reason = match self.answers.silent_siblings().next() {
             Some(sibling) => {
@@ -235,10 +234,16 @@ impl Judge<'_> {
 
     /// Judges a region whose broker has the request, and whose nodes are silent.
     fn without_reply(&self, Region { report, unix, .. }: &Region<'_>) -> Verdict {
-        if let Some(obstacle) = &report.obstacle
-            && obstacle.kind == ObstacleKind::Suspect
-        {
-            return Verdict::InDoubt(describe(obstacle), Remedy::AwaitLink);
+        match &report.obstacle {
+            Some(obstacle) if obstacle.kind == ObstacleKind::Suspect => {
+                return Verdict::InDoubt(describe(obstacle), Remedy::AwaitLink);
+            }
+            // The region was lost between its receipt and its answers. A halt has no date, and stops
+            // no answer.
+            Some(obstacle) if obstacle.since.is_some() => {
+                return Verdict::InDoubt(describe(obstacle), Remedy::Repeat);
+            }
+            Some(_) | None => {}
         }
         if let Some(clock) = report.clock {
             let ahead = clock.earliest.saturating_sub(*unix);
@@ -287,6 +292,16 @@ impl Judge<'_> {
     }
 }
 
+/// Returns a verdict if a region's answers may be missing although the request has arrived.
+fn doubt_about_answers(report: &RegionReport) -> Option<Verdict> {
+    if let Some(doubt) = &report.doubt {
+        return Some(Verdict::InDoubt(doubt.clone(), Remedy::None));
+    }
+    let gateway = report.overdue_gateway.as_ref()?;
+    let reason = format!("its answers may be going to gateway {gateway}, which is silent");
+    Some(Verdict::InDoubt(reason, Remedy::AwaitLink))
+}
+
 fn dropped(reason: &str) -> String {
     format!("the request was dropped ({reason})")
 }
@@ -302,7 +317,7 @@ fn describe(Obstacle { kind, since, cause }: &Obstacle) -> String {
 
 #[cfg(test)]
 mod tests {
-    use antiphon_wire::reach::{ReachAnswer, RegionReport, Sibling};
+    use antiphon_wire::reach::{ReachAnswer, Sibling};
     use tokio::time::Instant;
 
     use super::*;

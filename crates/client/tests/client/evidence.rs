@@ -248,6 +248,42 @@ async fn discovery_is_repeated_if_its_gateway_hangs_after_the_first_replies() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn discovery_is_repeated_if_a_gateway_on_the_return_path_stays_silent() {
+    for (silent, pings, code, text) in [(1, 2, 0, ""), (9, 3, 2, "gateway eu-2, which is silent")] {
+        let (mut client, broker) = beside(move |answer, asked| {
+            region(answer, "us").overdue_gateway = (asked.number < silent).then(|| "eu-2".into());
+        })
+        .await;
+        assert_ends(&run(&mut client, "find -C web --discovery-timeout 0.3").await, code, text);
+        assert_eq!(broker.published_on(PINGS).len(), pings);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn replies_behind_a_stalled_link_are_awaited() {
+    let (mut client, broker) = beside(|answer, asked| {
+        region(answer, "ap").overdue_gateway = (asked.age.as_secs() < 3).then(|| "ap-1".into());
+    })
+    .await;
+    let began = Instant::now();
+    assert_ends(&run(&mut client, "find -C web").await, 0, "");
+    assert!(began.elapsed() >= Duration::from_secs(6), "the clock of this test is simulated");
+    assert_eq!(broker.published_on(PINGS).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn region_that_is_lost_after_its_receipt_is_in_doubt_unless_it_has_answered() {
+    for (name, since, code) in [("ap", Some(1), 2), ("us", Some(1), 0), ("ap", None, 0)] {
+        let (mut client, _) = beside(move |answer, _| {
+            let obstacle = Obstacle { kind: ObstacleKind::Blocked, since, cause: "off".into() };
+            region(answer, name).obstacle = Some(obstacle);
+        })
+        .await;
+        assert_eq!(run(&mut client, "find -C web").await.code(), code, "{name}, {since:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn routes_count_beside_an_older_sibling() {
     for (kind, code) in [(None, 0), (Some(ObstacleKind::Away), 0), (Some(ObstacleKind::Blocked), 2)]
     {

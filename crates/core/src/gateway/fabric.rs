@@ -22,6 +22,7 @@ pub(crate) mod peer;
 pub(crate) mod peers;
 
 pub(crate) mod relay;
+mod return_paths;
 pub(crate) mod spoke_links;
 pub(crate) mod spokes;
 pub(crate) mod stamps;

@@ -1,6 +1,6 @@
 //! The part of a request's record that its client may know: outcomes, but no caller and no content.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_wire::{Collective, reach::Delivery};
 
@@ -16,6 +16,8 @@ const ANSWERING_MAX: usize = 16_384;
 pub(crate) struct Evidence<'a> {
     /// The number of its messages that entered the fabric here.
     pub(crate) carried: u64,
+    /// The time of its first message, on the monotonic clock.
+    pub(crate) entered: Option<Duration>,
     pub(crate) deliveries: BTreeMap<&'a RegionId, Delivery>,
     /// The outcome for regions without an entry, if the request as a whole went nowhere.
     pub(crate) elsewhere: Option<Delivery>,
@@ -78,6 +80,7 @@ impl Record {
         };
         Evidence {
             carried: self.messages.max(self.refused.values().sum()),
+            entered: Some(self.first.mono),
             deliveries,
             elsewhere,
             lost_answers: self.lost_answers(),

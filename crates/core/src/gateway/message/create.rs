@@ -7,7 +7,7 @@ use antiphon_wire::Collective;
 
 use crate::{
     Body, DropReason, EndToEnd, Frame, Gateway, GatewayId, Hop, RegionId, RequestBody, TallyKey,
-    UnitId, UnitKind,
+    Target, UnitId, UnitKind,
     delivery::{queued::Queued, records::RecordId, request_batches::CopyId},
     gateway::message::{drops::Undelivered, read::IncomingRequest},
     model::hash,
@@ -62,6 +62,10 @@ impl Gateway {
     /// arrived earlier with the same reply subject.
     pub(crate) fn send_request(&mut self, request: OutgoingRequest, region: RegionId) {
         let OutgoingRequest { collective, ttl, since, record, body, kept } = request;
+        // Other requests name their nodes, so their client notices a missing answer itself.
+        if matches!(&body.target, Target::Broadcast { agent } if agent == "discovery") {
+            self.ping_return_paths(&region);
+        }
         let draft = Draft {
             kind: UnitKind::Request,
             collective: Some(collective),

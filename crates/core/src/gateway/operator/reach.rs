@@ -149,7 +149,9 @@ impl Answering<'_> {
             report.obstacle = self.obstacle(view);
             report.delivery = self.delivery(&view.region);
             report.doubt = self.lost_answers(view);
-            report.overdue_gateway = self.overdue_gateway(view).map(ToString::to_string);
+            let entered = self.evidence.entered.unwrap_or(self.now.mono);
+            let overdue = self.gateway.overdue_gateway(&view.region, entered, self.now.mono);
+            report.overdue_gateway = overdue.map(ToString::to_string);
         }
         if view.troubles.is_split() {
             report.doubt = Some("its broker cluster is split".to_owned());
@@ -176,18 +178,6 @@ impl Answering<'_> {
             Some(lost) => Some(format!("answers may be going to its lost gateway {lost}")),
             None => self.evidence.lost_answers.get(&view.region).cloned(),
         }
-    }
-
-    /// Returns a gateway that may have died a moment ago. It takes longer to give up a link than to
-    /// discover nodes, and in that time the gateway would swallow its share of the answers.
-    fn overdue_gateway<'a>(&'a self, view: &'a RegionView) -> Option<&'a GatewayId> {
-        if view.usable < 2 {
-            return None;
-        }
-        let Gateway { adverts, peers, config, .. } = self.gateway;
-        adverts.database().gateways_of(&view.region).find(|gateway| {
-            peers.get(gateway).is_some_and(|peer| peer.is_overdue(&config.periods, self.now.mono))
-        })
     }
 
     fn obstacle(&self, view: &RegionView) -> Option<Obstacle> {

@@ -5,6 +5,8 @@ use antiphon_wire::reach::{Delivery, Intent, ReachAnswer, ReachQuestion};
 use super::*;
 use crate::model::policy::{Effect, Policy};
 
+const OTHER: LinkId = LinkId(2);
+
 /// Asks about the recorded ping.
 fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
     let head = Transport::decode(golden("v1-ping.json", 0).1).unwrap().request_head().unwrap();
@@ -20,6 +22,68 @@ fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
 
 fn from_peer(bench: &mut Bench, message: Control) {
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
+}
+
+/// Publishes the recorded ping, and returns the links on which the gateway pings because of it.
+fn discover(bench: &mut Bench) -> Vec<LinkId> {
+    let (subject, payload) = golden("v1-ping.json", 0);
+    let pings = bench.publish(&subject, payload).into_iter().filter_map(|action| match action {
+        Action::Link(LinkOrder::Ping { link, .. }) => Some(link),
+        _ => None,
+    });
+    pings.collect()
+}
+
+fn overdue(bench: &Bench) -> Option<String> {
+    ask(bench, &[]).regions["us"].overdue_gateway.clone()
+}
+
+/// Returns `eu-1` with a second link, which has just been heard for the last time.
+fn beside(gateway: &str, region: &str) -> Bench {
+    let mut bench = Bench::new();
+    let mut topology = topology_of(gateway, region, "eu-1");
+    place_of(&mut topology).broker = false;
+    bench.greet_over(OTHER, hello(region, gateway, 5), vec![topology, offer_of(gateway, region)]);
+    bench.listened += Duration::from_millis(100);
+    bench
+}
+
+#[test]
+fn discovery_finds_out_at_once_whether_the_gateways_on_its_return_paths_live() {
+    for (gateway, region) in [("us-2", "us"), ("eu-2", "eu")] {
+        let mut bench = beside(gateway, region);
+        assert_eq!(discover(&mut bench), [OTHER], "us-1 gets the request itself");
+        assert_eq!(discover(&mut bench), [], "the rate of pings is limited");
+        assert_eq!(overdue(&bench).as_deref(), Some(gateway));
+
+        bench.handle(Event::Link(LinkFact::Heard { link: OTHER, connection: Connection::Control }));
+        assert_eq!(overdue(&bench), None);
+    }
+}
+
+#[test]
+fn silent_link_puts_only_the_requests_before_it_in_doubt() {
+    for (age, expected) in [(0, Some("eu-2")), (5, None)] {
+        let mut bench = beside("eu-2", "eu");
+        for second in 0..10 {
+            if second == age {
+                discover(&mut bench);
+            }
+            bench.wait(1);
+        }
+        assert_eq!(overdue(&bench).as_deref(), expected);
+    }
+}
+
+#[test]
+fn stalled_data_connection_of_an_only_gateway_is_reported() {
+    let mut bench = Bench::new();
+    discover(&mut bench);
+    bench.seconds += 2;
+    for (connection, expected) in [(Connection::Control, Some("us-1")), (Connection::Data, None)] {
+        bench.handle(Event::Link(LinkFact::Heard { link: LINK, connection }));
+        assert_eq!(overdue(&bench).as_deref(), expected);
+    }
 }
 
 #[test]

@@ -28,6 +28,10 @@ use crate::{
 /// Limit on the unanswered pings that are remembered. Further ones are sent, but not measured.
 const PINGS_MAX: usize = 64;
 
+/// The time before a request in which a sign of life still counts. It also limits the rate of the
+/// extra pings of [`Peer::ping_now`].
+const HEARD_SLACK: Duration = Duration::from_millis(20);
+
 /// Limit on the pace that a peer may ask for, so that a dead link is closed in the end.
 const PACE_MAX: Pace = Pace { ping: Duration::from_secs(300), timeout: Duration::from_secs(900) };
 /// Round trips from which the cost of a link with a slower pace is taken. Single ones vary, and
@@ -47,6 +51,8 @@ pub(crate) struct Health {
     control: Duration,
     data: Duration,
     next_ping: Duration,
+    /// When the last extra ping was sent.
+    extra_ping: Duration,
     /// The pace that the peer has asked for.
     requested: Option<Pace>,
     /// The connection, nonce and time of each unanswered ping that measures the line, oldest first.
@@ -169,8 +175,7 @@ impl Peers {
         now: Duration,
         actions: &mut Vec<Action>,
     ) {
-        // The peer reads our clock from the nonce; see `PeerClock`.
-        let nonce = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
+        let nonce = nonce_at(now);
         let link = self.get(gateway).and_then(Peer::link);
         let Some(link) = link.filter(|link| link.health.next_ping <= now) else { return };
         let period = link.health.pace(&config.periods).ping;
@@ -208,11 +213,29 @@ impl Peer {
         self.link.as_ref().is_some_and(|link| link.health.silent)
     }
 
-    /// Returns true if the peer has missed a ping, and its link is not suspect yet.
-    pub(crate) fn is_overdue(&self, periods: &Periods, now: Duration) -> bool {
-        self.link.as_ref().is_some_and(|Link { health, .. }| {
-            !health.silent && health.last_heard() + health.pace(periods).ping * 3 / 2 < now
-        })
+    /// Returns an extra ping that shows whether the peer is alive now, unless it was just heard or
+    /// asked. The ping does not measure the line.
+    pub(crate) fn ping_now(&mut self, now: Duration) -> Option<Action> {
+        let Link { id, health, .. } = self.link.as_mut()?;
+        if health.silent || now <= health.last_heard().max(health.extra_ping) + HEARD_SLACK {
+            return None;
+        }
+        health.extra_ping = now;
+        let connection = Connection::Control;
+        Some(Action::Link(LinkOrder::Ping { link: *id, connection, nonce: nonce_at(now) }))
+    }
+
+    /// Returns true if the peer may have died, or its line may have stalled, while routes still led
+    /// there. `entered` is the time at which the request in question entered the fabric.
+    pub(crate) fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
+        let Some(Link { health, .. }) = &self.link else { return false };
+        if health.silent {
+            // Routes have avoided the link since it became suspect, so later requests are safe.
+            return health.suspected > Some(entered);
+        }
+        let has_missed_extra = health.last_heard() + HEARD_SLACK < entered
+            && entered <= health.extra_ping + HEARD_SLACK;
+        has_missed_extra || health.both_heard() + health.pace(periods).ping * 3 / 2 < now
     }
 
     /// Returns the link if it has to be closed, with the limit that its silence has reached.
@@ -285,6 +308,11 @@ impl Peer {
         }
         has_changed
     }
+}
+
+/// Returns the nonce of a ping. The peer reads our clock from it; see `PeerClock`.
+fn nonce_at(now: Duration) -> u64 {
+    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Returns the connection on which a gateway pings even if its link with this peer is idle.

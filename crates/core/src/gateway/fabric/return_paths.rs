@@ -1,0 +1,51 @@
+//! The peers through which the answers of a region may return.
+//!
+//! A receipt shows only that the request has arrived. The answers may take another path: the broker
+//! there hands them to any of its gateways, and their best route may lead through a sibling of this
+//! one. A dead gateway on that path swallows them until its links are given up, which takes longer
+//! than a discovery. So a discovery is accompanied by a ping to each of these peers.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use crate::{Gateway, GatewayId, RegionId};
+
+impl Gateway {
+    /// Pings the peers that may carry the answers of a region.
+    pub(crate) fn ping_return_paths(&mut self, region: &RegionId) {
+        // The only next hop gets the request itself, and the receipt shows that it was alive.
+        let first = self.next_hops(region).filter(|hops| hops.len() == 1).and_then(BTreeSet::first);
+        let others = self.on_return_paths(region).filter(|gateway| Some(*gateway) != first);
+        for gateway in others.cloned().collect::<Vec<_>>() {
+            let peer = self.peers.get_mut(&gateway);
+            self.actions.extend(peer.and_then(|peer| peer.ping_now(self.now.mono)));
+        }
+    }
+
+    /// Returns a peer that may hold back or swallow a region's answers to a request, which entered the
+    /// fabric at the time `entered`.
+    pub(crate) fn overdue_gateway<'a>(
+        &'a self,
+        region: &'a RegionId,
+        entered: Duration,
+        now: Duration,
+    ) -> Option<&'a GatewayId> {
+        self.on_return_paths(region).find(|gateway| {
+            let peer = self.peers.get(gateway);
+            peer.is_some_and(|peer| peer.is_overdue(entered, &self.config.periods, now))
+        })
+    }
+
+    /// Returns the peers in a region, in our own, and in those through which the route to it begins.
+    fn on_return_paths<'a>(&'a self, region: &'a RegionId) -> impl Iterator<Item = &'a GatewayId> {
+        let database = self.adverts.database();
+        let hops = self.next_hops(region).into_iter().flatten();
+        let between = hops.filter_map(|gateway| self.region_of(gateway));
+        let regions: BTreeSet<_> = between.chain([region, self.region()]).collect();
+        let gateways = regions.into_iter().flat_map(|region| database.gateways_of(region));
+        gateways.filter(|gateway| self.peers.contains(gateway))
+    }
+
+    fn next_hops(&self, region: &RegionId) -> Option<&BTreeSet<GatewayId>> {
+        Some(&self.fabric.routes.peek(self.region())?.region(region)?.next_hops)
+    }
+}
