@@ -127,12 +127,12 @@ pub struct RegionReport {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Nodes {
-    /// The region lists nodes, or nodes have answered from there.
+    /// The region lists nodes, or did so in its last complete reading, or nodes have answered from there.
     #[default]
     Present,
     /// All servers of its broker were read, and have no nodes.
     Absent,
-    /// Its broker is not monitored, and no node has answered from there.
+    /// No complete reading of its broker is known, and no node has answered from there.
     Unknown,
 }
 

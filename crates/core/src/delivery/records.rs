@@ -83,8 +83,8 @@ pub(crate) struct Records {
     audit: Option<Audit>,
     /// The messages whose content is read at the next tick.
     unread: Unread,
-    /// The regions from which answers have come, with their collectives. They outlast the records.
-    answering: BTreeSet<(RegionId, Collective)>,
+    /// The regions that are known to have nodes, with their collectives. They outlast the records.
+    populated: BTreeSet<(RegionId, Collective)>,
 }
 
 /// The kind of a record, by the messages that this gateway has seen.
@@ -203,7 +203,7 @@ impl Records {
             bounds,
             audit: None,
             unread: Unread::default(),
-            answering: BTreeSet::new(),
+            populated: BTreeSet::new(),
         }
     }
 

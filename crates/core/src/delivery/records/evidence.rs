@@ -7,9 +7,9 @@ use antiphon_wire::{Collective, reach::Delivery};
 use super::{Kind, Record, RecordId, Records};
 use crate::{DropReason, RegionId, Tally};
 
-/// Limit on the pairs of region and collective that are known to answer. Further ones count as
+/// Limit on the pairs of region and collective that are known to have nodes. Further ones count as
 /// regions that have never answered.
-const ANSWERING_MAX: usize = 16_384;
+const POPULATED_MAX: usize = 16_384;
 
 /// The outcomes of one request at this gateway.
 #[derive(Debug, Default)]
@@ -37,17 +37,25 @@ impl Records {
         record.map(Record::evidence).unwrap_or_default()
     }
 
-    /// Returns true if a node of this region has answered in a collective since this gateway started.
-    pub(crate) fn has_answered(&self, region: &RegionId, collective: &Collective) -> bool {
-        self.answering.contains(&(region.clone(), collective.clone()))
+    /// Returns true if a region had nodes in a collective, by its last answer or complete reading.
+    pub(crate) fn had_nodes(&self, region: &RegionId, collective: &Collective) -> bool {
+        self.populated.contains(&(region.clone(), collective.clone()))
+    }
+
+    /// Notes that a region has so many nodes in a collective. Only none or some makes a difference.
+    pub(crate) fn note_nodes(&mut self, region: &RegionId, collective: &Collective, nodes: u64) {
+        let key = (region.clone(), collective.clone());
+        if nodes == 0 {
+            self.populated.remove(&key);
+        } else if self.populated.len() < POPULATED_MAX {
+            self.populated.insert(key);
+        }
     }
 
     pub(super) fn note_answering(&mut self, id: RecordId, region: &RegionId) {
         let asked = self.records.get(&id).and_then(|record| record.asked.as_ref());
-        if let Some(asked) = asked
-            && self.answering.len() < ANSWERING_MAX
-        {
-            self.answering.insert((region.clone(), asked.head.collective.clone()));
+        if let Some(collective) = asked.map(|asked| asked.head.collective.clone()) {
+            self.note_nodes(region, &collective, 1);
         }
     }
 

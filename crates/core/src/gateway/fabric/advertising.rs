@@ -123,6 +123,7 @@ impl Gateway {
             self.doubt_answers_of(&draft.region);
         }
         if taken == Taken::Changed && draft.content.kind().is_hint() {
+            self.note_nodes_in(draft);
             // Only one of two regions compares their filters, because both learn the result.
             if draft.region > self.me.region {
                 self.hints.duplicates.on_filters(&draft.gateway, self.now.mono);

@@ -14,7 +14,7 @@ use antiphon_wire::reach::{
 };
 
 use crate::{
-    Gateway, GatewayId, Now, RegionId, RegionView, Release,
+    AdvertContent, AdvertDraft, Gateway, GatewayId, Now, RegionId, RegionView, Release,
     delivery::records::Evidence,
     model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
 };
@@ -29,6 +29,18 @@ impl Gateway {
     pub fn reach(&self, question: &ReachQuestion, now: Now) -> ReachAnswer {
         let evidence = self.traffic.account.records().evidence(question.request.as_str());
         Answering { gateway: self, question, evidence, now }.answer()
+    }
+
+    /// Remembers in which collectives a complete reading has found nodes. After a restart of their
+    /// broker, hints list no nodes until these return, but their silence must still be reported.
+    pub(crate) fn note_nodes_in(&mut self, draft: &AdvertDraft) {
+        let AdvertContent::Hints(hints) = &draft.content else { return };
+        for (collective, found) in &hints.collectives {
+            if found.complete && self.config.export.contains(collective) {
+                let records = self.traffic.account.records_mut();
+                records.note_nodes(&draft.region, collective, found.identities);
+            }
+        }
     }
 
     /// Returns true if a message of this request has been here.
@@ -203,7 +215,7 @@ impl Answering<'_> {
         let Gateway { adverts, fabric, me, traffic, .. } = self.gateway;
         let collective = &self.question.collective;
         let mut is_complete = false;
-        let mut had_nodes = traffic.account.records().has_answered(region, collective);
+        let mut had_nodes = traffic.account.records().had_nodes(region, collective);
         for (gateway, hints) in adverts.hints().of_region(region) {
             let Some(index) = hints.get(collective) else { continue };
             let is_live = *gateway == me.gateway || adverts.is_live(gateway, &fabric.routes);

@@ -1,6 +1,6 @@
 //! Answers to clients that ask which regions got a request.
 
-use antiphon_wire::reach::{Delivery, Intent, ReachAnswer, ReachQuestion};
+use antiphon_wire::reach::{Delivery, Intent, Nodes, ReachAnswer, ReachQuestion};
 
 use super::*;
 use crate::model::policy::{Effect, Policy};
@@ -108,6 +108,22 @@ fn answer_follows_the_receipt_and_names_no_caller() {
         let answer = ask(&bench, &[]);
         assert_eq!(answer.regions["us"].delivery, Some(delivery));
         assert!(!serde_json::to_string(&answer).unwrap().contains("alice"));
+    }
+}
+
+#[test]
+fn last_complete_reading_counts_while_nodes_reconnect() {
+    let mut bench = Bench::new();
+    let readings: [(bool, &[&str], Nodes); 5] = [
+        (false, &[], Nodes::Unknown),
+        (true, &["n1"], Nodes::Present),
+        (false, &[], Nodes::Present),
+        (true, &[], Nodes::Absent),
+        (false, &[], Nodes::Unknown),
+    ];
+    for (version, (complete, nodes, expected)) in (1..).zip(readings) {
+        hinted::hear(&mut bench, hinted::hints_of(("us-1", "us"), version, complete, nodes, &[]));
+        assert_eq!(ask(&bench, &[]).regions["us"].nodes, expected, "reading {version}");
     }
 }
 
