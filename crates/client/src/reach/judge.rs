@@ -86,7 +86,16 @@ pub(super) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
         ..Judgement::default()
     };
     for region in answers.regions().filter(|region| judge.is_needed(region)) {
-        judgement.add(&region, judge.verdict(&region));
+        let verdict = judge.verdict(&region);
+        if region.report.nodes != Nodes::Absent || judge.has_answered(&region) {
+            judgement.add(&region, verdict);
+        } else if let Verdict::InDoubt(_, remedy @ (Remedy::AwaitReceipt | Remedy::Repeat)) =
+            verdict
+        {
+            // A region without nodes is never missing. But nodes reconnect without notice, so the
+            // request should still get there.
+            judgement.remedies.insert(remedy);
+        }
     }
     judge.add_unknown_federations(&mut judgement);
     if let Some(gateway) = &observed.mute_gateway {
@@ -154,13 +163,17 @@ struct Judge<'a> {
 impl Judge<'_> {
     fn is_needed(&self, Region { name, report, .. }: &Region<'_>) -> bool {
         let is_addressed = report.delivery != Some(Delivery::NotNeeded) || self.lacks_messages;
-        report.nodes != Nodes::Absent
-            && match &self.observed.audience {
-                Audience::All | Audience::Selected => is_addressed,
-                Audience::InRegions(regions) => is_addressed && regions.contains(*name),
-                // Gateways choose among the regions that they reach, so a lost one may have it.
-                Audience::Service => is_addressed || report.obstacle.is_some(),
-            }
+        match &self.observed.audience {
+            Audience::All | Audience::Selected => is_addressed,
+            Audience::InRegions(regions) => is_addressed && regions.contains(*name),
+            // Gateways choose among the regions that they reach, so a lost one may have it.
+            Audience::Service => is_addressed || report.obstacle.is_some(),
+        }
+    }
+
+    fn has_answered(&self, region: &Region<'_>) -> bool {
+        self.observed.answered.contains(region.name)
+            || (region.report.is_local && self.observed.has_local_reply)
     }
 
     fn verdict(&self, region: &Region<'_>) -> Verdict {
@@ -170,8 +183,7 @@ impl Judge<'_> {
                 report.obstacle.as_ref().map_or_else(|| dropped(reason), describe),
             );
         }
-        let has_answered = self.observed.answered.contains(region.name)
-            || (report.is_local && self.observed.has_local_reply);
+        let has_answered = self.has_answered(region);
         let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !self.lacks_messages;
         if !(has_answered || is_confirmed || report.is_local) {
             return self.without_receipt(region);

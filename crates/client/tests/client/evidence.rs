@@ -185,6 +185,28 @@ async fn swallowed_discovery_is_repeated_without_duplicates() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn region_without_nodes_needs_no_receipt_but_gets_a_repetition() {
+    let (mut client, broker) = beside(|answer, _| {
+        answer.regions.remove("us");
+        region(answer, "ap").nodes = Nodes::Absent;
+        leave_to_sibling(answer);
+    })
+    .await;
+    assert_ends(&run(&mut client, "find").await, 0, "");
+    assert_eq!(broker.published_on(PINGS).len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn answer_shows_that_a_region_has_nodes_after_all() {
+    let (mut client, _) = beside(|answer, _| {
+        region(answer, "us").nodes = Nodes::Absent;
+        region(answer, "us").doubt = Some("split".into());
+    })
+    .await;
+    assert_ends(&run(&mut client, "find").await, 2, "region us is in doubt");
+}
+
+#[tokio::test(start_paused = true)]
 async fn swallowed_action_is_in_doubt_and_not_repeated() {
     for line in ["req rpcutil ping -C web", "req rpcutil ping -C web --reply-to elsewhere"] {
         let broker = memory();
