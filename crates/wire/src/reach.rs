@@ -112,6 +112,10 @@ pub struct RegionReport {
     /// The outcome of the request; `None` if this gateway has made no decision about the region.
     #[serde(skip_serializing_if = "is_default")]
     pub delivery: Option<Delivery>,
+    /// The number of a federated client's targets that this gateway has sent there. `None` for other
+    /// clients, whose messages are for all regions.
+    #[serde(skip_serializing_if = "is_default")]
+    pub carried: Option<u64>,
     /// The reason, for people, why nodes or answers may be missing although the request arrived.
     #[serde(skip_serializing_if = "is_default")]
     pub doubt: Option<String>,

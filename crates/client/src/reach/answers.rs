@@ -61,6 +61,13 @@ impl Answers {
         self.carriers.values().map(|received| received.answer.carried).fold(0, u64::saturating_add)
     }
 
+    /// Returns the number of a federated client's targets that gateways have sent to a region; `None`
+    /// if no gateway reports it.
+    pub(super) fn carried_to(&self, region: &str) -> Option<u64> {
+        let reports = self.carriers.values().filter_map(|it| it.answer.regions.get(region));
+        reports.filter_map(|report| report.carried).reduce(u64::saturating_add)
+    }
+
     pub(super) fn receipt_wait(&self) -> Duration {
         let longest = self.latest.values().map(|received| received.answer.receipt_wait_ms).max();
         Duration::from_millis(longest.unwrap_or_default()).min(RECEIPT_WAIT_MAX)

@@ -77,9 +77,7 @@ enum Verdict {
 
 /// Judges a request that consists of this number of messages.
 pub(super) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Judgement {
-    // The messages of a federated client are for one region each, so their sum shows nothing.
-    let lacks_messages = !observed.is_federated && answers.carried() < messages;
-    let judge = Judge { answers, observed, lacks_messages };
+    let judge = Judge { answers, observed, messages };
     let mut judgement = Judgement {
         known_regions: answers.known_regions(),
         has_mute_gateway: observed.mute_gateway.is_some(),
@@ -156,13 +154,25 @@ impl Judgement {
 struct Judge<'a> {
     answers: &'a Answers,
     observed: &'a Observed,
-    /// True if some of the request's messages are unknown to all gateways that answered.
-    lacks_messages: bool,
+    /// The number of the request's messages that each region should get.
+    messages: u64,
 }
 
 impl Judge<'_> {
+    /// Returns true if some of the messages for a region are unknown to all gateways that answered.
+    fn lacks_messages(&self, region: &str) -> bool {
+        // The messages of a federated client are for one region each, so their sum shows nothing.
+        let carried = if self.observed.is_federated {
+            self.answers.carried_to(region)
+        } else {
+            Some(self.answers.carried())
+        };
+        carried.is_some_and(|carried| carried < self.messages)
+    }
+
     fn is_needed(&self, Region { name, report, .. }: &Region<'_>) -> bool {
-        let is_addressed = report.delivery != Some(Delivery::NotNeeded) || self.lacks_messages;
+        let is_addressed =
+            report.delivery != Some(Delivery::NotNeeded) || self.lacks_messages(name);
         match &self.observed.audience {
             Audience::All | Audience::Selected => is_addressed,
             Audience::InRegions(regions) => is_addressed && regions.contains(*name),
@@ -184,7 +194,8 @@ impl Judge<'_> {
             );
         }
         let has_answered = self.has_answered(region);
-        let is_confirmed = report.delivery == Some(Delivery::Confirmed) && !self.lacks_messages;
+        let is_confirmed =
+            report.delivery == Some(Delivery::Confirmed) && !self.lacks_messages(region.name);
         if !(has_answered || is_confirmed || report.is_local) {
             return self.without_receipt(region);
         }

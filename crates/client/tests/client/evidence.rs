@@ -225,6 +225,20 @@ async fn swallowed_action_is_in_doubt_and_not_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn federated_batch_that_was_swallowed_is_in_doubt() {
+    for (carried, code, text) in [(2, 0, ""), (1, 2, "region us is in doubt")] {
+        let (mut client, _) = beside(move |answer, _| {
+            region(answer, "ap").carried = Some(2);
+            region(answer, "us").carried = Some(carried);
+        })
+        .await;
+        client.config.federations = ["ap", "us"].map(|name| name.parse().unwrap()).into();
+        let line = "req rpcutil ping -I n1 -I n2 --batch 1 --reply-to elsewhere";
+        assert_ends(&run(&mut client, line).await, code, text);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn receipt_outlasts_the_restart_of_its_gateway() {
     let (mut client, broker) = beside(|answer, asked| {
         if asked.age.as_secs() >= 1 {

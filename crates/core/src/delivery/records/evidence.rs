@@ -16,6 +16,8 @@ const POPULATED_MAX: usize = 16_384;
 pub(crate) struct Evidence<'a> {
     /// The number of its messages that entered the fabric here.
     pub(crate) carried: u64,
+    /// The number of its units for each region.
+    pub(crate) units: BTreeMap<&'a RegionId, u64>,
     /// The time of its first message, on the monotonic clock.
     pub(crate) entered: Option<Duration>,
     pub(crate) deliveries: BTreeMap<&'a RegionId, Delivery>,
@@ -88,6 +90,7 @@ impl Record {
         };
         Evidence {
             carried: self.messages.max(self.refused.values().sum()),
+            units: self.sent.iter().map(|(region, tally)| (region, tally.created)).collect(),
             entered: Some(self.first.mono),
             deliveries,
             elsewhere,

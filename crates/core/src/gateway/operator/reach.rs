@@ -111,7 +111,9 @@ impl Answering<'_> {
         }
         for view in views {
             if named.remove(&view.region) && self.is_meant(view) {
-                answer.regions.insert(view.region.to_string(), self.report(view));
+                let carried = Some(self.evidence.units.get(&view.region).copied().unwrap_or(0));
+                let report = RegionReport { carried, ..self.report(view) };
+                answer.regions.insert(view.region.to_string(), report);
             }
         }
         for region in named {

@@ -9,7 +9,11 @@ const OTHER: LinkId = LinkId(2);
 
 /// Asks about the recorded ping.
 fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
-    let head = Transport::decode(golden("v1-ping.json", 0).1).unwrap().request_head().unwrap();
+    ask_about(bench, golden("v1-ping.json", 0).1, federations)
+}
+
+fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> ReachAnswer {
+    let head = Transport::decode(request).unwrap().request_head().unwrap();
     let question = ReachQuestion {
         sequence: 0,
         request: head.id,
@@ -150,6 +154,16 @@ fn federated_client_learns_of_its_regions_and_of_unknown_names() {
     let answer = ask(&Bench::with(settings), &["boston", "bostno"]);
     assert_eq!(Vec::from_iter(answer.regions.keys()), ["us"]);
     assert_eq!(answer.unknown_federations, ["bostno"]);
+}
+
+#[test]
+fn federated_client_learns_how_many_targets_were_sent_to_a_region() {
+    let mut settings = config("eu", "eu-1");
+    settings.federation = [("us".to_owned(), "us".parse().unwrap())].into();
+    let mut bench = Bench::with(settings);
+    let (_, payload) = golden("v1-federated-directed.json", 0);
+    bench.publish("choria.federation.us.federation", payload.clone());
+    assert_eq!(ask_about(&bench, payload, &["us"]).regions["us"].carried, Some(2));
 }
 
 #[test]
