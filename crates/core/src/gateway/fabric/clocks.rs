@@ -3,7 +3,7 @@
 //!
 //! The estimates cost no traffic. Each begins with the date of a gateway's newest advert. Pings carry
 //! a peer's monotonic clock, and so show how far it has drifted since. A gateway whose clock is set
-//! advertises again. The drift of a gateway without a link to this one shows only in its next advert.
+//! advertises again. So does one whose clock drifts against a peer's, for the gateways behind that peer.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,8 +11,10 @@ use antiphon_wire::reach::ClockRange;
 
 use crate::{AdvertContent, AdvertDraft, GatewayId, Now, Stamp, fabric::database::Database};
 
-/// The sum of the steps of our wall clock after which other gateways get a new date.
+/// The sum of the steps of our wall clock, or its drift, after which other gateways get a new date.
 const STEPS_MAX: Duration = Duration::from_secs(10);
+/// The least time over which a drift is measured, so that no peer can cause more adverts.
+const DRIFT_SPAN_MIN: Duration = Duration::from_secs(600);
 
 /// The way on which an advert arrived, which limits its age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +42,15 @@ struct Reading {
     at: Duration,
     /// Its monotonic clock at that time; `None` before the first ping.
     their_mono: Option<Duration>,
+    /// The ping from which the drift is measured.
+    anchor: Option<Anchor>,
+}
+
+/// The monotonic clocks of a peer and of this gateway at one ping.
+#[derive(Clone, Copy, Debug)]
+struct Anchor {
+    theirs: Duration,
+    ours: Duration,
 }
 
 impl Clocks {
@@ -55,13 +66,18 @@ impl Clocks {
         if matches!(draft.content, AdvertContent::HintsPart(_)) {
             return;
         }
+        let mut anchor = None;
         match self.readings.get(&draft.gateway) {
             // A gateway whose clock was far ahead continues with a lower stamp.
             Some(known) if known.stamp >= draft.stamp && arrival == Arrival::Stored => return,
+            Some(known) if known.stamp.incarnation == draft.stamp.incarnation => {
+                anchor = known.anchor
+            }
             Some(_) => {}
             None => self.readings.retain(|gateway, _| database.region_of(gateway).is_some()),
         }
-        let reading = Reading { stamp: draft.stamp, arrival, theirs, at: now, their_mono: None };
+        let reading =
+            Reading { stamp: draft.stamp, arrival, theirs, at: now, their_mono: None, anchor };
         self.readings.insert(draft.gateway.clone(), reading);
     }
 
@@ -77,6 +93,26 @@ impl Clocks {
         reading.theirs = reading.theirs.saturating_add(passed);
         reading.at = now;
         reading.their_mono = Some(their_mono);
+    }
+
+    /// Returns true if our clock and a peer's have drifted apart by so much that other gateways need a
+    /// new date. Either may be the wrong one, so both ends advertise.
+    pub(crate) fn take_drift(
+        &mut self,
+        peer: &GatewayId,
+        their_mono: Duration,
+        now: Duration,
+    ) -> bool {
+        let Some(reading) = self.readings.get_mut(peer) else { return false };
+        let current = Anchor { theirs: their_mono, ours: now };
+        let anchor = reading.anchor.get_or_insert(current);
+        let span = now.saturating_sub(anchor.ours);
+        let drift = their_mono.saturating_sub(anchor.theirs).abs_diff(span);
+        let has_drifted = span >= DRIFT_SPAN_MIN && drift > STEPS_MAX;
+        if has_drifted {
+            *anchor = current;
+        }
+        has_drifted
     }
 
     /// Returns true if our wall clock has been set by so much that other gateways need a new date.

@@ -27,6 +27,9 @@ impl Gateway {
         peer.on_ping(&self.me.gateway, connection, nonce, self.now.mono);
         let their_mono = std::time::Duration::from_micros(nonce);
         self.fabric.clocks.on_ping(&peer.hello().gateway, their_mono, self.now.mono);
+        if self.fabric.clocks.take_drift(&peer.hello().gateway, their_mono, self.now.mono) {
+            self.adverts.advertise_again();
+        }
     }
 
     pub(crate) fn on_pong(&mut self, link: LinkId, connection: Connection, nonce: u64) {

@@ -201,3 +201,20 @@ fn small_steps_of_our_clock_add_up_to_a_new_advert() {
     });
     assert_eq!(advertises, [false, true]);
 }
+
+#[test]
+fn drift_against_a_peer_causes_a_new_advert_for_the_gateways_behind_it() {
+    for (per_mille, expected) in [(1000, 0), (1012, 1), (988, 1)] {
+        let mut bench = Bench::new();
+        let mut advertised = 0;
+        for second in 1..=1000 {
+            bench.wait(1);
+            let nonce = second * per_mille * 1000;
+            let ping = LinkFact::Ping { link: LINK, connection: Connection::Control, nonce };
+            let actions = bench.handle(Event::Link(ping));
+            advertised +=
+                u32::from(actions.iter().any(|it| matches!(it, Action::Originate { .. })));
+        }
+        assert_eq!(advertised, expected, "{per_mille}");
+    }
+}
