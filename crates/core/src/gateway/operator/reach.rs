@@ -81,9 +81,13 @@ impl Answering<'_> {
             for view in views.iter().filter(|view| view.gateways > 0 && self.is_meant(view)) {
                 answer.regions.insert(view.region.to_string(), self.report(view));
             }
-            answer.is_cut_off = views.iter().all(|view| view.ours)
-                && never_joined.is_empty()
-                && gateway.expects_other_regions();
+            // Without its files, a gateway takes all listed regions for new. Only sites may all be.
+            let expects_others = if never_joined.is_empty() {
+                gateway.expects_other_regions()
+            } else {
+                never_joined.iter().any(|region| !gateway.config.spokes.contains(region))
+            };
+            answer.is_cut_off = expects_others && views.iter().all(|view| view.ours);
         }
         let known = views.iter().map(|view| &view.region).chain(&never_joined);
         let others = known.filter(|region| !answer.regions.contains_key(region.as_str()));

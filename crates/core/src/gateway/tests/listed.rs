@@ -304,6 +304,20 @@ fn member_is_expected_after_an_orderly_stop_and_not_before_it_has_joined() {
 }
 
 #[test]
+fn gateway_that_has_seen_no_listed_region_tells_clients_that_it_is_cut_off() {
+    let mut bench = Bench::unlinked(using_list());
+    bench.handle(Event::Listed { entries: Vec::new(), source: Source::Stored });
+    for name in ["us", "ap"] {
+        submit(&mut bench, name, Change::Add(described(name)));
+    }
+    trust_changed(&mut bench, false);
+    assert!(reach::ask(&bench, &[]).is_cut_off);
+
+    bench.link("us-1", "us");
+    assert!(!reach::ask(&bench, &[]).is_cut_off, "ap may not be installed yet");
+}
+
+#[test]
 fn member_that_was_only_refused_is_lost_for_as_long_as_it_dials() {
     let mut bench = listed();
     submit(&mut bench, "ap", Change::Add(at_address("ap-1", "ap-1.example.net:7440")));

@@ -8,7 +8,7 @@ use crate::model::policy::{Effect, Policy};
 const OTHER: LinkId = LinkId(2);
 
 /// Asks about the recorded ping.
-fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
+pub(super) fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
     ask_about(bench, golden("v1-ping.json", 0).1, federations)
 }
 
