@@ -2,7 +2,6 @@
 
 import json
 import random
-import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -27,12 +26,13 @@ def region_of(gateway: str) -> str:
 
 
 def named(ip: str) -> str:
-    """Returns a name that gateways pass to the system's resolver, which needs no name server for it."""
-    return f"0x{socket.inet_aton(ip).hex()}"
+    """Returns a name that gateways have to look up. sickness.c resolves it without a name server."""
+    return f"{ip}.test"
 
 
 def quoted(address: Address) -> str:
-    return f'"{address[0]}:{address[1]}"'
+    """Returns an address for a gateway's file, with a name that the gateway has to look up."""
+    return f'"{named(address[0])}:{address[1]}"'
 
 
 def random_network() -> str:
@@ -103,7 +103,7 @@ servers = ["nats://{named(self.ip(region))}:{BROKER_PORT if self.copies == 1 els
 monitors = ["http://{named(self.ip(region))}:{MONITOR_PORT}"]
 [link]
 listen = "{self.ip(gateway)}:{LINK_PORT}"
-advertise = "{self.ip(gateway)}:{LINK_PORT}"
+advertise = {quoted((self.ip(gateway), LINK_PORT))}
 tls = {{ certificate = "{gateway}.pem", key = "{gateway}-key.pem", ca = "{region}-ca.pem" }}
 dial = {{ {dial} }}
 {costs}

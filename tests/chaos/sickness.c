@@ -5,7 +5,9 @@
    silent-dns   each look-up fails after 20 s
    stalled-log  writes to standard error hang
    hung-disk    fsync hangs
-   hung-files   opening or examining any file outside /proc, /sys and /dev hangs */
+   hung-files   opening or examining any file outside /proc, /sys and /dev hangs
+
+   The name ADDRESS.test stands for that address. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -40,6 +42,12 @@ static void touch(const char *path) {
 
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **found) {
   __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+  char address[NI_MAXHOST];
+  const char *suffix = name ? strstr(name, ".test") : NULL;
+  if (suffix) {
+    snprintf(address, sizeof address, "%.*s", (int)(suffix - name), name);
+    name = address;
+  }
   suffer("slow-dns", 5);
   return suffer("silent-dns", 20) ? EAI_AGAIN : real(name, service, hints, found);
 }

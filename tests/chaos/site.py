@@ -16,7 +16,7 @@ from typing import Any
 from lines.namespace import end_with_parent
 from lines.site import Programs
 
-from .layout import ALL, BROKER_PORT, DEFECT_PORT, GATEWAYS, LINK_PORT, Layout, region_of
+from .layout import ALL, BROKER_PORT, DEFECT_PORT, GATEWAYS, LINK_PORT, Layout, named, region_of
 from .relays import Line, copy_requests
 from .report import Broken, Report, now
 
@@ -99,7 +99,7 @@ class Site:
                     " -addext extendedKeyUsage=clientAuth,serverAuth"
                     f" -addext subjectAltName=URI:antiphon://acme/{region}/{name}"
                 )
-                request += f" --certificate {name}.pem --gateway {name}={self.layout.ip(name)}:{LINK_PORT}"
+                request += f" --certificate {name}.pem --gateway {name}={named(self.layout.ip(name))}:{LINK_PORT}"
                 self.configure(name)
                 self.set_clock(name, 0)
             self.write(f"{region}.request", self.antiphon(request))
