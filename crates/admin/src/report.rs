@@ -44,6 +44,23 @@ pub struct Report {
     pub ways: Vec<RegionPaths>,
 }
 
+impl Report {
+    /// Returns true if the gateway's broker is a single server, and no second gateway is expected.
+    #[must_use]
+    pub fn has_single_server(&self) -> bool {
+        let (settings, interest) = (&self.daemon.settings, &self.core.interest);
+        let lacks_sibling = settings.named_hosts.len() > 1 || self.daemon.troubles.had_sibling;
+        let has_no_other_server = if interest.monitors {
+            interest.complete && interest.servers == 1
+        } else {
+            // One address may lead to a whole cluster, so without monitors it proves nothing. But
+            // `config new --install` names a host for each server.
+            settings.named_hosts.len() == 1
+        };
+        !lacks_sibling && settings.servers.len() <= 1 && has_no_other_server
+    }
+}
+
 /// The process and its adapters.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Daemon {

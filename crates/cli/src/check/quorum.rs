@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::usable_gateways;
+use antiphon_admin::{Report, usable_gateways};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
 
 use super::{
@@ -163,7 +163,11 @@ fn single(evidence: &Evidence) -> Outcome {
             // One gateway is usual at a small site. A warning for each would hide those that matter.
             Some([only]) if evidence.is_spoke(&only.region) => small.push(region),
             // The region has no spare broker either.
-            Some([only]) if has_single_server(evidence, only) => with_one_server.push(region),
+            Some([only])
+                if evidence.report_of(&only.gateway).is_some_and(Report::has_single_server) =>
+            {
+                with_one_server.push(region)
+            }
             Some(_) | None => single.push(region),
         }
     }
@@ -182,24 +186,6 @@ fn single(evidence: &Evidence) -> Outcome {
     let none =
         coverage::regions(none).map(|names| format!("no gateway works in {names}: see MEMB-013"));
     Outcome::of(findings, good).lacking(none).independent()
-}
-
-/// Returns true if a gateway's broker is a single server, and no second gateway is expected.
-fn has_single_server(evidence: &Evidence, gateway: &MemberView) -> bool {
-    let Some(report) = evidence.report_of(&gateway.gateway) else { return false };
-    let settings = &report.daemon.settings;
-    let lacks_sibling = settings.named_hosts.len() > 1 || report.daemon.troubles.had_sibling;
-    if lacks_sibling || settings.servers.len() > 1 {
-        return false;
-    }
-    let servers = evidence.servers.iter().filter(|server| server.region == gateway.region.as_str());
-    match servers.collect::<Vec<_>>().as_slice() {
-        [server] => server.error.is_none() && server.cluster_servers <= 1,
-        // One address may lead to a whole cluster, so without monitors it proves nothing. But
-        // `config new --install` names a host for each server.
-        [] => settings.named_hosts.len() == 1,
-        [_, _, ..] => false,
-    }
 }
 
 fn none_usable(evidence: &Evidence) -> Outcome {

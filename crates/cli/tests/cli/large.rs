@@ -151,6 +151,8 @@ fn check_accepts_one_gateway_at_a_spoke_but_not_at_the_hub() {
     let mut evidence = Star::new(2, 0).evidence();
     for Report { core, .. } in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
         core.gateways.retain(|member| member.gateway.as_str().ends_with("-1"));
+        // A single server would excuse the single gateway anywhere.
+        core.interest.servers = 3;
     }
     let mut found = findings(&evidence);
     found.retain(|text| text.starts_with("MEMB-012"));

@@ -113,15 +113,7 @@ fn process(page: &mut Page, report: &Report) {
 fn needs_spare(report: &Report) -> bool {
     let core = &report.core;
     let known = core.gateways.iter().filter(|member| member.region == core.region).count();
-    let settings = &report.daemon.settings;
-    let lacks_sibling = settings.named_hosts.len() > 1 || report.daemon.troubles.had_sibling;
-    let has_no_other_server = if core.interest.monitors {
-        core.interest.complete && core.interest.servers == 1
-    } else {
-        settings.named_hosts.len() == 1
-    };
-    let has_single_server = !lacks_sibling && settings.servers.len() <= 1 && has_no_other_server;
-    known > 1 || !(core.is_named_as_spoke || has_single_server)
+    known > 1 || !(core.is_named_as_spoke || report.has_single_server())
 }
 
 fn broker(page: &mut Page, report: &Report) {

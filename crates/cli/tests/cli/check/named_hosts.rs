@@ -99,12 +99,13 @@ fn single_gateway_is_only_noted_at_a_single_broker() {
     assert!(outcome(&single, "MEMB-012").line().contains("its single gateway in region us"));
 
     let mut cluster = single.clone();
-    cluster.servers.iter_mut().for_each(|server| server.cluster_servers = 3);
+    // The reading of one server of a cluster is not complete.
+    cluster.asked.iter_mut().for_each(|asked| asked.report.core.interest.complete = false);
     assert_eq!(outcome(&cluster, "MEMB-012").state(), State::Warning);
 
-    single.servers.clear();
     for (hosts, expected) in [(0, State::Warning), (1, State::Good), (3, State::Warning)] {
         for asked in &mut single.asked {
+            asked.report.core.interest.monitors = false;
             asked.report.daemon.settings.named_hosts = vec!["broker".to_owned(); hosts];
         }
         assert_eq!(outcome(&single, "MEMB-012").state(), expected, "{hosts} hosts, no monitors");
