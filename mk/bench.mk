@@ -42,6 +42,12 @@ bench-services: ## measure: Measure what service requests cost a broker with one
 	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/services.py --nats-server "$$NATS_SERVER" \
 	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" $(SERVICES_FLAGS)
 
+# PREVIOUS is the program of the last release, which is built from git unless it is given.
+bench-reach: ## measure: Measure the client's question to gateways: false alarms on slow lines, its time, a flood (root)
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release $(PROGRAMS))
+	$(WITH_NATS) && PYTHONPATH=tests/network python3 -B bench/reach.py --nats-server "$$NATS_SERVER" \
+	  --antiphon "$(or $(ANTIPHON),target/release/antiphon)" --previous "$(or $(PREVIOUS),$$(.ci/earlier-release 1))"
+
 bench-state: ## measure: Measure one gateway as nodes, regions, collectives and identities grow
 	$(CARGO) build --locked --release $(PROGRAMS) --bin bench-growth && target/release/bench-growth $(GROWTH_FLAGS)
 
