@@ -7,7 +7,7 @@ use std::{
 
 use antiphon_admin::{Report, orders::name_halt};
 use antiphon_core::{
-    OrderView, RegionId, Snapshot, Stop,
+    OrderView, RegionId, Release, Snapshot, Stop,
     policy::{Follow, Halts},
 };
 
@@ -24,8 +24,8 @@ struct Known<'a> {
     orders: Vec<&'a OrderView>,
 }
 
-/// Returns a problem for each halt whose subject is not halted at some gateways, unless their
-/// policies, or those of the halting gateways, explain that.
+/// Returns a problem for each halt that is in force at only some gateways, unless their policies
+/// explain that. Another halt of its subject is no excuse, because that one may end sooner.
 pub(super) fn differences(evidence: &Evidence) -> Vec<Finding> {
     let mut subjects: BTreeMap<&Stop, BTreeMap<usize, Vec<&OrderView>>> = BTreeMap::new();
     for (index, report) in evidence.reports().enumerate() {
@@ -38,17 +38,15 @@ pub(super) fn differences(evidence: &Evidence) -> Vec<Finding> {
             report,
             orders: by_report.remove(&index).unwrap_or_default(),
         });
-        differences_of_subject(evidence, all.filter(Known::is_settled).collect())
+        differences_of_subject(evidence, &all.filter(Known::is_settled).collect::<Vec<_>>())
     });
     findings.collect()
 }
 
-fn differences_of_subject(evidence: &Evidence, all: Vec<Known<'_>>) -> Vec<Finding> {
-    let (halted, free): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|known| known.orders.iter().any(|view| view.holds));
+fn differences_of_subject(evidence: &Evidence, all: &[Known<'_>]) -> Vec<Finding> {
     let mut reported = BTreeSet::new();
     let mut findings = Vec::new();
-    for holder in &halted {
+    for holder in all {
         // An outdated halt has a finding of its own.
         for halt in holder.orders.iter().filter(|view| view.holds && !view.is_outdated) {
             if reported.contains(&halt.id()) {
@@ -58,8 +56,10 @@ fn differences_of_subject(evidence: &Evidence, all: Vec<Known<'_>>) -> Vec<Findi
                 *lifting != halt.region
                     && (!holder.accepts_lifts_of(lifting) || evidence.is_spoke(lifting))
             };
-            let lacking = free.iter().filter(|other| {
-                other.follows(&halt.region) && !other.lifting(halt).any(is_ignored)
+            let lacking = all.iter().filter(|other| {
+                !other.may_apply(halt)
+                    && other.follows(&halt.region)
+                    && !other.lifting(halt).any(is_ignored)
             });
             if let Some(lacking) = names(lacking.map(|other| &other.report.core.gateway)) {
                 reported.insert(halt.id());
@@ -82,6 +82,20 @@ impl Known<'_> {
             && changes.all(|time| time.abs_diff(self.report.at) > SETTLING)
     }
 
+    /// Returns true if the gateway applies a halt, or if its report cannot show otherwise.
+    fn may_apply(&self, halt: &OrderView) -> bool {
+        let Some(copy) = self.copy_of(halt) else { return false };
+        let may_be_hidden = !Release::reports_each_halt(&self.report.daemon.version)
+            && copy.order.is_stop
+            && copy.followed
+            && self.orders.iter().any(|view| view.holds);
+        copy.holds || may_be_hidden
+    }
+
+    fn copy_of(&self, halt: &OrderView) -> Option<&OrderView> {
+        self.orders.iter().copied().find(|view| view.id() == halt.id())
+    }
+
     /// Returns true if the gateway is meant to apply the halts of a region.
     fn follows(&self, region: &RegionId) -> bool {
         let Report { core, daemon, .. } = self.report;
@@ -99,7 +113,7 @@ impl Known<'_> {
 
     /// Returns the regions whose lifts may have ended a halt at this gateway.
     fn lifting(&self, halt: &OrderView) -> impl Iterator<Item = &RegionId> {
-        let copy = self.orders.iter().find(|view| view.id() == halt.id());
+        let copy = self.copy_of(halt);
         let is_lifting = move |view: &&&OrderView| match copy {
             Some(OrderView { lifted_by: Some(lift), .. }) => lift.id.region == view.region,
             // Gateways before 0.4.0 do not report the lift.

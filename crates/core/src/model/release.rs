@@ -25,7 +25,14 @@ impl Release {
     /// Returns true if a gateway with this version answers the questions of clients.
     #[must_use]
     pub fn answers_clients(version: &str) -> bool {
-        !["0.1.", "0.2.", "0.3."].iter().any(|older| version.starts_with(older))
+        !is_before_0_4(version)
+    }
+
+    /// Returns true if a gateway with this version reports each halt in force, and those that an order
+    /// has ended. Earlier ones mark only the newest halt of a subject.
+    #[must_use]
+    pub fn reports_each_halt(version: &str) -> bool {
+        !is_before_0_4(version)
     }
 
     /// Returns the release that the version in a hello or an advert belongs to.
@@ -42,4 +49,8 @@ impl Release {
             Self::Current => env!("CARGO_PKG_VERSION"),
         }
     }
+}
+
+fn is_before_0_4(version: &str) -> bool {
+    ["0.1.", "0.2.", "0.3."].iter().any(|older| version.starts_with(older))
 }

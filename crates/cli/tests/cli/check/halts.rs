@@ -54,6 +54,30 @@ fn lift_that_a_region_does_not_apply_is_a_problem_unless_its_halts_are_separate(
 }
 
 #[test]
+fn halt_that_a_region_lacks_is_a_problem_although_another_one_stops_its_subject() {
+    let of_ap = OrderView { region: "ap".parse().unwrap(), ..halt_of_us() };
+    let hidden = OrderView { holds: false, ..halt_of_us() };
+    // Gateways of 0.3.0 list all halts of a subject, but mark only the newest as in force.
+    for (version, in_eu, is_problem) in [
+        ("0.4.0", Some(halt_of_us()), false),
+        ("0.4.0", None, true),
+        ("0.4.0", Some(hidden.clone()), true),
+        ("0.3.0", None, true),
+        ("0.3.0", Some(hidden), false),
+    ] {
+        let mut evidence = good::evidence();
+        for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+            report.daemon.version = version.to_owned();
+            let is_eu = report.core.region.as_str() == "eu";
+            report.core.orders.extend(if is_eu { in_eu.clone() } else { Some(halt_of_us()) });
+            report.core.orders.push(of_ap.clone());
+        }
+        let found = failed(&check::run(&evidence)).contains("RUNT-030");
+        assert_eq!(found, is_problem, "{version}: {in_eu:?}");
+    }
+}
+
+#[test]
 fn own_halt_that_is_not_followed_is_a_problem_unless_its_supplier_is_shut_out() {
     let mut evidence = good::evidence();
     let report = cases::first(&mut evidence);
