@@ -184,6 +184,9 @@ async fn routine_commands_name_the_emergency_halt_that_they_touch() {
     prints("us-1", "resume", &[&format!("lifted {INCIDENT}")]).await;
     let list = at(&fabric, "eu-1", "halt list --lifted").await;
     assert!(list.contains("incident") && list.contains("LIFTED IN"), "{list}");
+    prints("eu-1", "halt --for 1h", &[&format!("shortens {INCIDENT}"), "us had lifted it"]).await;
+    prints("eu-1", incident, &[]).await;
+    prints("us-1", "resume", &[]).await;
 
     let policy = fabric.folder().join("separate.toml");
     fs::write(&policy, "halts = 'separate'\n").unwrap();

@@ -79,7 +79,7 @@ pub use model::order::{
     EndedOrders, FOREVER, HaltSettings, LIFT_KEPT, Lift, ORDER_ENTRIES_MAX, ORDER_LASTS_MAX,
     ORDER_TEXT_MAX, ORDERS_MAX, ORDERS_NAMED_MAX, Order, OrderEffect, OrderEntry, OrderError,
     OrderGiven, OrderId, OrderKey, OrderNotes, OrderTerms, OrderView, Orders, OrdersMessage,
-    SUPPLIERS_MAX, Stop,
+    ReplacedHalt, SUPPLIERS_MAX, Stop,
 };
 pub use model::policy;
 pub use model::priority::Priority;

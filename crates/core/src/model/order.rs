@@ -185,7 +185,18 @@ pub struct OrderNotes {
     pub lifted_by: Option<Box<Lift>>,
     /// See [`OrderView::replaced`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub replaced: Vec<Order>,
+    pub replaced: Vec<ReplacedHalt>,
+}
+
+/// A halt that a later order of its own region has ended.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ReplacedHalt {
+    /// The halt, without the orders that it had ended.
+    #[serde(flatten)]
+    pub order: Order,
+    /// The other region that had lifted it before. It still held where that lift does not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lifted_in: Option<RegionId>,
 }
 
 /// The command that has ended a halt.
@@ -345,7 +356,7 @@ pub struct OrderView {
     pub lifted_by: Option<Box<Lift>>,
     /// The halts of its own region that the order has ended, as far as this gateway had them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub replaced: Vec<Order>,
+    pub replaced: Vec<ReplacedHalt>,
     /// See [`OrderEntry::suppliers`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub suppliers: Vec<RegionId>,

@@ -30,9 +30,9 @@ pub(crate) fn among(orders: &[OrderView]) -> Vec<Lifted<'_>> {
         let region = &view.region;
         if !view.order.is_stop {
             let by = view.order.by.as_str();
-            lifted.extend(view.replaced.iter().map(|halt| Lifted {
+            lifted.extend(view.replaced.iter().map(|replaced| Lifted {
                 region,
-                halt,
+                halt: &replaced.order,
                 lift: view.id(),
                 by,
             }));

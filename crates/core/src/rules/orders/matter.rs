@@ -9,7 +9,10 @@ use super::following::Following;
 use crate::model::{
     hash::fnv1a,
     id::RegionId,
-    order::{LIFT_KEPT, Lift, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order, OrderEntry, OrderId},
+    order::{
+        LIFT_KEPT, Lift, ORDER_LASTS_MAX, ORDERS_NAMED_MAX, Order, OrderEntry, OrderId,
+        ReplacedHalt,
+    },
 };
 
 /// Limit on the orders about one matter in one [`Account`]. The oldest ones go.
@@ -161,13 +164,15 @@ impl Matter {
     }
 
     /// Returns the halts of its own region that a new order ends.
-    fn replaced_by(&self, new: &OrderEntry) -> Vec<Order> {
+    fn replaced_by(&self, new: &OrderEntry) -> Vec<ReplacedHalt> {
         let ended = self
             .entries()
             .filter(|old| withdraws(new, old) && self.could_hold(old, new.order.made));
-        // A halt that follows a lifted one shortens nothing here.
-        let ended = ended.filter(|old| !new.order.is_stop || old.notes.lifted_by.is_none());
-        ended.take(REPLACED_MAX).map(|old| Order { ends: None, ..old.order.clone() }).collect()
+        let replaced = ended.map(|old| ReplacedHalt {
+            order: Order { ends: None, ..old.order.clone() },
+            lifted_in: old.notes.lifted_by.as_ref().map(|lift| lift.id.region.clone()),
+        });
+        replaced.take(REPLACED_MAX).collect()
     }
 
     /// Returns the lift of another region that ends a halt here.

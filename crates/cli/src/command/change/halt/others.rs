@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use antiphon_admin::orders::name_halt;
-use antiphon_core::{ORDER_LASTS_MAX, Order, OrderGiven, OrderTerms, OrderView};
+use antiphon_core::{
+    ORDER_LASTS_MAX, Order, OrderGiven, OrderTerms, OrderView, Release, ReplacedHalt,
+};
 
 use crate::{
     output::CommandLine,
@@ -33,11 +35,8 @@ pub(super) fn notes(given: &OrderGiven, ours: &OrderView, known: &[OrderView]) -
     if given.terms == OrderTerms::NoShorten {
         lines.push(format!("in force: {}", name_halt(&ours.region, &ours.order)));
     } else {
-        for old in ours.replaced.iter().filter(|old| old.until > ours.order.until) {
-            lines.push(format!("this shortens {} (warning)", name_halt(&ours.region, old)));
-            lines.push(format!("to restore it: {}", restoring(old, ours.order.made)));
-            lines.push("with --no-shorten, a halt never replaces a longer one".to_owned());
-        }
+        let shortened = ours.replaced.iter().filter(|old| old.order.until > ours.order.until);
+        lines.extend(shortened.flat_map(|old| shortening(old, ours)));
     }
     lines.extend(others.iter().map(|halt| format!("also in force: {halt}")));
     if !others.is_empty() {
@@ -47,10 +46,29 @@ pub(super) fn notes(given: &OrderGiven, ours: &OrderView, known: &[OrderView]) -
     lines
 }
 
+/// Returns the warning that the halt `ours` has replaced a longer one.
+fn shortening(old: &ReplacedHalt, ours: &OrderView) -> Vec<String> {
+    let mut lines =
+        vec![format!("this shortens {} (warning)", name_halt(&ours.region, &old.order))];
+    let command = restoring(&old.order, ours.order.made);
+    match &old.lifted_in {
+        // A gateway does not know the policies of other regions, so it cannot name those that differ.
+        Some(region) => lines.extend([
+            format!(
+                "region {region} had lifted it, but it still applied in any region that does not \
+                 accept that lift"
+            ),
+            format!("to restore it, also where it was lifted: {command}"),
+        ]),
+        None => lines.push(format!("to restore it: {command}")),
+    }
+    lines.push("with --no-shorten, a halt never replaces a longer one".to_owned());
+    lines
+}
+
 /// Returns a note for a gateway before 0.4.0, whose answer lacks the halts that an order has ended.
 pub(super) fn unreported(version: &str) -> Option<&'static str> {
-    let is_earlier = ["0.1.", "0.2.", "0.3."].into_iter().any(|start| version.starts_with(start));
-    is_earlier.then_some(
+    (!Release::reports_each_halt(version)).then_some(
         "this gateway is older than 0.4.0, so it does not report which halts a command shortens or lifts",
     )
 }

@@ -1,7 +1,7 @@
 //! Routine halts and lifts beside the emergency halt of `eu`.
 
 use super::*;
-use crate::{HaltSettings, OrderError, OrderTerms, policy::Halts};
+use crate::{HaltSettings, OrderError, OrderTerms, ReplacedHalt, policy::Halts};
 
 const HOUR: Option<Duration> = Some(Duration::from_secs(3600));
 
@@ -56,7 +56,8 @@ fn halt_of_a_job_shortens_nothing_and_another_names_what_it_replaces() {
     give(&mut net, "eu", HOUR, OrderTerms::NoShorten);
     assert_eq!(net.gateways["eu"].orders(), before);
     give(&mut net, "eu", HOUR, OrderTerms::Usual);
-    assert_eq!(net.gateways["eu"].orders()[0].replaced, [before[0].order.clone()]);
+    let replaced = ReplacedHalt { order: before[0].order.clone(), lifted_in: None };
+    assert_eq!(net.gateways["eu"].orders()[0].replaced, [replaced]);
     give(&mut net, "eu", Some(FOREVER), OrderTerms::NoShorten);
     assert!(net.gateways["ap"].orders()[0].order.is_forever());
 }
@@ -86,6 +87,17 @@ fn halt_that_another_region_has_lifted_lasts_elsewhere_until_its_region_takes_it
     assert_eq!(net.gateways["eu"].orders()[0].lifted_by.as_ref().unwrap().by, "root at us-1");
     net.handle("eu", lift("alice"));
     assert!(halting(&net, "ap").is_empty());
+}
+
+#[test]
+fn short_halt_names_the_lifted_one_that_it_ends_in_a_separate_region() {
+    let mut net = incident();
+    let order = net.gateways["eu"].orders().remove(0).order;
+    apply(&mut net, "ap", separate());
+    net.handle("us", lift("alice"));
+    give(&mut net, "eu", HOUR, OrderTerms::Usual);
+    let short = net.gateways["eu"].orders().into_iter().find(|view| view.holds).unwrap();
+    assert_eq!(short.replaced, [ReplacedHalt { order, lifted_in: "us".parse().ok() }]);
 }
 
 #[test]
