@@ -199,7 +199,8 @@ class Site:
         process = await asyncio.create_subprocess_exec(
             *(str(self.programs.antiphon), *words, "--admin", f"unix:{self.folder}/{gateway}.sock"),
             cwd=self.folder,
-            env=self.environment,
+            # `check` looks up the gateways' names too. The operator's host is never sick.
+            env=self.environment | {"LD_PRELOAD": f"{self.folder}/sickness.so", "SICKNESS": f"{self.folder}/operator"},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
