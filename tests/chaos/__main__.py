@@ -75,6 +75,7 @@ async def run_and_stop(site: Site, dice: random.Random, arguments: argparse.Name
         await run(site, dice, arguments)
     finally:
         site.stop()
+        await site.report.end_tasks()
 
 
 def parse() -> argparse.Namespace:

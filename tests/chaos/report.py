@@ -42,6 +42,14 @@ class Report:
         task.add_done_callback(self.on_done)
         return task
 
+    async def end_tasks(self) -> None:
+        """Ends the background tasks. asyncio.run would wait for ever for one that starts a process just then, or whose
+        wait_for swallows the first cancellation."""
+        while self.tasks:
+            for task in self.tasks:
+                task.cancel()
+            await asyncio.wait(self.tasks, timeout=1)
+
     def on_done(self, task: asyncio.Task[None]) -> None:
         self.tasks.discard(task)
         if not task.cancelled() and task.exception():
