@@ -47,6 +47,8 @@ class Site:
         }
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.paused: set[str] = set()
+        # The gateways that have ever lost their state directory.
+        self.wiped: set[str] = set()
         self.offsets = dict.fromkeys(ALL, 0)
         self.lines = {frozenset(pair): Line() for pair in itertools.combinations(ALL, 2)}
         self.relays: list[asyncio.Server] = []

@@ -70,6 +70,7 @@ class Steps:
     async def do_wipe(self, gateway: str) -> None:
         await self.do_kill(gateway)
         shutil.rmtree(self.site.state(gateway), ignore_errors=True)
+        self.site.wiped.add(gateway)
         self.halts.on_state_lost(gateway)
 
     async def do_backup(self, gateway: str) -> None:

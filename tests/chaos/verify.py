@@ -178,7 +178,13 @@ class Verifier:
         if not (document := await self.site.document("eu-1", "check")):
             return "check prints nothing"
         checks = (check for check in document["checks"] if check["code"] not in EXPECTED_FINDINGS)
-        return "; ".join(f"{check['code']}: {found['text']}" for check in checks for found in check["findings"])[:900]
+        texts = (f"{check['code']}: {found['text']}" for check in checks for found in check["findings"])
+        return "; ".join(text for text in texts if not self.recalls_wipe(text))[:900]
+
+    def recalls_wipe(self, finding: str) -> bool:
+        """Without its state, a gateway starts from a list without sa, and rightly refuses what sa has signed."""
+        wiped = tuple(f"IDENT-007: {gateway} refused" for gateway in self.site.wiped)
+        return finding.startswith(wiped) and "(untrusted)" in finding
 
     async def unequal_copies(self) -> str:
         copying = [region for region in GATEWAYS if self.reaches(HOME, region) and self.is_on(region, "bucket")]
