@@ -93,7 +93,9 @@ impl Queues {
     pub(crate) fn push(&mut self, lane: Lane, mut queued: Queued, now: Duration) -> Discarded {
         let region = queued.frame.end.to.clone();
         if self.size(&region) + queued.size() > self.bytes_max / 2 {
-            if self.is_overloaded && self.extends_long_backlog_of_replies(&lane, &queued) {
+            // A frame that is routed again may be compressed already. Dropping it would save no time.
+            let lacks_time = self.is_overloaded && queued.is_compressible();
+            if lacks_time && self.extends_long_backlog_of_replies(&lane, &queued) {
                 return vec![(queued, DropReason::QueueFull)];
             }
             queued.compress(&mut self.compressor);

@@ -132,6 +132,20 @@ fn overload_drops_only_replies_of_long_backlogs_that_would_need_compression() {
 }
 
 #[test]
+fn overload_keeps_compressed_frames_that_are_routed_again() {
+    let mut queues = Queues::new(BYTES_MAX);
+    for node in 0..14 {
+        let payload = [noise(node, LARGE / 10), vec![0; LARGE / 10].into()].concat();
+        assert_eq!(push(&mut queues, over("p"), queued("a", 1, payload.into()), 0), []);
+    }
+    assert!(queues.size(&"a".parse().unwrap()) > BYTES_MAX / 2 + LARGE as u64 / 5);
+    queues.set_overloaded(true);
+    for frame in queues.take_all() {
+        assert_eq!(push(&mut queues, over("q"), frame, 0), []);
+    }
+}
+
+#[test]
 fn backlog_is_compressed_once_it_has_waited() {
     let mut queues = Queues::new(BYTES_MAX);
     push(&mut queues, over("p"), queued("a", 1, vec![0; LARGE].into()), 0);
