@@ -118,6 +118,11 @@ impl<R> RequestBatches<R> {
         [closed, oldest]
     }
 
+    /// Returns the open batches.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &RequestBatch<R>> {
+        self.open.iter()
+    }
+
     /// Closes the batch of this reply subject.
     pub(crate) fn close(&mut self, reply_to: &str) -> Option<RequestBatch<R>> {
         let at = self.open.iter().position(|batch| batch.reply_to == reply_to)?;

@@ -27,7 +27,13 @@ impl Gateway {
     /// Answers a client's question. The work grows with the number of gateways, not with that of nodes.
     #[must_use]
     pub fn reach(&self, question: &ReachQuestion, now: Now) -> ReachAnswer {
-        let evidence = self.traffic.account.records().evidence(question.request.as_str());
+        let request = question.request.as_str();
+        let mut evidence = self.traffic.account.records().evidence(request);
+        // The receipts for earlier copies say nothing about those that have not left yet.
+        for region in self.gathers_for(request) {
+            let delivery = evidence.deliveries.entry(region).or_insert(Delivery::Pending);
+            *delivery = Delivery::Pending.max(delivery.clone());
+        }
         Answering { gateway: self, question, evidence, now }.answer()
     }
 
