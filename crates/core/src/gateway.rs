@@ -162,7 +162,7 @@ impl Gateway {
             Event::BrokerMoved(info) => self.local.broker.on_moved(info),
             Event::BrokerDown => self.on_broker_down(),
             Event::FromBroker(message) => self.on_broker(message),
-            Event::Overload { is_overloaded } => self.traffic.queues.set_overloaded(is_overloaded),
+            Event::BrokerLag(lag) => self.traffic.queues.set_lag(lag),
             Event::Unsubscribed { subscription } => self.local.on_unsubscribed(subscription),
             Event::BarrierPassed { barrier } => self.on_barrier_passed(barrier),
             Event::PublishRefused { subject, reason } => {

@@ -48,7 +48,9 @@ pub use model::control::{
 };
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;
-pub use model::event::{Beacon, BrokerInfo, DialFailure, Event, FromBroker, Malformed, Member};
+pub use model::event::{
+    Beacon, BrokerInfo, DialFailure, Event, FromBroker, Lag, Malformed, Member,
+};
 pub use model::expected::{Absence, AbsenceCause, EXPECTED_MAX, ExpectedRegion, RegionRole};
 pub use model::explanation::{
     Arrival, Assumption, CandidateView, Check, CheckResult, ExplainError, ExplainQuery,

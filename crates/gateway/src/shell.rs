@@ -16,12 +16,12 @@ mod expiry;
 pub(crate) mod facts;
 mod inputs;
 mod interest;
+mod lag;
 mod lifecycle;
 mod links;
 mod one_way;
 mod open_links;
 mod orders;
-mod overload;
 mod policy;
 mod query;
 mod rates;
@@ -174,8 +174,8 @@ pub(crate) struct State {
     route_cache: RouteCache,
     lifecycle: Lifecycle,
     pings: broker_pings::BrokerPings,
-    /// The last value of [`Event::Overload`].
-    is_overloaded: bool,
+    /// The last value of [`Event::BrokerLag`].
+    lag: antiphon_core::Lag,
     stopping: bool,
 }
 

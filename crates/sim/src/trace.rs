@@ -100,7 +100,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Undrain => (25, 0),
         Event::AboutBucket { message, .. } => (80, message.payload.len() as u64),
         Event::InterestRead(reading) => (26, reading.servers),
-        Event::Overload { is_overloaded } => (200, u64::from(*is_overloaded)),
+        Event::BrokerLag(lag) => (200, *lag as u64),
         Event::BrokerPing(_) => (170, 0),
         Event::ServersSplit(servers) => (171, servers.len() as u64),
         Event::ServicesFound(services) => (28, services.len() as u64),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    GatewayId, Priority, RegionId,
+    GatewayId, Lag, Priority, RegionId,
     delivery::{
         queue::{Discarded, Lane, Queues},
         queued::Queued,
@@ -38,9 +38,8 @@ impl PriorityQueues {
         }
     }
 
-    /// Notes whether the broker delivers replies faster than the gateway can compress them.
-    pub(crate) fn set_overloaded(&mut self, is_overloaded: bool) {
-        self.messages.set_overloaded(is_overloaded);
+    pub(crate) fn set_lag(&mut self, lag: Lag) {
+        self.messages.set_lag(lag);
     }
 
     /// Returns the queues of one priority.

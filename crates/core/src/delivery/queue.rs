@@ -3,8 +3,9 @@
 //!
 //! The bytes are limited for each destination region, so a slow region delays no other region. A
 //! large backlog is compressed, and counts with its compressed size. If a queue is full all the
-//! same, the request with the longest backlog loses its latest frames. So it does while the gateway is
-//! *overloaded*: when its broker delivers replies faster than it can compress them.
+//! same, the request with the longest backlog loses its latest frames.
+//!
+//! A broker disconnects a gateway that reads too slowly, so reading comes first: see [`Lag`].
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,7 +15,7 @@ use super::{
     turns::{Service, Turns},
 };
 use crate::{
-    DropReason,
+    DropReason, Lag,
     model::{
         frame::Body,
         id::{GatewayId, RegionId},
@@ -51,8 +52,7 @@ pub(crate) struct Queues {
     /// The time of the last search for room because a region had none.
     looked: Option<Duration>,
     compressor: Compressor,
-    /// True while the gateway has no time to compress long backlogs of replies.
-    is_overloaded: bool,
+    lag: Lag,
 }
 
 /// The lanes for one next hop. They take turns.
@@ -75,7 +75,7 @@ impl Queues {
             next_sweep: None,
             looked: None,
             compressor: Compressor::default(),
-            is_overloaded: false,
+            lag: Lag::None,
         }
     }
 
@@ -84,17 +84,28 @@ impl Queues {
         self.bytes_max = bytes_max;
     }
 
-    pub(crate) fn set_overloaded(&mut self, is_overloaded: bool) {
-        self.is_overloaded = is_overloaded;
+    pub(crate) fn set_lag(&mut self, lag: Lag) {
+        self.lag = lag;
+    }
+
+    /// Returns true if backlogs should leave slowly for now. Sending a frame takes more time than
+    /// storing it, and a gateway that is behind needs that time to read its broker.
+    pub(crate) fn prefers_storing(&self) -> bool {
+        self.lag != Lag::None && self.sizes().all(|(_, size)| size < self.bytes_max / 4 * 3)
     }
 
     /// Adds a frame, and returns the frames that have to be dropped to stay within the limit. The
     /// new frame may be among them.
     pub(crate) fn push(&mut self, lane: Lane, mut queued: Queued, now: Duration) -> Discarded {
         let region = queued.frame.end.to.clone();
-        if self.size(&region) + queued.size() > self.bytes_max / 2 {
+        let plain_bytes_max = match self.lag {
+            // The backlog will wait, and so be compressed anyway.
+            Lag::Behind => self.backlog_bytes_min(),
+            Lag::None | Lag::Overloaded => self.bytes_max / 2,
+        };
+        if self.size(&region) + queued.size() > plain_bytes_max {
             // A frame that is routed again may be compressed already. Dropping it would save no time.
-            let lacks_time = self.is_overloaded && queued.is_compressible();
+            let lacks_time = self.lag == Lag::Overloaded && queued.is_compressible();
             if lacks_time && self.extends_long_backlog_of_replies(&lane, &queued) {
                 return vec![(queued, DropReason::QueueFull)];
             }
@@ -153,7 +164,7 @@ impl Queues {
             return;
         }
         self.expire(now, discarded);
-        let backlogs = self.sizes().filter(|(_, size)| *size > self.bytes_max / 16);
+        let backlogs = self.sizes().filter(|(_, size)| *size > self.backlog_bytes_min());
         let backlogs: Vec<_> = backlogs.map(|(region, _)| region.clone()).collect();
         for region in &backlogs {
             let has_waited = |queued: &Queued| queued.since + COMPRESS_AFTER <= now;
@@ -207,6 +218,11 @@ impl Queues {
     pub(crate) fn lane_wait(&self, peer: &GatewayId, now: Duration) -> Duration {
         let oldest = self.frames_for(peer).map(|queued| queued.since).min();
         oldest.map_or(Duration::ZERO, |since| now.saturating_sub(since))
+    }
+
+    /// Returns the size from which a region's queue is worth compressing, if its frames have to wait.
+    fn backlog_bytes_min(&self) -> u64 {
+        self.bytes_max / 16
     }
 
     fn frames_for(&self, peer: &GatewayId) -> impl Iterator<Item = &Queued> {

@@ -110,7 +110,10 @@ impl Compressed {
         // miss the search ends, so that it reads each byte once.
         let mut unsearched = verbatim;
         for payload in payloads_mut(&mut frame.end.body) {
-            let start = if let Some(at) = memmem::find(unsearched, payload) {
+            // A search reads the whole payload first, even if there is nothing to search in.
+            let found =
+                (payload.len() <= unsearched.len()).then(|| memmem::find(unsearched, payload));
+            let start = if let Some(at) = found.flatten() {
                 let start = verbatim.len() - unsearched.len() + at;
                 unsearched = unsearched.get(at + payload.len()..)?;
                 start

@@ -100,6 +100,11 @@ impl SendWindow {
             || (service == Service::Express && self.beyond < EXPRESS_BYTES_MAX)
     }
 
+    /// Returns true if the link holds less than it may on the slowest line.
+    pub(crate) fn is_nearly_empty(&self) -> bool {
+        self.in_flight < BYTES_MIN
+    }
+
     pub(crate) fn on_sent(&mut self, number: u64, weight: u64, now: Duration) {
         if self.flights.is_empty() {
             self.delivered.at = now;

@@ -50,12 +50,8 @@ pub enum Event {
     BrokerDown,
     /// A message from the region's broker.
     FromBroker(FromBroker),
-    /// The gateway has become overloaded, or is no longer. It is overloaded while it is so far behind
-    /// its broker that the broker may soon disconnect it.
-    Overload {
-        /// True at the beginning.
-        is_overloaded: bool,
-    },
+    /// The gateway has fallen further behind its broker, or has caught up.
+    BrokerLag(Lag),
     /// A subscription has ended: no more messages will arrive from it.
     Unsubscribed {
         /// The subscription that ended.
@@ -289,6 +285,18 @@ pub struct BrokerInfo {
     pub version: String,
     /// The largest payload that it accepts, including NATS headers, in bytes.
     pub max_payload: u64,
+}
+
+/// The extent to which a gateway is behind the messages of its broker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Lag {
+    /// It keeps up.
+    #[default]
+    None,
+    /// Many messages wait for it. It sends its backlogs slowly, so that it has time for these.
+    Behind,
+    /// The broker may soon disconnect it. It also drops replies instead of compressing them.
+    Overloaded,
 }
 
 /// One message from the region's broker.

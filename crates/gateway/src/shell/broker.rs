@@ -164,7 +164,7 @@ impl BrokerOut {
 
 impl Shell {
     pub(super) fn on_broker(&mut self, event: BrokerEvent) {
-        self.follow_overload();
+        self.follow_lag();
         match event {
             BrokerEvent::Connected(server) => self.on_connected(server),
             BrokerEvent::Moved(server) => {

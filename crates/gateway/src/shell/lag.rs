@@ -1,10 +1,10 @@
-//! Tells the core when it must drop replies to keep up with the broker.
+//! Tells the core how far the gateway is behind its broker.
 //!
-//! Messages wait in the intake while the core compresses a backlog. If the intake were full, the
-//! gateway would stop reading, and the broker would disconnect it. That loses the messages of all
-//! users, and counts none of them.
+//! Messages wait in the intake while the core is busy. If the intake were full, the gateway would
+//! stop reading, and the broker would disconnect it. That loses the messages of all users, and counts
+//! none of them.
 
-use antiphon_core::Event;
+use antiphon_core::{Event, Lag};
 
 use super::{InterestOut, Shell};
 
@@ -12,26 +12,74 @@ use super::{InterestOut, Shell};
 /// core finishes its current work.
 const HEADROOM_BYTES_MAX: usize = 16 << 20;
 
+/// The state of the intake.
+#[derive(Clone, Copy, Debug)]
+struct Intake {
+    held_bytes: usize,
+    bytes_max: usize,
+}
+
 impl Shell {
-    /// Reports the beginning or the end of an overload, before an event of the broker is handled.
-    pub(super) fn follow_overload(&mut self) {
-        let held = self.broker.budget.held_bytes();
-        let limit = self.broker.budget.bytes_max();
+    /// Reports a change of the lag, before an event of the broker is handled.
+    pub(super) fn follow_lag(&mut self) {
+        let budget = &self.broker.budget;
+        let intake = Intake { held_bytes: budget.held_bytes(), bytes_max: budget.bytes_max() };
         let room = self.interest.as_ref().map(InterestOut::broker_room);
+        // One message may fill a small intake. That is no lag unless others wait behind it.
+        let lag = if self.inputs.broker.is_empty() {
+            Lag::None
+        } else {
+            intake.lag(self.state.lag, || room.is_some_and(|room| room.lasts()))
+        };
         // A reading takes time, so it is asked for long before it is needed.
         if let Some(room) = room
-            && held > limit / 4
+            && lag != Lag::None
         {
             room.want();
         }
-        // One message may fill a small intake. That is no overload unless others wait behind it.
-        let is_full =
-            held > limit - (limit / 8).min(HEADROOM_BYTES_MAX) && !self.inputs.broker.is_empty();
-        // With a large `max_pending`, the broker holds what the intake cannot, and nothing is lost.
-        let is_overloaded = is_full && !room.is_some_and(|room| room.lasts());
-        if is_overloaded != self.state.is_overloaded {
-            self.state.is_overloaded = is_overloaded;
-            self.drive(Event::Overload { is_overloaded });
+        if lag != self.state.lag {
+            self.state.lag = lag;
+            self.drive(Event::BrokerLag(lag));
         }
+    }
+}
+
+impl Intake {
+    fn lag(self, before: Lag, broker_has_room: impl FnOnce() -> bool) -> Lag {
+        let Self { held_bytes, bytes_max } = self;
+        let is_full = held_bytes > bytes_max - (bytes_max / 8).min(HEADROOM_BYTES_MAX);
+        // A lag ends at a lower level than it begins at, so that it does not change with each message.
+        let behind_bytes = if before == Lag::None { bytes_max / 16 } else { bytes_max / 64 };
+        // With a large `max_pending`, the broker holds what the intake cannot, and nothing is lost.
+        if is_full && !broker_has_room() {
+            Lag::Overloaded
+        } else if held_bytes > behind_bytes {
+            Lag::Behind
+        } else {
+            Lag::None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn holding(mebibytes: usize) -> Intake {
+        Intake { held_bytes: mebibytes << 20, bytes_max: 256 << 20 }
+    }
+
+    #[test]
+    fn lag_ends_at_a_lower_level_than_it_begins() {
+        assert_eq!(holding(10).lag(Lag::None, || false), Lag::None);
+        assert_eq!(holding(20).lag(Lag::None, || false), Lag::Behind);
+        assert_eq!(holding(10).lag(Lag::Behind, || false), Lag::Behind);
+        assert_eq!(holding(1).lag(Lag::Behind, || false), Lag::None);
+    }
+
+    #[test]
+    fn full_intake_is_an_overload_unless_the_broker_has_room() {
+        assert_eq!(holding(250).lag(Lag::Behind, || false), Lag::Overloaded);
+        assert_eq!(holding(250).lag(Lag::Behind, || true), Lag::Behind);
     }
 }

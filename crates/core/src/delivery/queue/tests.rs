@@ -109,7 +109,7 @@ fn similar_replies_fit_although_each_is_incompressible() {
 fn overload_drops_only_replies_of_long_backlogs_that_would_need_compression() {
     let mut queues = Queues::new(BYTES_MAX);
     let reply = |flow| queued("a", flow, vec![0; LARGE / 5].into());
-    queues.set_overloaded(true);
+    queues.set_lag(Lag::Overloaded);
     for flow in [1, 2].repeat(4) {
         assert_eq!(push(&mut queues, over("p"), reply(flow), 0), [], "below half of the limit");
     }
@@ -127,7 +127,7 @@ fn overload_drops_only_replies_of_long_backlogs_that_would_need_compression() {
         payload: request.frame.end.body.payload().clone(),
     });
     assert_eq!(push(&mut queues, over("p"), request, 0), []);
-    queues.set_overloaded(false);
+    queues.set_lag(Lag::None);
     assert_eq!(push(&mut queues, over("p"), reply(1), 0), []);
 }
 
@@ -139,10 +139,21 @@ fn overload_keeps_compressed_frames_that_are_routed_again() {
         assert_eq!(push(&mut queues, over("p"), queued("a", 1, payload.into()), 0), []);
     }
     assert!(queues.size(&"a".parse().unwrap()) > BYTES_MAX / 2 + LARGE as u64 / 5);
-    queues.set_overloaded(true);
+    queues.set_lag(Lag::Overloaded);
     for frame in queues.take_all() {
         assert_eq!(push(&mut queues, over("q"), frame, 0), []);
     }
+}
+
+#[test]
+fn gateway_that_is_behind_stores_its_backlog_until_the_queue_is_nearly_full() {
+    let mut queues = Queues::new(BYTES_MAX);
+    assert!(!queues.prefers_storing());
+    queues.set_lag(Lag::Behind);
+    push(&mut queues, over("p"), queued("a", 1, vec![0; LARGE].into()), 0);
+    assert!(queues.size(&"a".parse().unwrap()) < 1000 && queues.prefers_storing());
+    (0..3).for_each(|_| assert_eq!(push(&mut queues, over("p"), large("a", 1), 0), []));
+    assert!(!queues.prefers_storing());
 }
 
 #[test]

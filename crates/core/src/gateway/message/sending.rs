@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use crate::{
     Action, Body, DropReason, EndToEnd, Epoch, Frame, Gateway, GatewayId, LinkId, LinkOrder,
-    delivery::queued::Queued, gateway::fabric::peer::Peer,
+    Priority,
+    delivery::{queued::Queued, turns::Service},
+    gateway::fabric::peer::Peer,
 };
 
 /// Round trips of a link that a unit waits for its receipt, in addition to the configured time.
@@ -30,8 +32,12 @@ impl Gateway {
     fn next_to_send(&mut self, gateway: &GatewayId) -> Option<Queued> {
         let peer = self.peers.get(gateway)?;
         let retention = self.config.limits.retention_bytes_max;
+        // Backlogs never stop entirely, because the gateway may stay behind for long.
+        let holds_backlogs = self.traffic.queues.of(Priority::Message).prefers_storing()
+            && !peer.window().is_nearly_empty();
         self.traffic.queues.pop(gateway, |weight, service| {
-            peer.window().admits(service, self.now.mono)
+            (service == Service::Express || !holds_backlogs)
+                && peer.window().admits(service, self.now.mono)
                 && peer.outbox().has_room(weight, retention)
         })
     }

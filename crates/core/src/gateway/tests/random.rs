@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::{Ack, DialFailure, Malformed, Member};
+use crate::{Ack, DialFailure, Lag, Malformed, Member};
 
 /// One step of a random sequence.
 #[derive(Clone, Debug)]
@@ -17,6 +17,7 @@ enum Step {
     Barrier,
     BrokerUp,
     BrokerDown,
+    BrokerLag(Lag),
     LinkUp(u8),
     LinkDown,
     Accept { known: bool },
@@ -42,6 +43,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         5 => Just(Step::Barrier),
         2 => Just(Step::BrokerUp),
         1 => Just(Step::BrokerDown),
+        1 => proptest::sample::select(vec![Lag::None, Lag::Behind, Lag::Overloaded]).prop_map(Step::BrokerLag),
         3 => (0..3u8).prop_map(Step::LinkUp),
         1 => Just(Step::LinkDown),
         4 => any::<bool>().prop_map(|known| Step::Accept { known }),
@@ -127,6 +129,7 @@ impl Life {
             Step::Barrier => self.barrier.take().map(|barrier| Event::BarrierPassed { barrier }),
             Step::BrokerUp => Some(Event::BrokerUp(broker())),
             Step::BrokerDown => Some(Event::BrokerDown),
+            Step::BrokerLag(lag) => Some(Event::BrokerLag(lag)),
             Step::LinkUp(incarnation) => Some(self.link_up(incarnation)),
             Step::LinkDown => Some(Event::LinkDown { link, reason: "reset".to_owned() }),
             Step::Accept { known } => {

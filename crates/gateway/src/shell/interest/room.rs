@@ -41,7 +41,9 @@ impl BrokerRoom {
     /// Takes the result of a reading that began at `asked`. Returns the pause before the next one.
     fn on_reading(&self, asked: Instant, room_bytes: Option<u64>) -> Duration {
         // What the previous reading has shown still holds.
-        let Some(room_bytes) = room_bytes else { return PERIOD_MIN };
+        let Some(room_bytes) = room_bytes else {
+            return if self.lasts() { PERIOD_MIN } else { PERIOD_MAX };
+        };
         let spare_bytes = room_bytes.saturating_sub(RESERVE_BYTES);
         let lasts = Duration::from_micros(spare_bytes / BYTES_PER_MICROSECOND);
         *self.lasts_until() = asked.checked_add(lasts);
