@@ -126,23 +126,39 @@ impl Gateway {
         }
     }
 
-    /// Sends the absent members over a new link with a sibling, which may have no state, or an old one.
+    /// Sends the absent members over a new link, because the peer may have no state, or an old one.
+    /// Another region gets only the listed data centres that this gateway's region has seen itself.
     pub(crate) fn send_expected(&mut self, link: LinkId) {
-        if !self.peers.is_from_sibling(link, self.region()) {
+        let is_sibling = self.peers.is_from_sibling(link, self.region());
+        if !is_sibling && self.adverts.roster().absent().all(|(it, _)| !self.is_listed(it)) {
             return;
         }
+        let is_for_all = |it: &ExpectedRegion| {
+            let is_site = !it.hubs.is_empty() || self.config.spokes.contains(&it.region);
+            self.is_listed(&it.region) && !is_site && !it.gateways.is_empty()
+        };
         let mut absent = self.expected_regions();
-        absent.retain(|it| it.absence.is_some() && self.is_member(&it.region));
+        absent.retain(|it| {
+            it.absence.is_some() && self.is_member(&it.region) && (is_sibling || is_for_all(it))
+        });
         let parts = absent.chunks(EXPECTED_MAX).map(|part| Control::Expected(part.to_vec()));
         self.actions.extend(parts.map(|message| send(link, message)));
     }
 
     pub(crate) fn on_expected(&mut self, link: LinkId, mut regions: Vec<ExpectedRegion>) {
-        if self.peers.is_from_sibling(link, self.region()) {
-            // The list that makes them members here may arrive later.
-            regions.iter_mut().for_each(|expected| expected.hours = u64::MAX);
-            self.on_regions_restored(regions);
+        if !self.peers.is_from_sibling(link, self.region()) {
+            // Another region only shows that a listed region has joined. It cannot excuse that region,
+            // or change what this gateway knows.
+            let unknown = self.never_joined();
+            regions.retain(|it| unknown.contains(&it.region));
+            for it in &mut regions {
+                // Only the name counts. Without an absence, the region is restored as unseen.
+                *it = ExpectedRegion::forgotten(it.region.clone());
+            }
         }
+        // The list that makes them members here may arrive later.
+        regions.iter_mut().for_each(|expected| expected.hours = u64::MAX);
+        self.on_regions_restored(regions);
     }
 
     /// Notes that a link with a gateway of a region was refused. The region then runs, and is not away.

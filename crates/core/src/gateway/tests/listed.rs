@@ -318,6 +318,23 @@ fn gateway_that_has_seen_no_listed_region_tells_clients_that_it_is_cut_off() {
 }
 
 #[test]
+fn gateway_without_state_learns_from_another_region_that_a_member_has_joined() {
+    let mut bench = listed();
+    submit(&mut bench, "us", Change::Add(described("ca")));
+    submit(&mut bench, "ap", Change::Add(at_address("ap-1", "ap-1.example.net:7440")));
+    trust_changed(&mut bench, false);
+    let cause = crate::AbsenceCause::Stopped;
+    let excused = crate::Absence { since: at(0).unix, cause, is_away: true };
+    let absent = |name| crate::ExpectedRegion::absent(region(name), excused, [].into());
+    control(&mut bench, Control::Expected(vec![absent("ap"), absent("unlisted")]));
+    bench.wait(1);
+
+    assert!(reach::ask(&bench, &[]).regions["ap"].obstacle.is_some());
+    assert!(!bench.gateway.is_away(&region("ap")));
+    assert_eq!(bench.gateway.absence(&region("unlisted")), None);
+}
+
+#[test]
 fn member_that_was_only_refused_is_lost_for_as_long_as_it_dials() {
     let mut bench = listed();
     submit(&mut bench, "ap", Change::Add(at_address("ap-1", "ap-1.example.net:7440")));
