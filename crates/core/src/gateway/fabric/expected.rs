@@ -127,7 +127,7 @@ impl Gateway {
     }
 
     /// Sends the absent members over a new link, because the peer may have no state, or an old one.
-    /// Another region gets only the listed data centres that this gateway's region has seen itself.
+    /// Another region gets only the listed data centres that are known to have joined.
     pub(crate) fn send_expected(&mut self, link: LinkId) {
         let is_sibling = self.peers.is_from_sibling(link, self.region());
         if !is_sibling && self.adverts.roster().absent().all(|(it, _)| !self.is_listed(it)) {
@@ -141,6 +141,9 @@ impl Gateway {
         absent.retain(|it| {
             it.absence.is_some() && self.is_member(&it.region) && (is_sibling || is_for_all(it))
         });
+        if !is_sibling {
+            absent = absent.into_iter().map(sign_of_joining).collect();
+        }
         let parts = absent.chunks(EXPECTED_MAX).map(|part| Control::Expected(part.to_vec()));
         self.actions.extend(parts.map(|message| send(link, message)));
     }
@@ -150,11 +153,15 @@ impl Gateway {
             // Another region only shows that a listed region has joined. It cannot excuse that region,
             // or change what this gateway knows.
             let unknown = self.never_joined();
-            regions.retain(|it| unknown.contains(&it.region));
-            for it in &mut regions {
-                // Only the name counts. Without an absence, the region is restored as unseen.
-                *it = ExpectedRegion::forgotten(it.region.clone());
-            }
+            let is_from_site =
+                self.peers.at(link).is_none_or(|peer| self.config.spokes.contains(peer.region()));
+            let is_news = |expected: &ExpectedRegion| {
+                let is_free = |gateway| self.region_of(gateway).is_none();
+                !is_from_site
+                    && unknown.contains(&expected.region)
+                    && expected.gateways.iter().all(is_free)
+            };
+            regions = regions.into_iter().map(sign_of_joining).filter(is_news).collect();
         }
         // The list that makes them members here may arrive later.
         regions.iter_mut().for_each(|expected| expected.hours = u64::MAX);
@@ -348,4 +355,11 @@ impl Gateway {
 fn extend<'a, T: Ord + Clone + 'a>(all: &mut BTreeSet<T>, more: impl IntoIterator<Item = &'a T>) {
     let room = ENTRIES_MAX.saturating_sub(all.len());
     all.extend(more.into_iter().take(room).cloned());
+}
+
+/// Returns only what shows that a region has joined: its name, and that of one gateway. Without an
+/// absence, the region is restored as unseen.
+fn sign_of_joining(expected: ExpectedRegion) -> ExpectedRegion {
+    let gateways = expected.gateways.into_iter().take(1).collect();
+    ExpectedRegion { gateways, hours: expected.hours, ..ExpectedRegion::forgotten(expected.region) }
 }

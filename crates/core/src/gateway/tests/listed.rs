@@ -325,7 +325,10 @@ fn gateway_without_state_learns_from_another_region_that_a_member_has_joined() {
     trust_changed(&mut bench, false);
     let cause = crate::AbsenceCause::Stopped;
     let excused = crate::Absence { since: at(0).unix, cause, is_away: true };
-    let absent = |name| crate::ExpectedRegion::absent(region(name), excused, [].into());
+    let absent = |name: &str| crate::ExpectedRegion {
+        gateways: [format!("{name}-1").parse().unwrap()].into(),
+        ..crate::ExpectedRegion::absent(region(name), excused, [].into())
+    };
     control(&mut bench, Control::Expected(vec![absent("ap"), absent("unlisted")]));
     bench.wait(1);
 
