@@ -95,6 +95,14 @@ impl Clocks {
         reading.their_mono = Some(their_mono);
     }
 
+    /// Restarts the measurement of a peer's drift. A new link may lead to a new process, whose monotonic clock
+    /// has another origin.
+    pub(crate) fn on_link_up(&mut self, peer: &GatewayId) {
+        if let Some(reading) = self.readings.get_mut(peer) {
+            reading.anchor = None;
+        }
+    }
+
     /// Returns true if our clock and a peer's have drifted apart by so much that other gateways need a
     /// new date. Either may be the wrong one, so both ends advertise.
     pub(crate) fn take_drift(

@@ -82,6 +82,7 @@ impl Gateway {
             self.peers.unlink(old);
         }
         self.adverts.on_link_up(gateway.clone(), link, now);
+        self.fabric.clocks.on_link_up(&gateway);
         self.peers.arm(&gateway, now);
         if let Some(member) = self.members.get_mut(&gateway) {
             member.down = None;
