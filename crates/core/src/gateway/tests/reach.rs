@@ -12,7 +12,7 @@ pub(super) fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
     ask_about(bench, golden("v1-ping.json", 0).1, federations)
 }
 
-fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> ReachAnswer {
+pub(super) fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> ReachAnswer {
     let head = Transport::decode(request).unwrap().request_head().unwrap();
     let question = ReachQuestion {
         sequence: 0,

@@ -39,6 +39,14 @@ fn copies_of_a_request_share_a_frame_and_each_is_a_unit() {
 }
 
 #[test]
+fn gathered_copies_are_pending_for_a_client_that_asks() {
+    let mut bench = Bench::new();
+    bench.publish_one_of_many(&node(1), request());
+    let delivery = reach::ask_about(&bench, request(), &[]).regions["us"].delivery.clone();
+    assert_eq!((bench.sent.len(), delivery), (0, Some(antiphon_wire::reach::Delivery::Pending)));
+}
+
+#[test]
 fn a_single_request_does_not_wait() {
     let mut bench = Bench::new();
     bench.publish(&node(1), request());
