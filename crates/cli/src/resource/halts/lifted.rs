@@ -19,6 +19,8 @@ pub(crate) struct Lifted<'a> {
     pub(crate) region: &'a RegionId,
     pub(crate) halt: &'a Order,
     pub(crate) lift: OrderId,
+    /// The region that lifted it first. A later order of its own region may have ended it everywhere.
+    lifted_in: &'a RegionId,
     /// The operator of the lift; may be empty.
     by: &'a str,
 }
@@ -34,10 +36,17 @@ pub(crate) fn among(orders: &[OrderView]) -> Vec<Lifted<'_>> {
                 region,
                 halt: &replaced.order,
                 lift: view.id(),
-                by,
+                lifted_in: replaced.lifted_in.as_ref().unwrap_or(region),
+                by: if replaced.lifted_in.is_some() { "" } else { by },
             }));
         } else if let Some(lift) = &view.lifted_by {
-            lifted.push(Lifted { region, halt: &view.order, lift: lift.id.clone(), by: &lift.by });
+            lifted.push(Lifted {
+                region,
+                halt: &view.order,
+                lift: lift.id.clone(),
+                lifted_in: &lift.id.region,
+                by: &lift.by,
+            });
         }
     }
     lifted
@@ -54,20 +63,22 @@ pub(crate) fn rows(report: &Report) -> Table {
         Column::words("LIFTED BY").at_most(TEXT_WIDTH),
         Column::numbers("AGO"),
     ];
-    let rows = among(&report.core.orders).into_iter().map(|Lifted { region, halt, lift, by }| {
-        let ago = report.at.saturating_sub(lift.made);
-        let until =
-            if halt.is_forever() { "forever".to_owned() } else { human::moment(halt.until) };
-        vec![
-            halt.stop.to_string().into(),
-            region.as_str().into(),
-            Cell::optional(Some(&halt.reason).filter(|text| !text.is_empty())),
-            until.into(),
-            lift.region.as_str().into(),
-            Cell::optional(Some(by).filter(|text| !text.is_empty())),
-            Cell::measure(human::span(ago), ago.as_secs()),
-        ]
-    });
+    let rows = among(&report.core.orders).into_iter().map(
+        |Lifted { region, halt, lift, lifted_in, by }| {
+            let ago = report.at.saturating_sub(lift.made);
+            let until =
+                if halt.is_forever() { "forever".to_owned() } else { human::moment(halt.until) };
+            vec![
+                halt.stop.to_string().into(),
+                region.as_str().into(),
+                Cell::optional(Some(&halt.reason).filter(|text| !text.is_empty())),
+                until.into(),
+                lifted_in.as_str().into(),
+                Cell::optional(Some(by).filter(|text| !text.is_empty())),
+                Cell::measure(human::span(ago), ago.as_secs()),
+            ]
+        },
+    );
     Table::new(columns).or_say("no lifted halt is known").with_rows(rows)
 }
 
@@ -91,17 +102,16 @@ pub(super) struct LiftedHalt<'a> {
 }
 
 pub(super) fn entries(report: &Report) -> Vec<LiftedHalt<'_>> {
-    let entries =
-        among(&report.core.orders).into_iter().map(|Lifted { region, halt, lift, by }| {
-            LiftedHalt {
-                what: halt.stop.to_string(),
-                region,
-                reason: &halt.reason,
-                until: halt.until.into(),
-                lifted_at: lift.made.into(),
-                lifted_in: lift.region,
-                lifted_by: by,
-            }
-        });
+    let entries = among(&report.core.orders).into_iter().map(
+        |Lifted { region, halt, lift, lifted_in, by }| LiftedHalt {
+            what: halt.stop.to_string(),
+            region,
+            reason: &halt.reason,
+            until: halt.until.into(),
+            lifted_at: lift.made.into(),
+            lifted_in: lifted_in.clone(),
+            lifted_by: by,
+        },
+    );
     entries.collect()
 }
