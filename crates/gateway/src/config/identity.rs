@@ -124,7 +124,8 @@ impl LinkCertificate<'_> {
         let own = credentials.verify_member(names, UnixTime::now(), Purpose::ClientAuthentication);
         if let Err(error @ IdentityError::ForeignCa { .. }) = own {
             let reason = format_args!("would reject the gateways of our own region: our {error}");
-            root.problem("identity.cas", reason);
+            // A renewal may write the file of a new CA after the certificate.
+            root.temporary_problem("identity.cas", reason);
         }
         match (configured, identity.gateway) {
             (Some(configured), Some(certified)) if configured.as_str() != certified => {

@@ -52,7 +52,8 @@ impl Connector {
         }
     }
 
-    /// Returns the content of the files, or the last good one. Blocks for a second at most.
+    /// Returns the content of the files, or the last good one. Blocks; once there is a last
+    /// one, for a second at most.
     fn certificates(&self, tls: &TlsFiles) -> Result<Certificates, String> {
         let (last_good, files) = (Arc::clone(&self.last_good), tls.clone());
         let file = tls.own.as_ref().map_or(&tls.ca, |(certificate, _)| certificate);
