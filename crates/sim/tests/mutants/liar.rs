@@ -99,10 +99,10 @@ impl Liar {
     }
 
     /// Returns adverts for the gateway at the other end of a link: one under the name of a gateway
-    /// in another region, which may be down, and an old halt of another region.
+    /// in another region, which may be down, and its own region's old order to only observe.
     fn false_adverts(&self, link: LinkId, now: Now) -> Option<Control> {
-        let usable =
-            |peer: &&Hello| self.peers.get(&link).is_some_and(|to| to.region != peer.region);
+        let to = self.peers.get(&link)?;
+        let usable = |peer: &&Hello| to.region != peer.region;
         let named = self.known.values().filter(usable).nth(self.said as usize % 3)?;
         let place = Topology {
             state: GatewayState::Active,
@@ -118,8 +118,10 @@ impl Liar {
             made: Some(now.unix),
             content: AdvertContent::Topology(place.into()),
         };
-        let halt = Order {
-            stop: Stop::Collective { collective: "mcollective".parse().ok()? },
+        let sibling =
+            self.known.values().find(|it| it.region == to.region && it.gateway != to.gateway);
+        let observe = Order {
+            stop: Stop::Forwarding { collective: "mcollective".parse().ok()? },
             is_stop: true,
             by: "root".to_owned(),
             reason: String::new(),
@@ -129,11 +131,11 @@ impl Liar {
             ends: None,
         };
         let replayed = AdvertDraft {
-            gateway: named.gateway.clone(),
-            region: named.region.clone(),
+            gateway: sibling.unwrap_or(to).gateway.clone(),
+            region: to.region.clone(),
             stamp: Stamp { incarnation: Incarnation(1), version: 1 },
-            made: Some(halt.made),
-            content: AdvertContent::Orders(Orders { orders: vec![halt] }),
+            made: Some(observe.made),
+            content: AdvertContent::Orders(Orders { orders: vec![observe] }),
         };
         let adverts = [usurping, replayed].map(|draft| Advert { draft, sealed: Bytes::new() });
         Some(Control::Adverts { adverts: adverts.into(), answered: false })
