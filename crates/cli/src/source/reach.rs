@@ -140,7 +140,8 @@ enum Fate {
 fn may_have_nodes(core: &Snapshot, view: &RegionView, collective: &str) -> bool {
     // A gateway does not know the collectives of a region that was lost before it started, and those
     // of 0.1.0 forget them.
-    let is_forgotten = view.usable == 0 && view.collectives.is_empty() && view.observed.is_empty();
+    let is_gone = view.usable == 0 || view.is_lost();
+    let is_forgotten = is_gone && view.collectives.is_empty() && view.observed.is_empty();
     let is_empty = core.hints.iter().any(|hints| {
         let same = hints.region == view.region && hints.collective == collective;
         same && hints.complete && hints.identities == 0

@@ -135,9 +135,13 @@ impl Answering<'_> {
 
     /// Returns true if a region may have the collective, and our rules let the command go there.
     fn is_meant(&self, view: &RegionView) -> bool {
-        // A gateway may not know the collectives of a region that was lost before it started.
-        let is_unknown =
-            view.usable == 0 && view.collectives.is_empty() && view.observed.is_empty();
+        // A gateway may not know the collectives of a region that was lost before it started. Peers
+        // pass on only recent adverts, so it may have the topology without the offer.
+        let database = self.gateway.adverts.database();
+        let has_offer = database.gateways_of(&view.region).any(|it| database.offer(it).is_some());
+        let is_unknown = (view.usable == 0 || !has_offer)
+            && view.collectives.is_empty()
+            && view.observed.is_empty();
         let collective = self.question.collective.as_str();
         let may_hold = is_unknown || view.collectives.iter().any(|name| name == collective);
         may_hold && (view.ours || !self.is_excluded(&view.region))

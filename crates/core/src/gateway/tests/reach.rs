@@ -132,6 +132,13 @@ fn last_complete_reading_counts_while_nodes_reconnect() {
 }
 
 #[test]
+fn lost_region_whose_offer_never_arrived_is_expected() {
+    let mut bench = Bench::new();
+    bench.learn_of_ap();
+    assert!(ask(&bench, &[]).regions["ap"].obstacle.is_some());
+}
+
+#[test]
 fn region_behind_an_export_rule_is_not_expected() {
     let mut bench = Bench::new();
     let mut policy = Policy::default();
