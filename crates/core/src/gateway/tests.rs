@@ -192,7 +192,15 @@ impl Bench {
         heard.into_iter().flatten().chain(self.handle(Event::Tick)).collect()
     }
 
+    /// Publishes a message that arrives alone. The clock of the bench stands still between messages,
+    /// so they would otherwise all count as one burst.
     fn publish(&mut self, subject: &str, payload: Bytes) -> Vec<Action> {
+        self.gateway.traffic.burst = crate::delivery::burst::Burst::default();
+        self.publish_at_once(subject, payload)
+    }
+
+    /// Publishes a message right after the previous one, but with no further one waiting.
+    fn publish_at_once(&mut self, subject: &str, payload: Bytes) -> Vec<Action> {
         let subject = subject.to_owned();
         self.handle(Event::FromBroker(FromBroker {
             subject,

@@ -51,12 +51,12 @@ fn replies_of_a_burst_share_a_frame_although_no_more_messages_wait() {
     let mut bench = Bench::new();
     let reply = answer("one");
     for _ in 0..41 {
-        bench.publish(REPLY_SUBJECT, reply.clone());
+        bench.publish_at_once(REPLY_SUBJECT, reply.clone());
     }
     assert_eq!(sent(&bench), [("one", 1); 31], "before the burst is recognised");
     bench.wait(1);
     assert_eq!(sent(&bench)[31..], [("one", 10)]);
-    bench.publish(REPLY_SUBJECT, answer("two"));
+    bench.publish_at_once(REPLY_SUBJECT, answer("two"));
     assert_eq!(sent(&bench).last(), Some(&("two", 1)), "the burst is over");
 }
 

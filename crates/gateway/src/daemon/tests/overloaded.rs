@@ -7,14 +7,14 @@ use super::*;
 const NODES: u64 = 100;
 const REPLIES: &str = "choria.federation.us.collective";
 
-/// Lets the nodes of `us` answer at once with 3 MB, three times what the queue holds. Then one node
+/// Lets the nodes of `us` answer at once with 3 MB, twelve times what the queue holds. Then one node
 /// answers another user. Returns the numbers of answers to the inventory that arrived and that were
 /// counted as dropped.
 async fn inventory(intake_bytes: u64) -> (u64, u64) {
     let mut fabric = Fabric::of(&["eu-1"]).await;
     let mut config = fabric.config("us-1", vec!["eu-1"]);
     config.intake_bytes = intake_bytes;
-    config.core.limits.queue_bytes_max = 1 << 20;
+    config.core.limits.queue_bytes_max = 256 << 10;
     fabric.start_with(config).await;
     fabric.until_meshed().await;
     let (eu, us) = (fabric.bus("eu"), fabric.bus("us"));
