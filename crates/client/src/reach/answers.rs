@@ -85,6 +85,11 @@ impl Answers {
         ranked
     }
 
+    /// Returns true if the view of the fabric is only that of gateways which are starting.
+    pub(super) fn are_all_starting(&self) -> bool {
+        self.carriers.is_empty() && self.latest.values().all(|received| !received.answer.is_ready)
+    }
+
     /// Returns the siblings that have never answered.
     pub(super) fn silent_siblings(&self) -> impl Iterator<Item = &Sibling> {
         self.siblings().filter(|sibling| !self.latest.contains_key(&sibling.gateway))

@@ -223,6 +223,14 @@ impl Judge<'_> {
             if is_pending && (is_recent || obstacle.kind == ObstacleKind::Suspect) {
                 return Verdict::Late(reason);
             }
+            // A gateway that is starting has not dialled the region yet. A sibling of 0.3.0, which
+            // answers no questions, may have carried the request meanwhile.
+            if obstacle.kind == ObstacleKind::Blocked
+                && obstacle.since.is_some()
+                && self.answers.are_all_starting()
+            {
+                return Verdict::InDoubt(reason, Remedy::AwaitLink);
+            }
             return Verdict::Missing(reason);
         }
         let unconfirmed =
@@ -345,6 +353,30 @@ mod tests {
 
     use super::*;
     use crate::reach::answers::Received;
+
+    #[test]
+    fn loss_that_only_a_starting_gateway_reports_is_waited_out() {
+        let observed = Observed {
+            audience: Audience::Selected,
+            ttl: Duration::from_secs(60),
+            is_federated: false,
+            answered: BTreeSet::new(),
+            has_local_reply: true,
+            mute_gateway: None,
+        };
+        let lost = Obstacle { kind: ObstacleKind::Blocked, since: Some(0), cause: String::new() };
+        for is_ready in [false, true] {
+            let report = RegionReport { obstacle: Some(lost.clone()), ..RegionReport::default() };
+            let regions = [("us".to_owned(), report)].into();
+            let answer = ReachAnswer { is_ready, regions, ..ReachAnswer::default() };
+            let mut answers = Answers::default();
+            answers.add(Received { answer, asked: Instant::now(), unix: 0 });
+
+            let judgement = judge(&answers, &observed, 1);
+            assert_eq!(judgement.missing.regions.len(), 1);
+            assert_eq!(judgement.remedies.contains(&Remedy::AwaitLink), !is_ready);
+        }
+    }
 
     #[test]
     fn federation_broker_does_not_excuse_a_dead_gateway() {
