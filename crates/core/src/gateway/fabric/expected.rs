@@ -142,7 +142,10 @@ impl Gateway {
             it.absence.is_some() && self.is_member(&it.region) && (is_sibling || is_for_all(it))
         });
         if !is_sibling {
-            absent = absent.into_iter().map(sign_of_joining).collect();
+            // The receiver ignores the absence, but a message without one is malformed.
+            let reduce =
+                |it: ExpectedRegion| ExpectedRegion { absence: it.absence, ..sign_of_joining(it) };
+            absent = absent.into_iter().map(reduce).collect();
         }
         let parts = absent.chunks(EXPECTED_MAX).map(|part| Control::Expected(part.to_vec()));
         self.actions.extend(parts.map(|message| send(link, message)));

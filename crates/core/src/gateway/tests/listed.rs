@@ -335,6 +335,16 @@ fn gateway_without_state_learns_from_another_region_that_a_member_has_joined() {
     assert!(reach::ask(&bench, &[]).regions["ap"].obstacle.is_some());
     assert!(!bench.gateway.is_away(&region("ap")));
     assert_eq!(bench.gateway.absence(&region("unlisted")), None);
+
+    bench.gateway.send_expected(LINK);
+    let passed_on = bench.gateway.actions.iter().find_map(|action| match action {
+        Action::Link(LinkOrder::Control { message: Control::Expected(regions), .. }) => {
+            Some(regions)
+        }
+        _ => None,
+    });
+    let [ap] = passed_on.unwrap().as_slice() else { panic!("{passed_on:?}") };
+    assert!(ap.absence.is_some(), "a link ends at an entry without an absence");
 }
 
 #[test]
