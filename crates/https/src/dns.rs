@@ -5,7 +5,7 @@
 //! up, and the next caller uses the result.
 //!
 //! This is not a cache with a time to live: each connection starts a look-up, so that it follows a
-//! changed address. The last good addresses only serve if the answer is late, or if there is none.
+//! changed address. The last good addresses are only used if the look-up is late or fails.
 
 mod resolver;
 #[cfg(test)]

@@ -104,7 +104,7 @@ impl fmt::Debug for Compressor {
 
 impl Dictionary {
     /// Returns true if this dictionary is of the same flow, and not much shorter than `packed`. The
-    /// first reply may be an error, which says nothing about the others.
+    /// first reply may be a short error, which does not resemble the others.
     fn suits(&self, flow: Option<u64>, packed: &[u8]) -> bool {
         flow == Some(self.flow) && self.packed.len() * 2 >= packed.len().min(DICTIONARY_BYTES_MAX)
     }

@@ -192,8 +192,8 @@ impl Bench {
         heard.into_iter().flatten().chain(self.handle(Event::Tick)).collect()
     }
 
-    /// Publishes a message that arrives alone. The clock of the bench stands still between messages,
-    /// so they would otherwise all count as one burst.
+    /// Publishes a message that arrives alone. The bench's clock does not advance by itself,
+    /// so all messages would otherwise count as one burst.
     fn publish(&mut self, subject: &str, payload: Bytes) -> Vec<Action> {
         self.gateway.traffic.burst = crate::delivery::burst::Burst::default();
         self.publish_at_once(subject, payload)

@@ -314,7 +314,7 @@ pub enum OrderError {
     /// There is nothing to lift: no such order is in force.
     #[error("{0}: no such order is in force here")]
     NothingHolds(Stop),
-    /// Only our region's halt was to be lifted, and there is none.
+    /// Only our region's halt was to be lifted, but our region has no such halt.
     #[error("{0}: this region has no such halt: see antiphon halt list")]
     NoOwnHalt(Stop),
     /// Another region gave the order, and only that region can lift it.

@@ -1,4 +1,4 @@
-//! Tells the core how far the gateway is behind its broker.
+//! Reports to the core how far the gateway is behind its broker.
 //!
 //! Messages wait in the intake while the core is busy. If the intake were full, the gateway would
 //! stop reading, and the broker would disconnect it. That loses the messages of all users, and counts

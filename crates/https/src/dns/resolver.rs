@@ -128,7 +128,7 @@ impl Resolver {
         self.state().names.iter().filter_map(|(host, name)| name.trouble(host)).collect()
     }
 
-    /// Returns the look-up of a name, and starts one if there is none.
+    /// Returns the pending look-up of a name, or starts a new one.
     fn start(self: &Arc<Self>, host: &str, pool: Pool) -> io::Result<Pending> {
         let mut state = self.state();
         let known = state.names.get(host).and_then(|name| name.pending.clone());
