@@ -397,3 +397,18 @@ fn signed_order_on(link: LinkId, region: &str, order: crate::Order) -> Event {
     let message = crate::OrdersMessage::Entries { key: entry.key(), entries: vec![entry] };
     Event::Link(LinkFact::FromPeer { link, message: Control::Orders(message) })
 }
+
+/// Returns an operator's order to stop something, without an end.
+fn order(stop: crate::Stop) -> Event {
+    let (by, reason) = (String::new(), String::new());
+    Event::Ordered {
+        order: Box::new(crate::OrderGiven {
+            stop,
+            is_stop: true,
+            by,
+            reason,
+            lasts: None,
+            terms: Default::default(),
+        }),
+    }
+}

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    BucketMessage, BucketSource, CopiedBuckets, Creator, OrderGiven, Priority, Stop,
+    BucketMessage, BucketSource, CopiedBuckets, Creator, Priority, Stop,
     model::policy::{Effect, Policy},
 };
 
@@ -94,19 +94,10 @@ fn the_source_of_a_copy_follows_the_adverts() {
 #[test]
 fn halts_and_rules_stop_buckets_in_both_directions() {
     let stop = Stop::pair("us".parse().unwrap(), "eu".parse().unwrap());
-    let (by, reason) = (String::new(), String::new());
-    let order = Box::new(OrderGiven {
-        stop,
-        is_stop: true,
-        by,
-        reason,
-        lasts: None,
-        terms: Default::default(),
-    });
     let mut policy = Box::<Policy>::default();
     (policy.accept.otherwise, policy.export.otherwise) = (Effect::Deny, Effect::Deny);
     for (event, expected, reasons) in [
-        (Event::Ordered { order }, BucketSource::Halted, [DropReason::Halted; 2]),
+        (order(stop), BucketSource::Halted, [DropReason::Halted; 2]),
         (
             Event::PolicyApplied { policy },
             BucketSource::Denied,

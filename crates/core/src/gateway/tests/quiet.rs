@@ -7,7 +7,7 @@ mod pings;
 
 use self::net::{Net, id};
 use super::*;
-use crate::{AdvertKey, AdvertKind, OrderGiven, Stop};
+use crate::{AdvertKey, AdvertKind, Stop};
 
 /// The seconds after which an advert is too old to be relayed.
 const OLD: u64 = 700;
@@ -17,20 +17,6 @@ fn aged() -> Net {
     let mut net = Net::row(&["eu", "us", "ap"]);
     net.run(OLD);
     net
-}
-
-fn order(stop: Stop) -> Event {
-    let (by, reason) = (String::new(), String::new());
-    Event::Ordered {
-        order: Box::new(OrderGiven {
-            stop,
-            is_stop: true,
-            by,
-            reason,
-            lasts: None,
-            terms: Default::default(),
-        }),
-    }
 }
 
 fn halt() -> Event {

@@ -5,7 +5,7 @@ use super::{
     hinted::{bench, hear, hints_of, reading},
     *,
 };
-use crate::{Interest, InterestAnswer, OrderGiven, QuestionId, ServicePolicy, Stop};
+use crate::{Interest, InterestAnswer, QuestionId, ServicePolicy, Stop};
 
 const SUBJECT: &str = "mcollective.broadcast.service.discovery";
 
@@ -220,16 +220,7 @@ fn a_service_request_that_is_halted_while_it_waits_is_not_published() {
     ] {
         let mut bench = bench();
         let question = waiting_request(&mut bench);
-        let (by, reason) = (String::new(), String::new());
-        let order = Box::new(OrderGiven {
-            stop,
-            is_stop: true,
-            by,
-            reason,
-            lasts: None,
-            terms: Default::default(),
-        });
-        bench.handle(Event::Ordered { order });
+        bench.handle(order(stop));
         let answer = InterestAnswer { question, interest: Interest::Present };
         let actions = bench.handle(Event::InterestAnswered(answer));
         assert_eq!((published(&actions).len(), dropped(&actions)), (0, vec![DropReason::Halted]));
