@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use antiphon_core::{BrokerTroubles, RegionId, RequestView, RequestsQuery};
-use antiphon_sim::{Ending, Question, Recipients, Scenario, Slot, World, build, gateway};
+use antiphon_sim::{Ending, Flow, Question, Recipients, Scenario, Slot, World, build, gateway};
 
 /// Two regions that are 80 ms apart. Only `us` dials.
 const PAIR: &str = "regions = { eu = {}, us = { reach = 'siblings' } }\n\
@@ -135,6 +135,44 @@ fn gateways_confirm_no_request_of_which_a_dead_gateway_swallowed_a_part() {
             assert!(incomplete > 0, "{dead} has swallowed nothing");
         }
     }
+}
+
+#[test]
+fn answers_are_in_doubt_until_all_gateways_avoid_a_dead_one() {
+    let mut incomplete = 0;
+    for seed in 1..=6 {
+        let mut world = fabric(PAIR, seed);
+        let dependent = hosts(&world, "us-2")[0];
+        for other in [hosts(&world, "eu-1")[0], hosts(&world, "us-1")[0]] {
+            world.edit_path(dependent, other, |path| path.flow = Flow::Cut);
+            world.edit_path(other, dependent, |path| path.flow = Flow::Cut);
+        }
+        // The moment of the death between two pings decides which gateway notices it first.
+        wait(&mut world, 15_000 + seed * 170);
+        world.kill(hosts(&world, "eu-2")[0], Ending::Unnoticed);
+
+        let mut numbers = Vec::new();
+        for _ in 0..200 {
+            numbers.push(ping(&mut world));
+            wait(&mut world, 40);
+        }
+        wait(&mut world, 2000);
+
+        let is_trusted = |number: &u64| {
+            let answers = world.answers_about(*number);
+            world.confirmed_regions(*number).contains("us")
+                && answers.iter().all(|answer| answer.regions["us"].overdue_gateway.is_none())
+        };
+        for number in &numbers {
+            let asked = world.watch().request(*number).unwrap();
+            let is_complete = world.watch().missing_of(asked, &region("us")).is_empty();
+            assert!(is_complete || !is_trusted(number), "seed {seed}, request {number}");
+            let has_arrived = world.confirmed_regions(*number).contains("us");
+            incomplete += usize::from(has_arrived && !is_complete);
+        }
+        assert!(numbers.iter().any(is_trusted), "seed {seed}: the doubt never ends");
+    }
+    assert!(incomplete > 0, "eu-2 has swallowed no answer");
 }
 
 #[test]

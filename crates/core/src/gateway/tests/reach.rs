@@ -66,12 +66,29 @@ fn discovery_finds_out_at_once_whether_the_gateways_on_its_return_paths_live() {
 }
 
 #[test]
-fn silent_link_puts_only_the_requests_before_it_in_doubt() {
-    for (age, expected) in [(0, Some("eu-2")), (5, None)] {
+fn silent_link_puts_requests_in_doubt_until_other_gateways_avoid_the_peer() {
+    for (age, expected) in [(0, Some("eu-2")), (4, Some("eu-2")), (8, None)] {
         let mut bench = beside("eu-2", "eu");
         for second in 0..10 {
             if second == age {
                 discover(&mut bench);
+            }
+            bench.wait(1);
+        }
+        assert_eq!(overdue(&bench).as_deref(), expected);
+    }
+}
+
+#[test]
+fn broken_link_puts_only_the_requests_before_it_in_doubt() {
+    for (age, expected) in [(0, Some("eu-2")), (2, None)] {
+        let mut bench = beside("eu-2", "eu");
+        for second in 0..3 {
+            if second == age {
+                discover(&mut bench);
+            }
+            if second == 1 {
+                bench.handle(Event::LinkDown { link: OTHER, reason: "reset".to_owned() });
             }
             bench.wait(1);
         }

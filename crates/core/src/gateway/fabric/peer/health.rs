@@ -32,6 +32,10 @@ const PINGS_MAX: usize = 64;
 /// extra pings of [`Peer::ping_now`].
 const HEARD_SLACK: Duration = Duration::from_millis(20);
 
+/// The time that other gateways get to avoid a peer whose silence they have noticed: their adverts
+/// must spread, and one without another route must leave its queue groups.
+const REROUTE_TIME: Duration = Duration::from_secs(2);
+
 /// Limit on the pace that a peer may ask for, so that a dead link is closed in the end.
 const PACE_MAX: Pace = Pace { ping: Duration::from_secs(300), timeout: Duration::from_secs(900) };
 /// Round trips from which the cost of a link with a slower pace is taken. Single ones vary, and
@@ -228,10 +232,15 @@ impl Peer {
     /// Returns true if the peer may have died, or its line may have stalled, while routes still led
     /// there. `entered` is the time at which the request in question entered the fabric.
     pub(crate) fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
-        let Some(Link { health, .. }) = &self.link else { return false };
+        let Some(Link { health, .. }) = &self.link else {
+            // The end of the link does not bring back what the peer has swallowed before.
+            return entered < self.failed_since;
+        };
         if health.silent {
-            // Routes have avoided the link since it became suspect, so later requests are safe.
-            return health.suspected > Some(entered);
+            // Our routes avoid the link at once, but answers follow those of other gateways. These
+            // may have heard the peer up to one ping later, and so notice its silence later.
+            let lag = health.pace(periods).ping + REROUTE_TIME;
+            return health.suspected.is_some_and(|suspected| entered < suspected + lag);
         }
         let has_missed_extra = health.last_heard() + HEARD_SLACK < entered
             && entered <= health.extra_ping + HEARD_SLACK;
