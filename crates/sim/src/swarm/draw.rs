@@ -77,7 +77,7 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
     step.extend(draw.server_restarts());
     traffic.extend(draw.events());
     let places = draw.observers();
-    let regions = std::mem::take(&mut draw.regions);
+    let regions = draw.regions.clone();
     let mut scenario = Scenario {
         places,
         about: format!("Generated from seed {seed}."),
@@ -109,10 +109,6 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
     if features.spokes {
         draw.add_spokes(&mut scenario);
     }
-    // The following steps choose among the gateways that the scenario has now.
-    let regions =
-        scenario.regions.iter().map(|(name, spec)| (name.clone(), spec.get_ref().clone()));
-    draw.regions = regions.collect();
     if seed % CLOCKS_EVERY == 6 && seed % HARSH_EVERY != 3 {
         scenario.step.extend(draw.corrected_clocks().into_iter().map(unspanned));
     }
@@ -151,7 +147,9 @@ fn expect(names: &[String]) -> Vec<Spanned<ExpectSpec>> {
 
 struct Draw {
     chance: Chance,
+    /// The regions among which faults, orders and requests choose.
     names: Vec<String>,
+    /// All regions so far, as they were when they were added to the scenario.
     regions: BTreeMap<String, RegionSpec>,
 }
 
@@ -178,6 +176,11 @@ impl Draw {
             regions.insert(name.clone(), spec);
         }
         regions
+    }
+
+    fn add_region(&mut self, scenario: &mut Scenario, name: &str, spec: RegionSpec) {
+        scenario.regions.insert(name.to_owned(), unspanned(spec.clone()));
+        self.regions.insert(name.to_owned(), spec);
     }
 
     /// Returns the settings of the gateways. Half of the scenarios have small windows and queues,

@@ -60,7 +60,7 @@ impl Draw {
         let mut steps = self.renewals();
         if scenario.regions.values().all(|spec| spec.get_ref().spokes.is_empty()) {
             let spec = RegionSpec { nodes: Some(0), gateways: Some(1), ..RegionSpec::default() };
-            scenario.regions.insert(LOST.to_owned(), unspanned(spec));
+            self.add_region(scenario, LOST, spec);
             steps.push(halt(FAULTS.0 - Duration::from_secs(2), LOST.to_owned(), "choria=c0", None));
             let power_off = Some(vec![LOST.to_owned()]);
             steps.push(StepSpec { at: Span(self.moment()), power_off, ..StepSpec::default() });

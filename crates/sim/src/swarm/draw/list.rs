@@ -23,7 +23,7 @@ impl Draw {
                 forges: name == THIEF,
                 ..RegionSpec::default()
             };
-            scenario.regions.insert(name.to_owned(), unspanned(spec));
+            self.add_region(scenario, name, spec);
             let (every, until) = (Span(Duration::from_secs(1)), Some(Span(CALM)));
             let traffic = TrafficSpec { from: name.to_owned(), every, until, ..Default::default() };
             scenario.traffic.get_or_insert_default().push(unspanned(traffic));

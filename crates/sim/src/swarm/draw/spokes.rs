@@ -19,7 +19,6 @@ impl Draw {
         let Some(spec) = spec else { return };
         spec.spokes = "s*".parse().into_iter().collect();
         spec.transit = None;
-        self.regions = [(hub.clone(), spec.clone())].into();
         let centres = std::mem::replace(&mut self.names, vec![hub.clone()]);
         for number in 1..=self.chance.within(2..=3) {
             let (name, spec) = (format!("s{number}"), self.spoke(&hub));
@@ -27,8 +26,7 @@ impl Draw {
             let latency = Some(Between { min, max: min + min / 4 });
             let between = vec![hub.clone(), name.clone()];
             scenario.links.push(unspanned(LinkSpec { between, latency, ..LinkSpec::default() }));
-            scenario.regions.insert(name.clone(), unspanned(spec.clone()));
-            self.regions.insert(name.clone(), spec);
+            self.add_region(scenario, &name, spec);
             self.names.push(name);
         }
         let traffic = self.traffic().into_iter().take(2);
