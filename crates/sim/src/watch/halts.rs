@@ -124,7 +124,7 @@ impl World {
         let Some(effect) = self.effect(slot, halt) else { return };
         if !halt.order.is_forever()
             || self.watch().halts.selective.contains(&slot)
-            || self.depends_on_list(&halt.order.stop)
+            || self.depends_on_list(&halt.id(), &halt.order.stop)
         {
             return;
         }
@@ -174,7 +174,7 @@ impl World {
                 let is_shared = |it: &&OrderView| {
                     !spokes.contains(&it.region)
                         && !is_lifted(&it.order.stop)
-                        && !self.depends_on_list(&it.order.stop)
+                        && !self.depends_on_list(&it.id(), &it.order.stop)
                 };
                 let mut missing = holding(theirs).filter(is_shared).map(|view| &view.order.stop);
                 if let Some(stop) =
@@ -237,11 +237,14 @@ impl World {
         })
     }
 
-    /// Returns true if a region that the list has changed gave an order about a subject. Its halts then
-    /// end and return with the list, so only the model covers them.
-    fn depends_on_list(&self, stop: &Stop) -> bool {
+    /// Returns true if a region that was removed from the list gave or lifted a halt. The halt then ends
+    /// and returns with the list, so only the model covers it.
+    fn depends_on_list(&self, halt: &OrderId, stop: &Stop) -> bool {
         let Watch { halts, membership, .. } = self.watch();
-        halts.entries().any(|it| it.order.stop == *stop && membership.changed.contains(&it.region))
+        let mut lifts =
+            halts.given.iter().filter(|it| it.entry.order.stop == *stop && it.ends.contains(halt));
+        membership.was_removed(&halt.region)
+            || lifts.any(|lift| membership.was_removed(&lift.entry.region))
     }
 
     fn stored_orders(&self, slot: Slot) -> Vec<OrderEntry> {

@@ -31,6 +31,11 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
+    /// Returns true if the operator has ever removed a region, even if it has returned.
+    pub(super) fn was_removed(&self, region: &RegionId) -> bool {
+        self.signed.iter().any(|signed| signed.is_removal() && signed.entry.region == *region)
+    }
+
     fn position(&self, id: &Digest) -> Option<usize> {
         self.signed.iter().position(|signed| signed.id == *id)
     }
