@@ -108,7 +108,7 @@ impl World {
     }
 
     /// Checks that no gateway has lost a halt without an end, or its lift. The others depend on clocks.
-    pub(super) fn inspect_halts(&mut self) {
+    pub(crate) fn inspect_halts(&mut self) {
         for (slot, stop) in std::mem::take(&mut self.watch_mut().halts.unsigned) {
             self.violate_halts(slot, &format!("has accepted a halt of {stop} without an effect"));
         }

@@ -69,6 +69,8 @@ impl World {
         let orders = std::mem::take(&mut self.process_mut(slot).orders);
         if !orders.is_empty() {
             self.handle(slot, Event::OrdersRestored { orders });
+            // Peers soon supply what the file has lost, so the next regular check would miss that.
+            self.inspect_halts();
         }
         self.watch.routes.host_disturbed(self.now, slot);
         self.publish_record(slot);
