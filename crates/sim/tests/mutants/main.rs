@@ -14,7 +14,7 @@ mod mutant;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use antiphon_core::{Config, DropReason, Gateway, Now, Outcome};
-use antiphon_sim::{Machine, Make, Scenario, gateway, run, swarm};
+use antiphon_sim::{Machine, Make, Scenario, ViolationReport, gateway, run, swarm};
 
 use defects::Defect;
 use liar::{LIARS, Liar};
@@ -28,10 +28,43 @@ const DROPPED: Outcome = Outcome::Dropped(DropReason::NoRoute);
 
 /// A defect, with the first seed that reveals it and the first invariant that it violates.
 struct Known {
+    defect: Defect,
     make: Make,
-    name: &'static str,
     seed: u64,
     invariant: &'static str,
+}
+
+impl Known {
+    /// Returns the first violation with the defect.
+    fn with_defect(&self, seed: u64) -> Option<ViolationReport> {
+        self.first_violation(seed, self.make)
+    }
+
+    /// Returns the first violation in the same world, with the same lies, but without the defect.
+    fn without_defect(&self, seed: u64) -> Option<ViolationReport> {
+        let make = match self.defect {
+            Defect::BelievesDrops => with_deniers,
+            defect if defect.believes_lies() => with_liars,
+            _ => gateway,
+        };
+        self.first_violation(seed, make)
+    }
+
+    fn first_violation(&self, seed: u64, make: Make) -> Option<ViolationReport> {
+        let outcome = if self.defect == Defect::BelievesDrops {
+            try_false_drops(seed, make)
+        } else {
+            swarm::try_seed(seed, &swarm::Shape::default(), make)
+        };
+        outcome.violations.into_iter().next()
+    }
+
+    /// Returns the first seed that reveals the defect, and the violated invariant.
+    fn search(&self) -> Option<(u64, &'static str)> {
+        let mut failing =
+            (1..=SEEDS).filter_map(|seed| Some((seed, self.with_defect(seed)?.invariant)));
+        failing.find(|(seed, _)| self.without_defect(*seed).is_none())
+    }
 }
 
 fn mutant(defect: Defect, config: Config, seed: u64, now: Now) -> Box<dyn Machine> {
@@ -59,16 +92,20 @@ fn with_deniers(config: Config, seed: u64, now: Now) -> Box<dyn Machine> {
     }
 }
 
-/// Runs the random scenario for a seed with a malicious region. If the region reports messages as
-/// dropped, the scenario has no faults, because a message stays counted as dropped if a fault
-/// loses its true receipt.
+/// Runs the random scenario for a seed with a malicious region.
 fn try_malicious(seed: u64) -> antiphon_sim::Outcome {
-    let shape = swarm::Shape::default();
     if seed.is_multiple_of(2) {
-        return swarm::try_seed(seed, &shape, with_liars);
+        swarm::try_seed(seed, &swarm::Shape::default(), with_liars)
+    } else {
+        try_false_drops(seed, with_deniers)
     }
-    let calm = Scenario { step: Vec::new(), ..swarm::scenario(seed, &shape) };
-    let mut outcome = run(&calm.plan("calm", "").unwrap(), seed, with_deniers);
+}
+
+/// Runs the random scenario for a seed, for a region that reports messages as dropped. It leaves out
+/// the faults, because a message stays counted as dropped if a fault loses its true receipt.
+fn try_false_drops(seed: u64, make: Make) -> antiphon_sim::Outcome {
+    let calm = Scenario { step: Vec::new(), ..swarm::scenario(seed, &swarm::Shape::default()) };
+    let mut outcome = run(&calm.plan("calm", "").unwrap(), seed, make);
     // The true receipt may still be on its way when the accounts are checked, except at the end.
     let end = outcome.simulated;
     outcome.violations.retain(|found| found.invariant != "truthful" || found.at >= end);
@@ -78,8 +115,8 @@ fn try_malicious(seed: u64) -> antiphon_sim::Outcome {
 macro_rules! known {
     ($($name:ident, $seed:literal, $invariant:literal;)*) => {
         [$(Known {
+            defect: Defect::$name,
             make: |config, seed, now| mutant(Defect::$name, config, seed, now),
-            name: stringify!($name),
             seed: $seed,
             invariant: $invariant,
         },)*]
@@ -107,15 +144,15 @@ fn all() -> Vec<Known> {
         IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
         BelievesOrigins, 15, "truthful";
-        BelievesWeights, 15, "behaviour";
+        BelievesWeights, 2, "behaviour";
         BelievesNames, 39, "agreement";
-        BelievesDates, 2, "behaviour";
+        BelievesDates, 2, "liveness";
         BelievesReports, 19, "truthful";
-        BelievesDrops, 12, "truthful";
+        BelievesDrops, 15, "truthful";
         VouchesForPeers, 47, "truthful";
         RefusesItsOwn, 55, "liveness";
         PublishesTooSoon, 55, "at-most-once";
-        ClosesSilentLinks, 18, "slow-is-not-dead";
+        ClosesSilentLinks, 103, "slow-is-not-dead";
         TakesFarForNear, 138, "short-routes";
         TrustsFilters, 120, "delivery";
         KeepsItsStartTime, 30, "slow-is-not-dead";
@@ -124,33 +161,23 @@ fn all() -> Vec<Known> {
     .into()
 }
 
-/// Returns the first invariant that a machine violates in the scenario for a seed.
-fn broken(make: Make, seed: u64) -> Option<&'static str> {
-    let outcome = swarm::try_seed(seed, &swarm::Shape::default(), make);
-    outcome.violations.first().map(|one| one.invariant)
-}
-
-/// Returns the first seed that reveals a defect, and the violated invariant, for the entry in the
-/// list.
-fn found(make: Make) -> Option<(u64, &'static str)> {
-    (1..=SEEDS).find_map(|seed| Some((seed, broken(make, seed)?)))
-}
-
 /// `DEFECT` selects defects by a part of their names.
 #[test]
 fn every_planted_defect_is_caught() {
     let only = std::env::var("DEFECT").unwrap_or_default();
     let mut wrong = Vec::new();
-    for Known { make, name, seed, invariant } in
-        all().into_iter().filter(|known| known.name.contains(&only))
-    {
+    for known in all() {
+        let (name, seed) = (format!("{:?}", known.defect), known.seed);
+        if !name.contains(&only) {
+            continue;
+        }
         assert!(seed <= SEEDS, "{name}");
-        let seen = broken(make, seed);
-        println!("{name}: seed {seed} violates {}", seen.unwrap_or("nothing"));
-        if seen != Some(invariant) {
-            let first = swarm::try_seed(seed, &swarm::Shape::default(), make);
-            let first = first.violations.first().map(ToString::to_string).unwrap_or_default();
-            let found = found(make);
+        let first = known.with_defect(seed);
+        let seen = first.as_ref().map_or("nothing", |violation| violation.invariant);
+        println!("{name}: seed {seed} violates {seen}");
+        if seen != known.invariant {
+            let first = first.as_ref().map(ToString::to_string).unwrap_or_default();
+            let found = known.search();
             wrong.push(format!(
                 "{name}: the first seed that reveals it: {found:?}; {seed}: {first}"
             ));
@@ -202,5 +229,13 @@ fn the_machine_without_a_defect_passes_the_same_seeds() {
     for seed in all().iter().map(|known| known.seed).collect::<std::collections::BTreeSet<_>>() {
         let outcome = swarm::try_seed(seed, &swarm::Shape::default(), gateway);
         assert!(outcome.is_good(), "seed {seed}: {}", outcome.violations.first().unwrap());
+    }
+}
+
+/// A violation that the lies cause by themselves would not show that a defect is detected.
+#[test]
+fn the_machine_without_a_defect_withstands_the_same_lies() {
+    for known in all().iter().filter(|known| known.defect.believes_lies()) {
+        assert_eq!(known.without_defect(known.seed), None, "{:?}", known.defect);
     }
 }
