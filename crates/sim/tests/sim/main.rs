@@ -13,3 +13,4 @@ mod slow_region;
 mod spokes;
 mod swarm;
 mod trust;
+mod upgrade;
