@@ -70,6 +70,14 @@ impl Gateway {
     fn open_session(&mut self, link: LinkId, hello: Hello, dialed: Option<DialTarget>) {
         let now = self.now.mono;
         let gateway = hello.gateway.clone();
+        if self
+            .peers
+            .get(&gateway)
+            .is_some_and(|peer| peer.hello().incarnation != hello.incarnation)
+        {
+            // The peer has restarted. After a goodbye, it would have been forgotten.
+            self.peers.on_session_broken(&gateway, &self.config, now);
+        }
         let peer = self.peers.enter(&gateway, |epoch| Peer::new(hello.clone(), epoch, now));
         if peer.is_adjacent() && hello.incarnation != peer.hello().incarnation {
             self.fabric.damping.on_flap(&gateway, now);
@@ -269,6 +277,7 @@ impl Gateway {
             if let Some(member) = self.members.get_mut(gateway) {
                 member.down = Some(down);
             }
+            self.peers.on_session_broken(gateway, &self.config, self.now.mono);
             return self.forget_peer(gateway);
         }
         self.update_health(gateway);

@@ -243,6 +243,11 @@ impl Peer {
         actions
     }
 
+    /// Returns when the link was lost; `None` while there is one.
+    pub(crate) fn down_since(&self) -> Option<Duration> {
+        self.down_since
+    }
+
     pub(crate) fn on_link_down(&mut self, reason: String, now: Duration) -> Option<Action> {
         // An operator has seen a suspect link as down since it became suspect.
         let suspected = self.link.take().and_then(|link| link.health.suspect_since());

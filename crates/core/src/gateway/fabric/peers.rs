@@ -17,6 +17,9 @@ pub(crate) struct Peers {
     known: BTreeMap<GatewayId, Peer>,
     /// The peer of each current link.
     links: BTreeMap<LinkId, GatewayId>,
+    /// When the link was lost, for each gateway whose session has ended without a goodbye. Limit:
+    /// [`crate::Limits::gateways_max`]; beyond it, the oldest is forgotten.
+    broken_sessions: BTreeMap<GatewayId, Duration>,
     /// When each peer next needs attention.
     timers: Timers,
     /// The offset of pings within each period. All links are pinged together, so that this gateway
@@ -33,6 +36,7 @@ impl Peers {
         Self {
             known: BTreeMap::new(),
             links: BTreeMap::new(),
+            broken_sessions: BTreeMap::new(),
             timers: BTreeSet::new(),
             beat: config.periods.ping * (rng.next_u32() % 1024) / 1024,
             next_cost_review: Duration::ZERO,
@@ -82,6 +86,28 @@ impl Peers {
         // This uses up an epoch even if the peer is known. Epochs must grow, but may have gaps.
         let epoch = self.new_epoch();
         self.known.entry(gateway.clone()).or_insert_with(|| make(epoch))
+    }
+
+    /// Notes that a peer's session will not be resumed, so that the frames which it held are lost.
+    pub(crate) fn on_session_broken(
+        &mut self,
+        gateway: &GatewayId,
+        config: &Config,
+        now: Duration,
+    ) {
+        let down = self.get(gateway).and_then(Peer::down_since).unwrap_or(now);
+        self.broken_sessions.insert(gateway.clone(), down);
+        if self.broken_sessions.len() > config.limits.gateways_max {
+            let oldest = self.broken_sessions.iter().min_by_key(|(_, down)| **down);
+            if let Some(oldest) = oldest.map(|(gateway, _)| gateway.clone()) {
+                self.broken_sessions.remove(&oldest);
+            }
+        }
+    }
+
+    /// Returns true if a session with a gateway has broken after this time, even if there is a new one.
+    pub(crate) fn has_broken_since(&self, gateway: &GatewayId, since: Duration) -> bool {
+        self.broken_sessions.get(gateway).is_some_and(|down| since < *down)
     }
 
     /// Returns the peer at the other end of a link, if the link is its current one.

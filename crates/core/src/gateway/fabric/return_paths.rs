@@ -32,17 +32,17 @@ impl Gateway {
         self.on_return_paths(region).find(|gateway| {
             let peer = self.peers.get(gateway);
             peer.is_some_and(|peer| peer.is_overdue(entered, &self.config.periods, now))
+                || self.peers.has_broken_since(gateway, entered)
         })
     }
 
-    /// Returns the peers in a region, in our own, and in those through which the route to it begins.
+    /// Returns the gateways in a region, in our own, and in those through which the route to it begins.
     fn on_return_paths<'a>(&'a self, region: &'a RegionId) -> impl Iterator<Item = &'a GatewayId> {
         let database = self.adverts.database();
         let hops = self.next_hops(region).into_iter().flatten();
         let between = hops.filter_map(|gateway| self.region_of(gateway));
         let regions: BTreeSet<_> = between.chain([region, self.region()]).collect();
-        let gateways = regions.into_iter().flat_map(|region| database.gateways_of(region));
-        gateways.filter(|gateway| self.peers.contains(gateway))
+        regions.into_iter().flat_map(|region| database.gateways_of(region))
     }
 
     fn next_hops(&self, region: &RegionId) -> Option<&BTreeSet<GatewayId>> {

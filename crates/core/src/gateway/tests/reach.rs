@@ -97,6 +97,24 @@ fn broken_link_puts_only_the_requests_before_it_in_doubt() {
 }
 
 #[test]
+fn doubt_about_a_broken_link_ends_only_if_its_session_is_resumed() {
+    for (incarnation, expected) in [(Some(5), None), (Some(6), Some("eu-2")), (None, Some("eu-2"))]
+    {
+        let mut bench = beside("eu-2", "eu");
+        discover(&mut bench);
+        bench.wait(1);
+        bench.handle(Event::LinkDown { link: OTHER, reason: "reset".to_owned() });
+        if let Some(incarnation) = incarnation {
+            let peer = hello("eu", "eu-2", incarnation);
+            bench.handle(Event::LinkUp { link: LinkId(3), peer, dialed: None });
+        } else {
+            bench.wait(15);
+        }
+        assert_eq!(overdue(&bench).as_deref(), expected, "incarnation {incarnation:?}");
+    }
+}
+
+#[test]
 fn stalled_data_connection_of_an_only_gateway_is_reported() {
     let mut bench = Bench::new();
     discover(&mut bench);

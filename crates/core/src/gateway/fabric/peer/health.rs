@@ -233,8 +233,8 @@ impl Peer {
     /// there. `entered` is the time at which the request in question entered the fabric.
     pub(crate) fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
         let Some(Link { health, .. }) = &self.link else {
-            // The end of the link does not bring back what the peer has swallowed before.
-            return entered < self.failed_since;
+            // What the peer holds arrives only if it resumes the session.
+            return self.down_since.is_some_and(|down| entered < down);
         };
         if health.silent {
             // Our routes avoid the link at once, but answers follow those of other gateways. These
