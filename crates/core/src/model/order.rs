@@ -194,9 +194,9 @@ pub struct ReplacedHalt {
     /// The halt, without the orders that it had ended.
     #[serde(flatten)]
     pub order: Order,
-    /// The other region that had lifted it before. It still held where that lift does not count.
+    /// The earlier lift of another region. The halt still held where that lift does not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lifted_in: Option<RegionId>,
+    pub lifted_by: Option<Box<Lift>>,
 }
 
 /// The command that has ended a halt.

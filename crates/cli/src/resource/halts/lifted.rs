@@ -1,7 +1,7 @@
 //! `antiphon halt list --lifted`: the halts that were lifted, and who lifted them.
 
 use antiphon_admin::Report;
-use antiphon_core::{Order, OrderId, OrderView, RegionId};
+use antiphon_core::{Lift, Order, OrderId, OrderView, RegionId};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -19,10 +19,8 @@ pub(crate) struct Lifted<'a> {
     pub(crate) region: &'a RegionId,
     pub(crate) halt: &'a Order,
     pub(crate) lift: OrderId,
-    /// The region that lifted it first. A later order of its own region may have ended it everywhere.
-    lifted_in: &'a RegionId,
-    /// The operator of the lift; may be empty.
-    by: &'a str,
+    /// Its first lift. That of another region may precede the order that ended it everywhere.
+    first: Lift,
 }
 
 /// Returns the halts that their own region or another one has lifted.
@@ -31,21 +29,19 @@ pub(crate) fn among(orders: &[OrderView]) -> Vec<Lifted<'_>> {
     for view in orders.iter().filter(|view| view.order.stop.is_halt()) {
         let region = &view.region;
         if !view.order.is_stop {
-            let by = view.order.by.as_str();
+            let own = Lift { id: view.id(), by: view.order.by.clone() };
             lifted.extend(view.replaced.iter().map(|replaced| Lifted {
                 region,
                 halt: &replaced.order,
                 lift: view.id(),
-                lifted_in: replaced.lifted_in.as_ref().unwrap_or(region),
-                by: if replaced.lifted_in.is_some() { "" } else { by },
+                first: replaced.lifted_by.as_deref().unwrap_or(&own).clone(),
             }));
         } else if let Some(lift) = &view.lifted_by {
             lifted.push(Lifted {
                 region,
                 halt: &view.order,
                 lift: lift.id.clone(),
-                lifted_in: &lift.id.region,
-                by: &lift.by,
+                first: Lift::clone(lift),
             });
         }
     }
@@ -63,9 +59,9 @@ pub(crate) fn rows(report: &Report) -> Table {
         Column::words("LIFTED BY").at_most(TEXT_WIDTH),
         Column::numbers("AGO"),
     ];
-    let rows = among(&report.core.orders).into_iter().map(
-        |Lifted { region, halt, lift, lifted_in, by }| {
-            let ago = report.at.saturating_sub(lift.made);
+    let rows =
+        among(&report.core.orders).into_iter().map(|Lifted { region, halt, first, .. }| {
+            let ago = report.at.saturating_sub(first.id.made);
             let until =
                 if halt.is_forever() { "forever".to_owned() } else { human::moment(halt.until) };
             vec![
@@ -73,12 +69,11 @@ pub(crate) fn rows(report: &Report) -> Table {
                 region.as_str().into(),
                 Cell::optional(Some(&halt.reason).filter(|text| !text.is_empty())),
                 until.into(),
-                lifted_in.as_str().into(),
-                Cell::optional(Some(by).filter(|text| !text.is_empty())),
+                first.id.region.as_str().into(),
+                Cell::optional(Some(&first.by).filter(|text| !text.is_empty())),
                 Cell::measure(human::span(ago), ago.as_secs()),
             ]
-        },
-    );
+        });
     Table::new(columns).or_say("no lifted halt is known").with_rows(rows)
 }
 
@@ -96,22 +91,23 @@ pub(super) struct LiftedHalt<'a> {
     /// The region that lifted it.
     lifted_in: RegionId,
     /// The operator and the gateway of the lift, for people; empty if they are not known.
-    lifted_by: &'a str,
+    lifted_by: String,
     /// The time of the lift, RFC 3339 in UTC.
     lifted_at: Timestamp,
 }
 
 pub(super) fn entries(report: &Report) -> Vec<LiftedHalt<'_>> {
-    let entries = among(&report.core.orders).into_iter().map(
-        |Lifted { region, halt, lift, lifted_in, by }| LiftedHalt {
-            what: halt.stop.to_string(),
-            region,
-            reason: &halt.reason,
-            until: halt.until.into(),
-            lifted_at: lift.made.into(),
-            lifted_in: lifted_in.clone(),
-            lifted_by: by,
-        },
-    );
+    let entries =
+        among(&report.core.orders).into_iter().map(|Lifted { region, halt, first, .. }| {
+            LiftedHalt {
+                what: halt.stop.to_string(),
+                region,
+                reason: &halt.reason,
+                until: halt.until.into(),
+                lifted_at: first.id.made.into(),
+                lifted_in: first.id.region,
+                lifted_by: first.by,
+            }
+        });
     entries.collect()
 }

@@ -170,7 +170,7 @@ impl Matter {
             .filter(|old| withdraws(new, old) && self.could_hold(old, new.order.made));
         let replaced = ended.map(|old| ReplacedHalt {
             order: Order { ends: None, ..old.order.clone() },
-            lifted_in: old.notes.lifted_by.as_ref().map(|lift| lift.id.region.clone()),
+            lifted_by: old.notes.lifted_by.clone(),
         });
         replaced.take(REPLACED_MAX).collect()
     }

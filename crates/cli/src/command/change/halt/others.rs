@@ -51,7 +51,7 @@ fn shortening(old: &ReplacedHalt, ours: &OrderView) -> Vec<String> {
     let mut lines =
         vec![format!("this shortens {} (warning)", name_halt(&ours.region, &old.order))];
     let command = restoring(&old.order, ours.order.made);
-    match &old.lifted_in {
+    match old.lifted_by.as_ref().map(|lift| &lift.id.region) {
         // A gateway does not know the policies of other regions, so it cannot name those that differ.
         Some(region) => lines.extend([
             format!(

@@ -56,7 +56,7 @@ fn halt_of_a_job_shortens_nothing_and_another_names_what_it_replaces() {
     give(&mut net, "eu", HOUR, OrderTerms::NoShorten);
     assert_eq!(net.gateways["eu"].orders(), before);
     give(&mut net, "eu", HOUR, OrderTerms::Usual);
-    let replaced = ReplacedHalt { order: before[0].order.clone(), lifted_in: None };
+    let replaced = ReplacedHalt { order: before[0].order.clone(), lifted_by: None };
     assert_eq!(net.gateways["eu"].orders()[0].replaced, [replaced]);
     give(&mut net, "eu", Some(FOREVER), OrderTerms::NoShorten);
     assert!(net.gateways["ap"].orders()[0].order.is_forever());
@@ -95,9 +95,11 @@ fn short_halt_names_the_lifted_one_that_it_ends_in_a_separate_region() {
     let order = net.gateways["eu"].orders().remove(0).order;
     apply(&mut net, "ap", separate());
     net.handle("us", lift("alice"));
+    let of_us = net.gateways["eu"].orders().into_iter().find_map(|view| view.lifted_by).unwrap();
+    assert_eq!(of_us.by, "root at us-1");
     give(&mut net, "eu", HOUR, OrderTerms::Usual);
     let short = net.gateways["eu"].orders().into_iter().find(|view| view.holds).unwrap();
-    assert_eq!(short.replaced, [ReplacedHalt { order, lifted_in: "us".parse().ok() }]);
+    assert_eq!(short.replaced, [ReplacedHalt { order, lifted_by: Some(of_us) }]);
 }
 
 #[test]
