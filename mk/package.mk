@@ -24,6 +24,7 @@ else ifeq ($(MACHINE),aarch64)
   COMPILER = CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc \
     .ci/cross-rust aarch64-unknown-linux-gnu rustc --target-dir target/cross
   COMPILED = target/cross/aarch64-unknown-linux-gnu/$(PROFILE:dev=debug)/antiphon
+  STATIC_FLAGS = -C linker="$(CURDIR)/deploy/container/link-arm64"
   package-program image-root: arm64-tools
 else
   $(error ARCH must be arm64 or the architecture of this machine, found $(ARCH))
@@ -39,7 +40,7 @@ arm64-tools:
 # larger binary. Only the last step of the build differs, so the static binary stays in target until
 # the next build.
 image-root: ## build: Write the files of the container image to target/image
-	$(COMPILE) -C target-feature=+crt-static
+	$(COMPILE) -C target-feature=+crt-static $(STATIC_FLAGS)
 	deploy/container/root $(COMPILED) $(OUT)/image
 
 image: image-root ## build: Pack the container image as a file for docker load, podman load and skopeo
