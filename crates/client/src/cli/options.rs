@@ -30,7 +30,7 @@ pub struct ConnectArgs {
     /// The version of Choria's protocol to use in the lab
     #[arg(long, value_enum, default_value = "v1", requires = "lab")]
     pub protocol: Protocol,
-    /// The federation clusters that receive the request
+    /// Ask only these regions, or these members of a Choria Federation
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     pub federations: Vec<String>,
 }

@@ -329,7 +329,8 @@ fn doubt_about_answers(report: &RegionReport) -> Option<Verdict> {
         return Some(Verdict::InDoubt(doubt.clone(), Remedy::None));
     }
     let gateway = report.overdue_gateway.as_ref()?;
-    let reason = format!("its answers may be going to gateway {gateway}, which is silent");
+    let reason =
+        format!("its answers may be going to gateway {gateway}, which is silent or has restarted");
     Some(Verdict::InDoubt(reason, Remedy::AwaitLink))
 }
 
