@@ -70,16 +70,14 @@ impl Gateway {
     fn open_session(&mut self, link: LinkId, hello: Hello, dialed: Option<DialTarget>) {
         let now = self.now.mono;
         let gateway = hello.gateway.clone();
-        if self
-            .peers
-            .get(&gateway)
-            .is_some_and(|peer| peer.hello().incarnation != hello.incarnation)
-        {
-            // The peer has restarted. After a goodbye, it would have been forgotten.
+        let known = self.peers.get(&gateway);
+        let has_restarted = known.is_some_and(|peer| peer.hello().incarnation != hello.incarnation);
+        if has_restarted {
+            // The peer did not stop in order, because it would have been forgotten at its goodbye.
             self.peers.on_session_broken(&gateway, &self.config, now);
         }
         let peer = self.peers.enter(&gateway, |epoch| Peer::new(hello.clone(), epoch, now));
-        if peer.is_adjacent() && hello.incarnation != peer.hello().incarnation {
+        if peer.is_adjacent() && has_restarted {
             self.fabric.damping.on_flap(&gateway, now);
         }
         peer.set_disabled(self.rules.avoids_links_with(&hello.region));
