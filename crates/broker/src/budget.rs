@@ -3,12 +3,19 @@
 //! While the budget is used up, the connection does not read from its socket. TCP then slows the
 //! server down, which may report that or disconnect us. The adapter itself drops nothing.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
-use tokio::sync::Notify;
+use tokio::{sync::Notify, time::Instant};
+
+/// The time for which a connection counts as catching up after a long read. An empty socket does not
+/// end it, because a busy server needs a moment to write the rest of its backlog.
+const CATCHING_UP: Duration = Duration::from_millis(30);
 
 /// The memory that a message needs besides its bytes, for the structs that carry it.
 pub const MESSAGE_OVERHEAD_BYTES: usize = 256;
@@ -24,12 +31,18 @@ struct Account {
     held: AtomicUsize,
     bytes_max: usize,
     freed: Notify,
+    long_read_at: Mutex<Option<Instant>>,
 }
 
 impl MemoryBudget {
     /// Creates a budget of `bytes_max` bytes.
     pub fn new(bytes_max: usize) -> Self {
-        Self(Arc::new(Account { held: AtomicUsize::new(0), bytes_max, freed: Notify::new() }))
+        Self(Arc::new(Account {
+            held: AtomicUsize::new(0),
+            bytes_max,
+            freed: Notify::new(),
+            long_read_at: Mutex::default(),
+        }))
     }
 
     /// Returns the number of bytes that are held.
@@ -42,6 +55,21 @@ impl MemoryBudget {
         self.0.bytes_max
     }
 
+    /// Returns true while the server sends faster than the connection reads, although the budget has
+    /// room. If that lasts, the server disconnects it.
+    pub fn is_catching_up(&self) -> bool {
+        self.long_read_at().is_some_and(|at| at.elapsed() < CATCHING_UP)
+    }
+
+    /// Notes that the connection has read for long without finding its socket empty.
+    pub(crate) fn on_long_read(&self) {
+        *self.long_read_at() = Some(Instant::now());
+    }
+
+    fn long_read_at(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.0.long_read_at.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Reserves memory for a message of `bytes`. Returns `None` if the budget is used up.
     ///
     /// A message larger than the whole budget is admitted when nothing else is held. Only one task
@@ -50,6 +78,8 @@ impl MemoryBudget {
         let bytes = bytes.saturating_add(MESSAGE_OVERHEAD_BYTES);
         let held = self.held_bytes();
         if held != 0 && held.saturating_add(bytes) > self.0.bytes_max {
+            // The connection now waits for its caller, which must not wait for it in turn.
+            *self.long_read_at() = None;
             return None;
         }
         self.0.held.fetch_add(bytes, Ordering::AcqRel);
@@ -116,5 +146,24 @@ mod tests {
         let budget = MemoryBudget::new(10);
         drop(budget.try_reserve(1));
         budget.freed().await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn catching_up_ends_soon_after_the_last_long_read() {
+        let budget = MemoryBudget::new(10);
+        assert!(!budget.is_catching_up());
+        budget.on_long_read();
+        assert!(budget.is_catching_up());
+        tokio::time::advance(CATCHING_UP).await;
+        assert!(!budget.is_catching_up());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn catching_up_ends_when_a_message_does_not_fit() {
+        let budget = MemoryBudget::new(10_000);
+        let _held = budget.try_reserve(6_000).unwrap();
+        budget.on_long_read();
+        assert!(budget.try_reserve(6_000).is_none());
+        assert!(!budget.is_catching_up());
     }
 }

@@ -12,6 +12,10 @@ const MEMORY: Duration = Duration::from_secs(1);
 /// then needs a moment to send more.
 const WINDOW_BYTES_MIN: u64 = 48 * 1024;
 
+/// The bytes without an empty socket that make a read long. That is more than one message has, with a
+/// server's default limit.
+const LONG_READ_BYTES: u64 = 2 << 20;
+
 /// The bytes that were waiting in the socket.
 #[derive(Debug)]
 pub(super) struct Backlog {
@@ -39,6 +43,11 @@ impl Backlog {
         if self.current >= self.recent_bytes() {
             self.largest = (self.current, Instant::now());
         }
+    }
+
+    /// Returns true if the socket has not been empty for [`LONG_READ_BYTES`].
+    pub(super) fn is_long_read(&self) -> bool {
+        self.unwaited > LONG_READ_BYTES
     }
 
     /// Returns the largest number of bytes that were recently read before we had caught up.
@@ -74,5 +83,16 @@ mod tests {
         let mut backlog = Backlog::new();
         read(&mut backlog, &[16_000; 100]);
         assert_eq!(backlog.recent_bytes(), 16_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_is_long_only_while_the_socket_stays_full() {
+        let mut backlog = Backlog::new();
+        read(&mut backlog, &[1 << 20; 3]);
+        assert!(!backlog.is_long_read());
+        for _ in 0..3 {
+            backlog.on_read(1 << 20);
+        }
+        assert!(backlog.is_long_read());
     }
 }

@@ -227,6 +227,9 @@ impl Pump {
             Step::Read(Ok(bytes)) => {
                 self.heard = true;
                 self.backlog.on_read(bytes);
+                if self.backlog.is_long_read() {
+                    self.budget.on_long_read();
+                }
             }
             Step::Read(Err(error)) => {
                 let reason = format!("cannot read: {error}");

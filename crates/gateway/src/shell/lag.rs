@@ -1,10 +1,14 @@
-//! Reports to the core how far the gateway is behind its broker.
+//! Puts reading first while the gateway is behind its broker, and reports that lag to the core.
 //!
 //! Messages wait in the intake while the core is busy. If the intake were full, the gateway would
 //! stop reading, and the broker would disconnect it. That loses the messages of all users, and counts
 //! none of them.
 
+use std::time::Duration;
+
+use antiphon_broker::MemoryBudget;
 use antiphon_core::{Event, Lag};
+use tokio::time::sleep;
 
 use super::{InterestOut, Shell};
 
@@ -12,18 +16,21 @@ use super::{InterestOut, Shell};
 /// core finishes its current work.
 const HEADROOM_BYTES_MAX: usize = 16 << 20;
 
+/// Interval at which the loop checks whether its pause may end.
+const PAUSE_STEP: Duration = Duration::from_millis(1);
+
 /// The state of the intake.
 #[derive(Clone, Copy, Debug)]
 struct Intake {
     held_bytes: usize,
     bytes_max: usize,
+    is_catching_up: bool,
 }
 
 impl Shell {
     /// Reports a change of the lag, before an event of the broker is handled.
     pub(super) fn follow_lag(&mut self) {
-        let budget = &self.broker.budget;
-        let intake = Intake { held_bytes: budget.held_bytes(), bytes_max: budget.bytes_max() };
+        let intake = Intake::of(&self.broker.budget);
         let room = self.interest.as_ref().map(InterestOut::broker_room);
         // One message may fill a small intake. That is no lag unless others wait behind it.
         let lag = if self.inputs.broker.is_empty() {
@@ -44,14 +51,48 @@ impl Shell {
     }
 }
 
+/// Returns true if the loop should leave the broker's messages in the intake for now.
+///
+/// On a busy machine, reading would otherwise share its CPU time with compression, and the broker would
+/// disconnect the gateway although the intake has room. The pause ends when the intake is full, at the
+/// latest.
+pub(super) fn needs_pause(budget: &MemoryBudget) -> bool {
+    Intake::of(budget).needs_pause()
+}
+
+/// Waits until the loop may take the broker's next message.
+pub(super) async fn pause(budget: &MemoryBudget) {
+    while needs_pause(budget) {
+        sleep(PAUSE_STEP).await;
+    }
+}
+
 impl Intake {
+    fn of(budget: &MemoryBudget) -> Self {
+        Self {
+            held_bytes: budget.held_bytes(),
+            bytes_max: budget.bytes_max(),
+            is_catching_up: budget.is_catching_up(),
+        }
+    }
+
+    /// Returns true if a pause of the loop helps reading. In a full intake, only the loop can make room.
+    fn needs_pause(self) -> bool {
+        self.is_catching_up && !self.is_full()
+    }
+
+    fn is_full(self) -> bool {
+        self.held_bytes > self.bytes_max - (self.bytes_max / 8).min(HEADROOM_BYTES_MAX)
+    }
+
     fn lag(self, before: Lag, broker_has_room: impl FnOnce() -> bool) -> Lag {
-        let Self { held_bytes, bytes_max } = self;
-        let is_full = held_bytes > bytes_max - (bytes_max / 8).min(HEADROOM_BYTES_MAX);
+        let Self { held_bytes, bytes_max, is_catching_up } = self;
+        // If the overload ended with the first free byte, compression would take the time that reading needs.
+        let stays_full = before == Lag::Overloaded && is_catching_up;
         // A lag ends at a lower level than it begins at, so that it does not change with each message.
         let behind_bytes = if before == Lag::None { bytes_max / 16 } else { bytes_max / 64 };
         // With a large `max_pending`, the broker holds what the intake cannot, and nothing is lost.
-        if is_full && !broker_has_room() {
+        if (self.is_full() || stays_full) && !broker_has_room() {
             Lag::Overloaded
         } else if held_bytes > behind_bytes {
             Lag::Behind
@@ -66,7 +107,7 @@ mod tests {
     use super::*;
 
     fn holding(mebibytes: usize) -> Intake {
-        Intake { held_bytes: mebibytes << 20, bytes_max: 256 << 20 }
+        Intake { held_bytes: mebibytes << 20, bytes_max: 256 << 20, is_catching_up: false }
     }
 
     #[test]
@@ -81,5 +122,23 @@ mod tests {
     fn full_intake_is_an_overload_unless_the_broker_has_room() {
         assert_eq!(holding(250).lag(Lag::Behind, || false), Lag::Overloaded);
         assert_eq!(holding(250).lag(Lag::Behind, || true), Lag::Behind);
+    }
+
+    fn catching_up(mebibytes: usize) -> Intake {
+        Intake { is_catching_up: true, ..holding(mebibytes) }
+    }
+
+    #[test]
+    fn overload_lasts_while_the_connection_catches_up() {
+        assert_eq!(catching_up(230).lag(Lag::Overloaded, || false), Lag::Overloaded);
+        assert_eq!(catching_up(230).lag(Lag::Behind, || false), Lag::Behind);
+        assert_eq!(holding(230).lag(Lag::Overloaded, || false), Lag::Behind);
+    }
+
+    #[test]
+    fn loop_pauses_only_for_a_connection_that_can_read_on() {
+        assert!(catching_up(100).needs_pause());
+        assert!(!catching_up(250).needs_pause());
+        assert!(!holding(100).needs_pause());
     }
 }
