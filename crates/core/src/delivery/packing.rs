@@ -12,7 +12,10 @@
 //! length  = LEB128, as in protobuf
 //! ```
 
-use std::ops::Range;
+use std::{
+    iter::{once, successors},
+    ops::Range,
+};
 
 use base64_simd::{STANDARD, URL_SAFE_NO_PAD};
 use memchr::memchr3;
@@ -65,7 +68,8 @@ enum Encoding {
 /// Packs `plain` and appends the result to `packed`. The result is at most 10 bytes longer than
 /// `plain`, and usually much shorter.
 pub fn pack(plain: &[u8], packed: &mut Vec<u8>) {
-    pack_at(plain, packed, 0);
+    let rest = put_texts(plain, packed, 0);
+    put(rest, packed);
 }
 
 /// Unpacks `packed` and appends the result to `plain`. Appends at most `bytes_max` bytes.
@@ -76,11 +80,10 @@ pub fn unpack(packed: &[u8], plain: &mut Vec<u8>, bytes_max: usize) -> Result<()
     unpack_at(packed, plain, plain.len().saturating_add(bytes_max), 0)
 }
 
-/// Packs `plain` at this depth. Returns true if it contained an encoded text.
-fn pack_at(plain: &[u8], packed: &mut Vec<u8>, depth: u8) -> bool {
+/// Packs `plain` up to the end of its last encoded text, and returns the rest.
+fn put_texts<'a>(plain: &'a [u8], packed: &mut Vec<u8>, depth: u8) -> &'a [u8] {
     let mut rest = plain;
     let mut from = 0;
-    let mut found = false;
     while let Some(text) = next_text(rest, from) {
         from = text.end;
         let Some((encoding, bytes)) = rest.get(text.clone()).and_then(decode) else { continue };
@@ -89,33 +92,35 @@ fn pack_at(plain: &[u8], packed: &mut Vec<u8>, depth: u8) -> bool {
         put_content(encoding, &bytes, packed, depth);
         rest = after.get(text.len()..).unwrap_or_default();
         from = 0;
-        found = true;
     }
-    put(rest, packed);
-    found
+    rest
 }
 
 fn put(bytes: &[u8], packed: &mut Vec<u8>) {
-    let mut length = bytes.len();
-    while length >= 0x80 {
-        packed.push(length.to_le_bytes()[0] | 0x80);
-        length >>= 7;
-    }
-    packed.push(length.to_le_bytes()[0]);
+    packed.extend(length_digits(bytes.len()));
     packed.extend_from_slice(bytes);
 }
 
+fn length_digits(length: usize) -> impl Iterator<Item = u8> {
+    successors(Some(length), |rest| (*rest >= 0x80).then_some(rest >> 7))
+        .map(|rest| rest.to_le_bytes()[0] | if rest >= 0x80 { 0x80 } else { 0 })
+}
+
+/// Appends the kind, the length and the content of a decoded text.
 fn put_content(encoding: Encoding, bytes: &[u8], packed: &mut Vec<u8>, depth: u8) {
-    let mut inner = Vec::new();
-    if encoding != Encoding::Hex && depth + 1 < DEPTH_MAX {
-        inner.reserve(bytes.len() + TEXT_BYTES_MIN);
-        if pack_at(bytes, &mut inner, depth + 1) {
-            packed.push(encoding as u8 | NESTED);
-            return put(&inner, packed);
-        }
-    }
+    let kind_at = packed.len();
     packed.push(encoding as u8);
-    put(bytes, packed);
+    packed.extend(length_digits(bytes.len()));
+    let content_at = packed.len();
+    let may_nest = encoding != Encoding::Hex && depth + 1 < DEPTH_MAX;
+    let rest = if may_nest { put_texts(bytes, packed, depth + 1) } else { bytes };
+    if rest.len() == bytes.len() {
+        return packed.extend_from_slice(bytes);
+    }
+    put(rest, packed);
+    // Correcting the length afterwards saves a copy of the content at each level of nesting.
+    let length = length_digits(packed.len() - content_at);
+    packed.splice(kind_at..content_at, once(encoding as u8 | NESTED).chain(length));
 }
 
 /// Returns the next range from `from` that may be an encoded text: it follows a delimiter and
@@ -205,12 +210,11 @@ fn decode_hex(text: &[u8]) -> Option<Vec<u8>> {
     {
         return None;
     }
-    let pairs = text.chunks_exact(2);
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => Some(nibble(*high)? << 4 | nibble(*low)?),
-        _ => None,
-    };
-    pairs.map(byte).collect()
+    let mut bytes = Vec::with_capacity(text.len() / 2);
+    for [high, low] in text.as_chunks().0 {
+        bytes.push(nibble(*high)? << 4 | nibble(*low)?);
+    }
+    Some(bytes)
 }
 
 fn nibble(digit: u8) -> Option<u8> {
