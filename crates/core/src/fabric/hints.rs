@@ -9,7 +9,7 @@ mod store;
 
 pub(crate) use self::{
     duplicates::{DuplicateFinder, DuplicateIdentity, Proof, Suspect},
-    layout::Layout,
+    layout::{Advertised, Layout},
     local::Local,
     settling::{NodeCounts, Settling},
     store::{CollectiveIndex, GatewayHints, HintStore},

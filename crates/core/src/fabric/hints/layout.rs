@@ -6,7 +6,10 @@
 
 use antiphon_wire::Collective;
 
-use super::local::{Known, Local};
+use super::{
+    GatewayHints,
+    local::{Known, Local},
+};
 use crate::HINT_PARTS_MAX;
 use crate::model::hints::{Filter, HintsPart, IdentityHash, Slice};
 
@@ -33,17 +36,39 @@ struct Place {
     shards: u16,
 }
 
-/// A function that returns true for identities that this gateway advertises.
-pub(crate) type IsAdvertised<'a> = &'a dyn Fn(&Collective, IdentityHash) -> bool;
+/// The identities that this gateway advertises, of those that it knows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Advertised<'a> {
+    /// The hints of siblings, whose identities are left out.
+    pub(crate) except: &'a [&'a GatewayHints],
+}
+
+impl Advertised<'_> {
+    /// Returns the number of advertised identities in a collective.
+    pub(crate) fn count(self, collective: &Collective, known: &Known) -> usize {
+        // While many new nodes reply, they are counted up to a hundred times a second.
+        let fresh = if self.except.is_empty() {
+            known.fresh().len()
+        } else {
+            known.fresh().filter(|identity| self.includes(collective, *identity)).count()
+        };
+        known.read().len() + fresh
+    }
+
+    fn includes(self, collective: &Collective, identity: IdentityHash) -> bool {
+        let mut indexes = self.except.iter().filter_map(|hints| hints.get(collective));
+        !indexes.any(|index| index.may_hold(identity))
+    }
+}
 
 impl Layout {
     /// Creates a layout for the known identities. Parts beyond [`HINT_PARTS_MAX`] are cut off: see
     /// [`Self::is_whole`].
-    pub(crate) fn new(local: &Local, is_advertised: IsAdvertised<'_>) -> Self {
+    pub(crate) fn new(local: &Local, advertised: Advertised<'_>) -> Self {
         let mut parts: Vec<Vec<Place>> = Vec::new();
         let mut room = 0;
         for (collective, known) in local.collectives() {
-            let count = advertised_len(collective, known, is_advertised);
+            let count = advertised.count(collective, known);
             let shards = shards_for(count);
             let bytes = SLICE_BYTES + Filter::bytes_for(count / usize::from(shards.max(1)));
             for shard in 0..shards {
@@ -85,7 +110,7 @@ impl Layout {
         index: u16,
         generation: u64,
         local: &Local,
-        is_advertised: IsAdvertised<'_>,
+        advertised: Advertised<'_>,
     ) -> HintsPart {
         let places = self.parts.get(usize::from(index)).map(Vec::as_slice).unwrap_or_default();
         let slice = |place: &Place| Slice {
@@ -94,32 +119,25 @@ impl Layout {
             shards: place.shards,
             filter: local
                 .get(&place.collective)
-                .map(|known| filter(place, known, is_advertised))
+                .map(|known| filter(place, known, advertised))
                 .unwrap_or_default(),
         };
         HintsPart { index, generation, slices: places.iter().map(slice).collect() }
     }
 }
 
-fn filter(place: &Place, known: &Known, is_advertised: IsAdvertised<'_>) -> Filter {
+fn filter(place: &Place, known: &Known, advertised: Advertised<'_>) -> Filter {
     let (shard, shards) = (place.shard, place.shards);
     let read = known.read();
     let begin = read.partition_point(|identity| identity.shard(shards) < shard);
     let end = read.partition_point(|identity| identity.shard(shards) <= shard);
     let read = read.get(begin..end).unwrap_or_default().iter().copied();
     let fresh = known.fresh_in(shard, shards);
-    let identities: Vec<IdentityHash> =
-        read.chain(fresh).filter(|identity| is_advertised(&place.collective, *identity)).collect();
+    let identities: Vec<IdentityHash> = read
+        .chain(fresh)
+        .filter(|identity| advertised.includes(&place.collective, *identity))
+        .collect();
     Filter::build(identities.iter().copied(), identities.len())
-}
-
-fn advertised_len(
-    collective: &Collective,
-    known: &Known,
-    is_advertised: IsAdvertised<'_>,
-) -> usize {
-    let fresh = known.fresh().filter(|identity| is_advertised(collective, *identity)).count();
-    known.read().len() + fresh
 }
 
 fn shards_for(count: usize) -> u16 {
@@ -158,7 +176,7 @@ mod tests {
         local
     }
 
-    const ALL: IsAdvertised<'static> = &|_, _| true;
+    const ALL: Advertised<'static> = Advertised { except: &[] };
 
     #[test]
     fn every_identity_is_in_the_part_that_the_layout_names() {

@@ -285,7 +285,7 @@ impl Known {
         &self.read
     }
 
-    pub(crate) fn fresh(&self) -> impl Iterator<Item = IdentityHash> {
+    pub(crate) fn fresh(&self) -> impl ExactSizeIterator<Item = IdentityHash> {
         self.fresh.keys().copied()
     }
 

@@ -9,7 +9,7 @@ use crate::{
     Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, Hints, IdentityHash,
     InterestRead, Now,
     fabric::hints::{
-        DuplicateFinder, GatewayHints, HintStore, Layout, Local, NodeCounts, Settling,
+        Advertised, DuplicateFinder, GatewayHints, HintStore, Layout, Local, NodeCounts, Settling,
     },
 };
 
@@ -303,23 +303,20 @@ impl Hinting {
         // A gateway that has read the brokers advertises all identities, the others only those that
         // no sibling advertises.
         let has_read = self.local.read_at() > Duration::ZERO;
-        let is_ours = |collective: &Collective, identity| {
-            let mut indexes = siblings.iter().filter_map(|hints| hints.get(collective));
-            has_read || !indexes.any(|index| index.may_hold(identity))
-        };
+        let advertised = Advertised { except: if has_read { &[] } else { siblings } };
         if std::mem::take(&mut self.stale) {
-            self.lay_out(Layout::new(&self.local, &is_ours));
+            self.lay_out(Layout::new(&self.local, advertised));
         }
         match self.next_part(store, &config.gateway, now) {
             Ok(index) => {
                 self.dirty.remove(&index);
                 self.due = now + PACE;
-                let part = self.layout.build(index, self.generation, &self.local, &is_ours);
+                let part = self.layout.build(index, self.generation, &self.local, advertised);
                 let is_new = store.part(&config.gateway, index).is_none_or(|(old, _)| *old != part);
                 is_new.then(|| AdvertContent::HintsPart(Arc::new(part)))
             }
             Err(next_part) => {
-                let summary = Arc::new(self.summary(is_ours, config));
+                let summary = Arc::new(self.summary(advertised, config));
                 let refresh = now + config.periods.advert_refresh;
                 let due = self.advertised.as_ref().map_or(now, |(before, at)| {
                     // A reading that has found no change is no news.
@@ -344,11 +341,7 @@ impl Hinting {
         }
     }
 
-    fn summary(
-        &self,
-        is_ours: impl Fn(&Collective, IdentityHash) -> bool,
-        config: &Config,
-    ) -> Hints {
+    fn summary(&self, advertised: Advertised<'_>, config: &Config) -> Hints {
         let Self { local, layout, generation, .. } = self;
         let complete = self.has_complete() && layout.is_whole();
         let mut hints = Hints {
@@ -358,8 +351,7 @@ impl Hinting {
             ..Hints::default()
         };
         for (collective, known) in local.collectives() {
-            let fresh = known.fresh().filter(|identity| is_ours(collective, *identity)).count();
-            let identities = (known.read().len() + fresh) as u64;
+            let identities = advertised.count(collective, known) as u64;
             // A host that only offers services has no identity.
             let has_services = self.reads && known.services.iter().next().is_some();
             if identities > 0 || complete || has_services {
