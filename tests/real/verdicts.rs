@@ -32,7 +32,8 @@ async fn orders_and_policies_report_their_effect_on_the_whole_region() {
         assert!(code == Some(0) && !text.contains("no request of"), "{text}");
     }
     let (_, text) = at(&fabric, "eu-1", &["halt", "--caller", "carol"]).await;
-    assert!(text.contains("was seen by eu-1, eu-2"), "{text}");
+    let last = text.trim_end().lines().last().unwrap();
+    assert!(last.contains("warning: ") && last.contains("was seen by eu-1, eu-2"), "{text}");
 
     let file = fabric.folder().join("policy.toml");
     std::fs::write(&file, "[default]\nexport = \"deny\"\n").unwrap();

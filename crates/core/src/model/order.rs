@@ -312,7 +312,7 @@ pub enum OrderError {
     #[error("both ends are region {0}: name two different regions")]
     SameRegion(RegionId),
     /// There is nothing to lift: no such order is in force.
-    #[error("{0}: no such order is in force here")]
+    #[error("{0}: no such order is in force here: see antiphon halt list")]
     NothingHolds(Stop),
     /// Only our region's halt was to be lifted, but our region has no such halt.
     #[error("{0}: this region has no such halt: see antiphon halt list")]

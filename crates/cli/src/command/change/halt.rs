@@ -130,9 +130,10 @@ fn caller(text: &str) -> Result<Pattern, PatternError> {
 }
 
 fn lasts(text: &str) -> Result<Duration, String> {
-    let lasts = humantime::parse_duration(text).map_err(|error| error.to_string())?;
-    let fits = (Duration::from_secs(1)..=ORDER_LASTS_MAX).contains(&lasts);
-    if fits { Ok(lasts) } else { Err("expected 1s to 30d".to_owned()) }
+    let lasts = humantime::parse_duration(text).ok();
+    lasts
+        .filter(|lasts| (Duration::from_secs(1)..=ORDER_LASTS_MAX).contains(lasts))
+        .ok_or_else(|| "expected 1s to 30d, such as 30m; for longer, use --forever".to_owned())
 }
 
 fn wait(text: &str) -> Result<Duration, String> {
@@ -200,7 +201,7 @@ pub async fn resume(args: &ResumeArgs) -> Result<Exit, Failure> {
         return give_lift(&args.admin, lift(stop), args.wait.wait).await;
     }
     if !args.all {
-        let wanted = "nothing to resume: add --collective, --caller, --between or --all";
+        let wanted = "name the halt with --collective, --caller or --between, or add --all: see antiphon halt list";
         return Err(Failure::usage(anyhow!(wanted)));
     }
     let mut asked = args.admin.connect().await?;
@@ -314,9 +315,11 @@ pub(super) async fn give(
         let halt = orders.first().filter(|order| order.is_stop && order.stop.is_halt())?;
         Some(Box::pin(reach::notes(asked.clone(), giver.as_ref()?, &halt.stop)).await)
     };
-    let ((), reach, confirmed) =
-        tokio::join!(tell_doubts(asked.clone(), &orders), reaching, confirming);
+    let (doubts, reach, confirmed) =
+        tokio::join!(doubts(asked.clone(), &orders), reaching, confirming);
     reach.into_iter().chain(confirmed).flatten().for_each(message);
+    // These come last, because a mistyped halt is confirmed like any other.
+    doubts.into_iter().for_each(message);
     Ok(exit)
 }
 
@@ -333,20 +336,24 @@ fn accepted<'a>(given: &OrderGiven, known: &'a Answer<Vec<OrderView>>) -> Option
     (ours.order.is_stop == given.is_stop && has_effect).then_some(ours)
 }
 
-/// Prints notes if an order seems to stop nothing, if it may have ended halts that were not named, or
+/// Returns notes if an order seems to stop nothing, if it may have ended halts that were not named, or
 /// if the gateway could not store it.
-async fn tell_doubts(mut asked: AdminConnection, orders: &[OrderGiven]) {
+async fn doubts(mut asked: AdminConnection, orders: &[OrderGiven]) -> Vec<String> {
+    let mut doubts = Vec::new();
     for order in orders.iter().filter(|order| order.is_stop) {
-        effect::notes(&mut asked, &order.stop).await.into_iter().for_each(message);
+        for note in effect::notes(&mut asked, &order.stop).await {
+            doubts.push(format!("warning: this may stop nothing: {note}"));
+        }
     }
     // An operator who may give orders may lack the right to read reports.
-    let Ok(report) = asked.report().await else { return };
+    let Ok(report) = asked.report().await else { return doubts };
     if orders.iter().any(|order| order.stop.is_halt()) {
-        others::unreported(&report.daemon.version).into_iter().for_each(message);
+        doubts.extend(others::unreported(&report.daemon.version).map(str::to_owned));
     }
     if let Some(reason) = &report.daemon.files.orders_problem {
-        message(Finding::of(&Fault::OrdersNotStored(reason)).text);
+        doubts.push(Finding::of(&Fault::OrdersNotStored(reason)).text);
     }
+    doubts
 }
 
 fn tell(asked: &AdminConnection, given: &OrderGiven, known: &Answer<Vec<OrderView>>) {
