@@ -139,6 +139,10 @@ pub(super) fn of_kind(kind: &str, by: &str, trust: Trust) -> Option<Advice> {
         "unknown-region" => Advice::hint("add that name to [identity] names of ")
             .value(by)
             .words(", such as us = [\"us-1.example.net\"]"),
+        "region-mismatch" => Advice::hint(
+            "spell the region the same at both gateways, including its case: in --region and --peer, \
+             in region and [identity] names, or in the certificate",
+        ),
         "unnamed-host" => Advice::hint(
             "if that machine is not a gateway, revoke its certificate; otherwise see [identity] \
              uri_regions in docs/configuration.md#identity",
@@ -194,5 +198,20 @@ mod tests {
             assert!(advice(Trust::Configured).contains("[identity]"), "{reason}");
             assert_eq!(advice(Trust::Listed), COMPARE_LISTS);
         }
+    }
+
+    #[test]
+    fn advice_for_differing_region_names_points_to_the_options() {
+        let dial = FailedDial {
+            from: "eu-1",
+            ca: "",
+            by_host_name: true,
+            trust: Trust::Configured,
+            endpoint: "us-1:7440",
+            reason: &format!(
+                "{BY_PEER}region-mismatch: certificate belongs to region eu, expected EU"
+            ),
+        };
+        assert!(dial.advice().unwrap().to_string().contains("--region and --peer"));
     }
 }
