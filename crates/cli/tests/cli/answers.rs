@@ -233,3 +233,11 @@ fn the_region_that_refused_a_request_shows_the_reason() {
     });
     assert_eq!(outcome.problems(), ["eu: refused (policy-accept)"]);
 }
+
+#[test]
+fn one_federated_message_counts_all_its_nodes() {
+    let mut said: Answer<RequestsView> = said("records.json");
+    let request = &mut said.content.requests[0];
+    request.messages = 1;
+    assert_eq!(requests::nodes(request).unwrap(), "3 named nodes");
+}

@@ -49,10 +49,12 @@ pub fn nodes(request: &RequestView) -> Option<String> {
     })
 }
 
-/// Returns the number of nodes in a request that has one message for each node.
+/// Returns the number of nodes in a directed request.
 fn named(request: &RequestView) -> u64 {
     if request.messages > 0 {
-        return request.messages;
+        // With `--federations`, one message names many nodes. Its region gets a unit for each.
+        let units = request.sent.iter().map(|sent| sent.tally.created);
+        return units.fold(request.messages, u64::max);
     }
     // The gateways where the request entered did not answer. Others know the nodes of their region.
     request.published.iter().flat_map(|part| part.dropped.values().chain([&part.count])).total()
