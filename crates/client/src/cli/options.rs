@@ -25,7 +25,7 @@ pub struct ConnectArgs {
     #[arg(long, value_name = "DIR")]
     pub lab: Option<PathBuf>,
     /// The region of the lab whose broker is used [default: the first region]
-    #[arg(long, value_name = "NAME", requires = "lab")]
+    #[arg(long, value_name = "NAME")]
     pub region: Option<String>,
     /// The version of Choria's protocol to use in the lab
     #[arg(long, value_enum, default_value = "v1", requires = "lab")]
@@ -43,6 +43,10 @@ impl ConnectArgs {
                 region: self.region.clone(),
                 protocol: self.protocol,
             },
+            (None, None) if self.region.is_some() => {
+                let problem = "needs --lab; to ask only one region, use --federations".to_owned();
+                return Err(CommandError::Option { option: "--region", problem });
+            }
             (None, Some(path)) => Source::File(path.clone()),
             (None, None) => Source::Search,
         };
@@ -167,5 +171,17 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse::<f64>() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|_| bad()),
         Err(_) => humantime::parse_duration(text).map_err(|_| bad()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn region_without_a_lab_points_to_federations() {
+        let args = ConnectArgs { region: Some("us".to_owned()), ..ConnectArgs::default() };
+        let error = args.profile(&Environment::of_process()).err().unwrap();
+        assert!(error.to_string().contains("use --federations"), "{error}");
     }
 }
