@@ -12,11 +12,11 @@ sim: ## simulate: Run random simulations, which must find planted defects, and t
 
 # The second part has a twentieth of the seeds. It runs even if the first part fails.
 soak: ## simulate: Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
-	$(CARGO) build --locked --release --features jemalloc -p antiphon-cli
+	$(if $(ANTIPHON),,$(CARGO) build --locked --release --features jemalloc -p antiphon-cli)
 	$(CARGO) test --locked --release -p antiphon-sim --test mutants --no-run
 	from=$${SOAK_FROM:-$$(date +%s)}; seeds=$${SOAK_SEEDS:-2000}; lying=$$(( (seeds + 19) / 20 )); failed=0; \
 	echo "Part 1 of 2: $$seeds random worlds"; \
-	target/release/antiphon sim swarm --seeds $$from..$$((from + seeds - 1)) --minimise target/soak || failed=1; \
+	"$(or $(ANTIPHON),target/release/antiphon)" sim swarm --seeds $$from..$$((from + seeds - 1)) --minimise target/soak || failed=1; \
 	echo "Part 2 of 2: $$lying random worlds with a region that lies"; \
 	LIAR_FROM=$$from LIAR_SEEDS=$$lying $(CARGO) test --locked --release -p antiphon-sim --test mutants \
 	  a_malicious_region -- --nocapture || failed=1; \

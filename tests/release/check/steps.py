@@ -55,7 +55,7 @@ STEPS = [
     Step("soak-real"),
     Step("soak-vault"),
     Step("sim", needs_program=False),
-    Step("soak", needs_program=False, limit="6h"),
+    Step("soak", limit="6h"),
     Step("fuzz", needs_program=False, limit="6h"),
     Step("test-reproducible", needs_program=False, limit="3h"),
 ]
