@@ -192,7 +192,8 @@ impl Shell {
         let mut busy = Duration::ZERO;
         while !self.state.stopping {
             let deadline = self.next_deadline();
-            let input = self.inputs.next(deadline, lag::pause(&self.broker.budget)).await;
+            let pause = lag::pause(&self.broker.budget, self.interest.as_ref());
+            let input = self.inputs.next(deadline, pause).await;
             let begun = Instant::now();
             self.handle(input)?;
             self.handle_queued(begun + TIME_SLICE);

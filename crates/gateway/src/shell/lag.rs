@@ -61,8 +61,12 @@ pub(super) fn needs_pause(budget: &MemoryBudget) -> bool {
 }
 
 /// Waits until the loop may take the broker's next message.
-pub(super) async fn pause(budget: &MemoryBudget) {
+pub(super) async fn pause(budget: &MemoryBudget, interest: Option<&InterestOut>) {
     while needs_pause(budget) {
+        // The pause may last until the intake is full, and the broker's room must be known by then.
+        if let Some(interest) = interest {
+            interest.broker_room().want();
+        }
         sleep(PAUSE_STEP).await;
     }
 }
