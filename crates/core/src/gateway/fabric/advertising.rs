@@ -144,6 +144,10 @@ impl Gateway {
     pub(crate) fn on_digest(&mut self, link: LinkId, digest: &[(AdvertKey, Stamp)]) {
         self.hasten_presence();
         let Some(peer) = self.peers.at(link) else { return };
+        if self.adverts.forget_postdated(&peer.hello().gateway, digest, self.now) {
+            self.fabric.stale.all = true;
+            self.actions.extend(self.adverts.digest(peer, self.now));
+        }
         self.actions.extend(self.adverts.on_digest(peer, digest, &self.peers, self.now));
         let gateway = peer.hello().gateway.clone();
         if let Some(due) = self.adverts.answer_deadline(&gateway) {

@@ -11,10 +11,13 @@ use std::{
 };
 
 use crate::{
-    AdvertDraft, AdvertKey, AdvertKind, GatewayId, Incarnation, Member, Presence, SUSPECT_COST,
-    SpokeLinks, Stamp,
+    AdvertDraft, AdvertKey, AdvertKind, GatewayId, Incarnation, Member, Now, Presence,
+    SUSPECT_COST, SpokeLinks, Stamp,
     fabric::discovery::MEMBER_GRACE,
-    gateway::fabric::{adverts::Adverts, peers::Peers},
+    gateway::fabric::{
+        adverts::{AGE_MAX, Adverts},
+        peers::Peers,
+    },
 };
 
 /// Least time between two searches, because each visits all gateways. Routes do not wait for it.
@@ -114,6 +117,32 @@ impl Adverts {
                 presences.changes = None;
             }
         }
+    }
+
+    /// Forgets the adverts that [`Self::review_doubts`] would doubt, if they are dated in the future. A
+    /// wrong clock has made them, and until they expired, they would keep their successors out. Returns
+    /// true if there were any: routes may change, and a digest must follow.
+    pub(crate) fn forget_postdated(
+        &mut self,
+        peer: &GatewayId,
+        digest: &[(AdvertKey, Stamp)],
+        now: Now,
+    ) -> bool {
+        let mut has_forgotten = false;
+        for (key, theirs) in digest.iter().filter(|(key, _)| key.kind == AdvertKind::Topology) {
+            // The peer itself needs its former advert, to exceed that stamp.
+            let is_behind_peer =
+                key.gateway != *peer && self.presences.next_hop(&key.gateway) == Some(peer);
+            let is_postdated = |ours: &AdvertDraft| {
+                ours.stamp.incarnation > theirs.incarnation
+                    && ours.made.is_some_and(|made| made > now.unix.saturating_add(AGE_MAX))
+            };
+            if is_behind_peer && self.get(key).is_some_and(|ours| is_postdated(&ours.draft)) {
+                self.hints.forget(&key.gateway);
+                has_forgotten |= self.forget_adverts(|draft| draft.gateway == key.gateway);
+            }
+        }
+        has_forgotten
     }
 
     pub(crate) fn on_unverified(&mut self, gateways: Vec<GatewayId>) {
