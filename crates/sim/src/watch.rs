@@ -178,6 +178,9 @@ pub struct Watch {
     pub(crate) routes: Routes,
     /// The regions that must not reach each other.
     pub(crate) spokes: antiphon_core::Spokes,
+    /// The last time when a spoke without `[link] peers` had not heard all its seeds, and so did not act
+    /// as a spoke.
+    pub(crate) unsure_spokes: BTreeMap<RegionId, Duration>,
     /// The regions that the spokes depend on.
     pub(crate) hubs: BTreeSet<RegionId>,
     /// The CAs of the regions, and the callers that their nodes accept.

@@ -362,6 +362,7 @@ impl World {
         if machine.gateway().map(Gateway::order_reviews) != reviews {
             self.renew_signatures(slot);
         }
+        self.note_unsure_spoke(slot);
         for action in actions {
             self.trace.action(&action);
             if self.process(slot).generation != generation {

@@ -96,6 +96,19 @@ impl Watch {
 }
 
 impl World {
+    /// Notes a gateway of a spoke that may dial any region, and has not heard all its seeds.
+    pub(crate) fn note_unsure_spoke(&mut self, slot: Slot) {
+        let region = &self.config(slot).region;
+        if self.watch().spokes.contains(region)
+            && self.config(slot).peers.is_none()
+            && self.gateway(slot).is_some_and(|(gateway, _)| !gateway.has_heard_all_seeds())
+        {
+            let region = region.clone();
+            let now = self.now().mono;
+            self.watch_mut().unsure_spokes.insert(region, now);
+        }
+    }
+
     /// Checks the requests that are old enough. Joined brokers and regions with their own CA are
     /// left out, because gateways cannot see what their nodes receive and accept.
     pub(super) fn inspect_deliveries(&mut self, living: &[(Slot, Snapshot)]) {

@@ -201,7 +201,12 @@ impl Watch {
         let lenient = joined_at.is_some_and(|since| asked.at <= since + NATIVE_GRACE);
         let one_of_all = matches!(asked.whom, Recipients::Service(_));
         let lied = [&asked.region, region].iter().any(|id| self.malicious.contains(*id));
-        let is_apart = self.spokes.separates(&asked.region, region) && joined_at.is_none();
+        // One end that knows its role is enough to keep two spokes apart.
+        let was_unsure =
+            |spoke: &RegionId| self.unsure_spokes.get(spoke).is_some_and(|last| *last >= asked.at);
+        let is_apart = self.spokes.separates(&asked.region, region)
+            && joined_at.is_none()
+            && !(was_unsure(&asked.region) && was_unsure(region));
         let caller = head.caller.as_str();
         let misnamed = !self.trust.is_common()
             && self.trust.seen_as(asked.client(), region).as_deref() != Some(caller);

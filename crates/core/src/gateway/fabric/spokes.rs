@@ -239,7 +239,7 @@ impl Gateway {
 
     /// Returns true if each seed has answered, and has sent its notice if it has one. Otherwise the
     /// fastest seed would decide alone.
-    fn has_heard_all_seeds(&self) -> bool {
+    pub fn has_heard_all_seeds(&self) -> bool {
         let dialer = &self.members.dialer;
         let is_heard = |seed| self.fabric.role.seeds.contains_key(seed) || self.is_sibling(seed);
         !dialer.has_silent_seed() && dialer.answered_seeds().all(is_heard)
