@@ -130,6 +130,7 @@ impl World {
         }
         // A gateway that has just started carries no requests, and does not know the sites yet.
         let has_compared = self.honest_gateway(slot).is_some_and(Gateway::has_compared_list);
+        let is_ended = effect == OrderEffect::Ended && !self.has_only_namesake(slot, halt);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.entries().any(|it| {
             !it.order.is_stop && it.order.stop == halt.order.stop && spokes.contains(&it.region)
@@ -145,7 +146,7 @@ impl World {
         } else if seen == Some(Seen::InForce) && is_unchallenged {
             halts.seen.remove(&(slot, position));
             self.violate_halts(slot, &format!("has lost the halt of {stop}"));
-        } else if effect == OrderEffect::Ended && (has_compared || !is_lifted_by_site) {
+        } else if is_ended && (has_compared || !is_lifted_by_site) {
             halts.seen.insert((slot, position), Seen::Lifted);
         }
     }
@@ -245,6 +246,14 @@ impl World {
             halts.given.iter().filter(|it| it.entry.order.stop == *stop && it.ends.contains(halt));
         membership.was_removed(&halt.region)
             || lifts.any(|lift| membership.was_removed(&lift.entry.region))
+    }
+
+    /// Returns true if a halt has not reached a gateway, but another order with its id has. A region
+    /// that has lost its files can use an id again.
+    fn has_only_namesake(&self, slot: Slot, halt: &OrderEntry) -> bool {
+        let mut stored = self.stored_orders(slot);
+        stored.retain(|entry| entry.order.stop == halt.order.stop && entry.id() == halt.id());
+        !stored.is_empty() && stored.iter().all(|entry| entry.order != halt.order)
     }
 
     fn stored_orders(&self, slot: Slot) -> Vec<OrderEntry> {
