@@ -22,6 +22,8 @@ COMMAND = --profile test --locked --workspace --bin antiphon --features antiphon
 QUICK_COMMAND = $(COMMAND:test=dev)
 # The commit that `antiphon version` shows, with "-dirty" if tracked files have changed.
 export ANTIPHON_COMMIT ?= $(shell test -e .git && git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
+# Huge pages save rustc most of its page faults. Antiphon's own allocator does not read this variable.
+export MALLOC_CONF ?= thp:always
 # Runs tests of the workspace, each program within TEST_LIMIT.
 TEST = RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO) test --locked \
   --config "target.'cfg(unix)'.runner = 'timeout --foreground --verbose $(TEST_LIMIT)'" --workspace
@@ -57,10 +59,10 @@ test: ## start: Run the quick tests, and a dozen with real brokers
 	$(TEST) --profile dev --test workspace $(TEST_FLAGS) -- smoke:: || failed=1; exit $$failed
 
 QUICK_PROGRAMS = --test cli --test client --test proto --test wire
-# Huge pages save rustc most of its page faults. The tests then run in two halves, because cargo runs
-# one program at a time, which leaves cores idle at the end of each.
+# The tests run in two halves, because cargo runs one program at a time, which leaves cores idle at the
+# end of each.
 test-quick: ## start: Run the unit tests and compare the golden files, without brokers
-	MALLOC_CONF=thp:always $(TEST) --profile dev --no-run --lib $(QUICK_PROGRAMS) --test workspace
+	$(TEST) --profile dev --no-run --lib $(QUICK_PROGRAMS) --test workspace
 	@$(MAKE) --jobs=2 --output-sync --no-print-directory quick-units quick-programs \
 	  || { echo "A test failed. Its error is above, possibly before the output of tests that passed."; exit 1; }
 
