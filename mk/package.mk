@@ -113,8 +113,8 @@ test-install: ## package: Install a release from its packages, its image, a fold
 	export DEB_COMPRESS="-Zgzip -z1" RPM_COMPRESS=w1.gzdio && $(MAKE) release-files PROFILE=dev
 	$(WITH_NATS) && tests/release/install target/dist
 
-# It compiles everything twice: some 45 minutes of processor time.
-test-reproducible: ## package: Build a release of this commit in two folders, and compare the files
+# The clone compiles everything again.
+test-reproducible: ## package: Build a release here and in a fresh clone, and compare the files
 	tests/release/twice
 
 test-package: program ## package: Install, upgrade and remove the package on a separate systemd, and set up two regions (root)
