@@ -9,6 +9,9 @@ TEST_FLAGS ?=
 TEST_THREADS ?= 4
 # The time after which a test program is ended, so that a test that hangs fails.
 TEST_LIMIT ?= 20m
+# The cargo profile of build, test-real and test-choria-smoke. `test` optimises core and simulator, and
+# `dev` reuses what `make test` has compiled.
+TEST_PROFILE ?= test
 # The cargo profile of packages, images and test-regions: release or dev.
 PROFILE ?= release
 # ANTIPHON=FILE names the program that tests with real servers and benchmarks start. Without it, they build one.
@@ -42,7 +45,7 @@ help:
 	@$(call list,measure,\nMeasure)
 
 build: ## build: Build the antiphon command: target/debug/antiphon
-	$(CARGO) build $(COMMAND)
+	$(CARGO) build $(COMMAND:test=$(TEST_PROFILE))
 
 program: $(if $(ANTIPHON),,build)
 
@@ -80,7 +83,7 @@ test-release-check: ## test: Test that release-check fails and resumes as it sho
 	PYTHONPATH=tests/release python3 -B -m unittest test_check
 
 test-real: program ## test: Run the other tests with real brokers
-	$(WITH_NATS) && $(TEST) --test workspace --test client $(TEST_FLAGS) -- real:: --skip smoke::
+	$(WITH_NATS) && $(TEST) --profile $(TEST_PROFILE) --test workspace --test client $(TEST_FLAGS) -- real:: --skip smoke::
 
 test-simulations: ## test: Run the long simulations: all scenarios, and the seeds that once failed
 	$(TEST) --test sim $(TEST_FLAGS) -- long::

@@ -1,7 +1,7 @@
 # Tests with real servers that need other programs, root, or minutes.
 
 # Runs the ignored tests of the modules that follow.
-IGNORED = $(CARGO) test --locked --workspace --test workspace -- --ignored --nocapture
+IGNORED = $(CARGO) test --profile $(TEST_PROFILE) --locked --workspace --test workspace -- --ignored --nocapture
 # Builds Choria's own programs with Go, which first takes 2 minutes of processor time.
 WITH_CHORIA = CHORIA="$$(.ci/choria)" && export CHORIA
 

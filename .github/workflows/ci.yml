@@ -20,5 +20,5 @@ jobs:
         with:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      # As root, because the tests of the package start their own systemd.
+      # As root, because it installs packages, and a test starts its own sshd.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run

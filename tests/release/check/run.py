@@ -17,7 +17,7 @@ SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "OUTDATED", "
 SHORTCUTS |= {"STEPS", "HOLD"}
 # These would change the platform of the program.
 SHORTCUTS |= {"SYSROOT", "ARCH"}
-SHORTCUT_PREFIXES = ("TEST_FLAGS", "CHAOS_", "SOAK_", "FUZZ_", "CARGO_PROFILE_")
+SHORTCUT_PREFIXES = ("TEST_FLAGS", "TEST_PROFILE", "CHAOS_", "SOAK_", "FUZZ_", "CARGO_PROFILE_")
 # The exit codes of .ci/step.
 OUTCOMES: dict[int, results.Outcome] = {0: "passed", 77: "skipped"}
 
