@@ -9,8 +9,8 @@ TEST_FLAGS ?=
 TEST_THREADS ?= 4
 # The time after which a test program is ended, so that a test that hangs fails.
 TEST_LIMIT ?= 20m
-# The cargo profile of build, test-real and test-choria-smoke. `test` optimises core and simulator, and
-# `dev` reuses what `make test` has compiled.
+# The cargo profile of build, test-real and test-choria-smoke. `test` optimises core and simulator.
+# `dev` reuses what `make test` has compiled, and leaves out the long tests.
 TEST_PROFILE ?= test
 # The cargo profile of packages, images and test-regions: release or dev.
 PROFILE ?= release
@@ -51,7 +51,7 @@ program: $(if $(ANTIPHON),,build)
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes some 13 minutes of processor time."
+	  || echo "Building Antiphon. The first time, this takes some 19 minutes of processor time."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # A test's module decides its tier: see CONTRIBUTING.md. The tests of `cli` make cargo build the
@@ -83,7 +83,8 @@ test-release-check: ## test: Test that release-check fails and resumes as it sho
 	PYTHONPATH=tests/release python3 -B -m unittest test_check
 
 test-real: program ## test: Run the other tests with real brokers
-	$(WITH_NATS) && $(TEST) --profile $(TEST_PROFILE) --test workspace --test client $(TEST_FLAGS) -- real:: --skip smoke::
+	$(WITH_NATS) && $(TEST) --profile $(TEST_PROFILE) --test workspace --test client $(TEST_FLAGS) \
+	  -- real:: --skip smoke:: $(if $(filter dev,$(TEST_PROFILE)),--skip long::)
 
 test-simulations: ## test: Run the long simulations: all scenarios, and the seeds that once failed
 	$(TEST) --test sim $(TEST_FLAGS) -- long::

@@ -74,33 +74,45 @@ mod smoke {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cut_and_a_silent_link_are_routed_around_and_used_again() {
-    let fabric = Fabric::up(|options| {
-        options.relayed = Relayed::Links;
-        options.gateway_settings = even_costs();
-    })
-    .await;
-    let relays = fabric.lab.link_relays("eu", "us");
-    let stream = Stream::begin(&fabric.lab, "eu").await;
-    relays.iter().for_each(|relay| relay.cut());
-    assert_by_way_of(&fabric, "ap").await;
-    until_complete(&fabric).await;
-    relays.iter().for_each(|relay| relay.restore());
-    fabric.whole().await;
-    let silenced = Instant::now();
-    relays.iter().for_each(|relay| relay.black_hole());
-    assert_by_way_of(&fabric, "ap").await;
-    until_complete(&fabric).await;
-    let returns = Instant::now();
-    relays.iter().for_each(|relay| relay.restore());
-    fabric.whole().await;
-    assert_by_way_of(&fabric, "us").await;
-    assert_complete(&fabric).await;
-    let seen = stream.end().await;
-    let (us, eu) = (fabric.nodes_of("us"), fabric.nodes_of("eu"));
-    assert_eq!(seen.doubled(), 0, "of {}", seen.requests());
-    assert_eq!(seen.outage(returns, &us, &eu).lost, 0, "traffic returns to the link without loss");
-    println!("{} requests, a silent link: {:?}", seen.requests(), seen.outage(silenced, &us, &eu));
-    fabric.conserved().await;
+mod long {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_cut_and_a_silent_link_are_routed_around_and_used_again() {
+        let fabric = Fabric::up(|options| {
+            options.relayed = Relayed::Links;
+            options.gateway_settings = even_costs();
+        })
+        .await;
+        let relays = fabric.lab.link_relays("eu", "us");
+        let stream = Stream::begin(&fabric.lab, "eu").await;
+        relays.iter().for_each(|relay| relay.cut());
+        assert_by_way_of(&fabric, "ap").await;
+        until_complete(&fabric).await;
+        relays.iter().for_each(|relay| relay.restore());
+        fabric.whole().await;
+        let silenced = Instant::now();
+        relays.iter().for_each(|relay| relay.black_hole());
+        assert_by_way_of(&fabric, "ap").await;
+        until_complete(&fabric).await;
+        let returns = Instant::now();
+        relays.iter().for_each(|relay| relay.restore());
+        fabric.whole().await;
+        assert_by_way_of(&fabric, "us").await;
+        assert_complete(&fabric).await;
+        let seen = stream.end().await;
+        let (us, eu) = (fabric.nodes_of("us"), fabric.nodes_of("eu"));
+        assert_eq!(seen.doubled(), 0, "of {}", seen.requests());
+        assert_eq!(
+            seen.outage(returns, &us, &eu).lost,
+            0,
+            "traffic returns to the link without loss"
+        );
+        println!(
+            "{} requests, a silent link: {:?}",
+            seen.requests(),
+            seen.outage(silenced, &us, &eu)
+        );
+        fabric.conserved().await;
+    }
 }

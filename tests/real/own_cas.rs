@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::real::{outage, rolling::RATE, services};
+use crate::real::{long::rolling::RATE, outage, services};
 
 const REGIONS: [&str; 3] = ["eu", "us", "ap"];
 const BROADCAST: &str = "mcollective.broadcast.agent.discovery";

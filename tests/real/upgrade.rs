@@ -7,7 +7,7 @@ use antiphon_tests::{Fabric, Load, program, run};
 
 use crate::real::{
     lasting_halts::{at, exiting_with, until_halted},
-    rolling::RATE,
+    long::rolling::RATE,
 };
 
 /// The environment variable with the path of the previous release's `antiphon` binary.

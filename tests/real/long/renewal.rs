@@ -5,7 +5,7 @@ use std::time::Duration;
 use antiphon_lab::{pki::Profile, wait};
 use antiphon_tests::{Fabric, Load};
 
-use crate::real::rolling::RATE;
+use crate::real::long::rolling::RATE;
 
 /// The region whose gateway dials. The first gateway of the first region is the seed of a lab, so
 /// the other region dials it.
