@@ -9,7 +9,7 @@ use super::rooms::files;
 /// Each tier, and the paths in which a target of `make` looks for it.
 const TIERS: &[(&str, &[&str])] = &[
     ("slow", &["crates/", "tests/"]),
-    ("long", &["crates/sim/tests/sim/", "crates/core/src/"]),
+    ("long", &["crates/sim/tests/sim/", "crates/core/src/", "tests/real"]),
     ("real", &["tests/main.rs", "crates/client/tests/client/"]),
     ("smoke", &["tests/real"]),
 ];
