@@ -32,7 +32,6 @@ mod long {
         for (file, text) in scenarios().into_iter().filter(|(file, _)| file.contains(&only)) {
             let plan = Scenario::parse(&file, &text).and_then(|one| one.plan(&file, &text));
             let plan = plan.unwrap_or_else(|error| panic!("{error}"));
-            assert!(!plan.seeds.is_empty(), "{file}: no seeds");
             for seed in &plan.seeds {
                 let outcome = run(&plan, *seed, gateway);
                 if !outcome.is_good() {
@@ -51,6 +50,15 @@ mod long {
         let (one, two) = (run(&plan, 7, gateway), run(&plan, 7, gateway));
         assert_eq!(one, two);
         assert_ne!(one.trace, run(&plan, 8, gateway).trace, "another seed, another trace");
+    }
+}
+
+#[test]
+fn every_scenario_is_valid() {
+    for (file, text) in scenarios() {
+        let plan = Scenario::parse(&file, &text).and_then(|scenario| scenario.plan(&file, &text));
+        let plan = plan.unwrap_or_else(|error| panic!("{error}"));
+        assert!(!plan.seeds.is_empty(), "{file}: no seeds");
     }
 }
 
