@@ -73,10 +73,12 @@ release: ## build: Write packages, image, chart, Puppet module, list of componen
 	deploy/release/committed
 	$(MAKE) release-files
 
+# The folder is emptied first.
+RELEASE_FOLDER = $(OUT)/dist
 release-files: rpmbuild
 	$(MAKE) package-program
 	$(MAKE) image-root
-	$(PACKAGED) deploy/release/build $(OUT)/package/antiphon $(OUT)/image $(OUT)/dist $(ALLOCATOR)
+	$(PACKAGED) deploy/release/build $(OUT)/package/antiphon $(OUT)/image "$(RELEASE_FOLDER)" $(ALLOCATOR)
 
 test-image: program ## package: Test the container's files: run a lab's gateway from them (root)
 	$(WITH_NATS) && $(MAKE) image-root PROFILE=$(PROFILE) \
