@@ -9,9 +9,12 @@ TEST_FLAGS ?=
 TEST_THREADS ?= 4
 # The time after which a test program is ended, so that a test that hangs fails.
 TEST_LIMIT ?= 20m
-# The cargo profile of build, test-real and test-choria-smoke. `test` optimises core and simulator.
-# `dev` reuses what `make test` has compiled, and leaves out the long tests.
+# The cargo profile of `build` and of the tests that start its program. `test` optimises core and simulator.
+# `dev` reuses what `make test` has compiled, but is too slow under load: test-real then omits its long tests.
 TEST_PROFILE ?= test
+ifeq ($(filter test dev,$(TEST_PROFILE)),)
+$(error TEST_PROFILE must be test or dev, found "$(TEST_PROFILE)")
+endif
 # The cargo profile of packages, images and test-regions: release or dev.
 PROFILE ?= release
 # ANTIPHON=FILE names the program that tests with real servers and benchmarks start. Without it, they build one.
@@ -51,7 +54,7 @@ program: $(if $(ANTIPHON),,build)
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes some 19 minutes of processor time."
+	  || echo "Building Antiphon. The first time, this takes some 19 minutes of CPU time."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # A test's module decides its tier: see CONTRIBUTING.md. The tests of `cli` make cargo build the

@@ -78,6 +78,10 @@ class ReleaseCheck(unittest.TestCase):
         self.assertEqual(self.check("--steps", "test-chaos", CHAOS_SEEDS="1"), (0, [BUILD.name, "test-chaos"]))
         self.assertIn("is not ready", self.output)
 
+    def test_profile_without_the_long_tests_does_not_reach_a_step(self):
+        self.recipe("test-real", '[ -z "$TEST_PROFILE" ]')
+        self.assertEqual(self.check("--steps", "test-real", TEST_PROFILE="dev"), (0, [BUILD.name, "test-real"]))
+
     def test_selection_of_steps_does_not_reach_a_step(self):
         self.recipe("test-cluster", '[ -z "$STEPS" ]')
         self.assertEqual(self.check("--steps", "test-cluster", STEPS="test-cluster"), (0, ["test-cluster"]))
