@@ -105,10 +105,10 @@ fn every_check_has_evidence_that_fails_it_and_no_other() {
         let failed = failed(&check::run(&evidence));
         let also = ALSO.iter().filter(|(one, _)| *one == code).map(|(_, also)| *also);
         if failed != also.chain([code]).collect() {
-            wrong.push((code, failed));
+            wrong.push(format!("the case must fail only {code}, but fails {failed:?}"));
         }
     }
-    assert!(wrong.is_empty(), "{wrong:?}");
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
 /// This check never fails. It reports which pairs were not pinged.
