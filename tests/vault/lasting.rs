@@ -145,7 +145,11 @@ async fn certificates_of_a_minute_are_renewed_under_load_and_end_when_vault_stay
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes a quarter of an hour: make soak-vault"]
 async fn ten_sealed_minutes_leave_the_old_certificate_in_force() {
-    let vault = Vault::up().await;
+    let vault = Vault::bare().await;
+    // Vault signs no certificate that begins before its CA, so the CA is backdated too.
+    vault.run(&["secrets", "enable", "pki"]);
+    vault.run(&["write", "pki/root/generate/internal", "common_name=CA", "not_before_duration=1h"]);
+    vault.set_up(&["--fabric", "acme", "--region", "eu:gw.eu.example.net"]);
     vault.run(&["patch", &format!("pki/roles/{ROLE}"), "not_before_duration=28m"]);
     let mut fabric = fabric(&vault, "16m").await;
     // When a gateway finds a certificate at its start, the whole lifetime counts.
