@@ -106,7 +106,12 @@ async fn the_next_registration_replaces_what_an_unreachable_region_missed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
-    let (fabric, mut centre) = up(|options| options.relayed = Relayed::Links).await;
+    let (fabric, mut centre) = up(|options| {
+        options.relayed = Relayed::Links;
+        // The windows of several links would hold nearly all events, so that none waits.
+        options.gateways = 1;
+    })
+    .await;
     // One subscription for events and the request, so that they keep their order.
     let mut observer = Peer::connect(&fabric.lab, "us").await;
     observer.subscribe("mcollective.broadcast.agent.*").await;
@@ -119,14 +124,19 @@ async fn a_request_overtakes_events_that_wait_for_a_slow_region() {
     set_delay(Duration::from_millis(300));
     let mut client = Peer::connect(&fabric.lab, "eu").await;
     // Data that compresses well would fit on the link all at once, and delay no request.
-    for node in 0..NODES {
+    let noisy_registration = |node: usize| {
         let hash = |part| BuildHasherDefault::<DefaultHasher>::default().hash_one((node, part));
         let noise: Vec<_> = (0..800).map(|part: u32| format!("{:016x}", hash(part))).collect();
-        let message = registration(&format!("n{node}.example.net"), &noise.concat());
+        registration(&format!("n{node}.example.net"), &noise.concat())
+    };
+    // All messages are made first, because a busy machine makes them slower than the link sends them.
+    let registrations: Vec<_> = (0..NODES).map(noisy_registration).collect();
+    let (request, _) = Caller::new(&fabric.lab).ping(1);
+    for message in registrations {
         client.publish(REGISTRATION, message).await;
     }
     client.barrier().await;
-    client.publish(DISCOVERY, Caller::new(&fabric.lab).ping(1).0).await;
+    client.publish(DISCOVERY, request).await;
 
     let deadline = Instant::now() + PATIENCE;
     let mut before = 0;
