@@ -112,7 +112,10 @@ def pods(objects):
     for name, workload in chart.of_kind(objects, "StatefulSet").items():
         template = workload["spec"]["template"]
         metadata = {**template["metadata"], "name": f"{name}-0"}
-        yield {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]}
+        claims = [claim["metadata"]["name"] for claim in workload["spec"].get("volumeClaimTemplates", [])]
+        claimed = [{"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}-0"}} for claim in claims]
+        spec = {**template["spec"], "volumes": claimed + template["spec"]["volumes"]}
+        yield {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
 def access_problems(server, where, objects):
