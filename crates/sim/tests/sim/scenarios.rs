@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use antiphon_sim::{Outcome, Scenario, gateway, run};
+use antiphon_sim::{Outcome, Plan, Scenario, gateway, run};
 
 /// Returns the file name and the text of each scenario, in order of their names.
 fn scenarios() -> Vec<(String, String)> {
@@ -15,6 +15,14 @@ fn scenarios() -> Vec<(String, String)> {
         (format!("simulations/{name}"), fs::read_to_string(path).unwrap())
     };
     files.iter().map(|path| named(path)).collect()
+}
+
+/// Returns the plan of a scenario. Panics if the scenario is invalid or has no seeds.
+fn checked_plan(file: &str, text: &str) -> Plan {
+    let plan = Scenario::parse(file, text).and_then(|scenario| scenario.plan(file, text));
+    let plan = plan.unwrap_or_else(|error| panic!("{error}"));
+    assert!(!plan.seeds.is_empty(), "{file}: no seeds");
+    plan
 }
 
 fn failure(file: &str, outcome: &Outcome) -> String {
@@ -30,8 +38,7 @@ mod long {
         let only = std::env::var("SCENARIO").unwrap_or_default();
         let mut failures = Vec::new();
         for (file, text) in scenarios().into_iter().filter(|(file, _)| file.contains(&only)) {
-            let plan = Scenario::parse(&file, &text).and_then(|one| one.plan(&file, &text));
-            let plan = plan.unwrap_or_else(|error| panic!("{error}"));
+            let plan = checked_plan(&file, &text);
             for seed in &plan.seeds {
                 let outcome = run(&plan, *seed, gateway);
                 if !outcome.is_good() {
@@ -46,7 +53,7 @@ mod long {
     fn the_same_seed_leaves_the_same_trace() {
         let (file, text) =
             scenarios().into_iter().find(|(file, _)| file.contains("flapping")).unwrap();
-        let plan = Scenario::parse(&file, &text).unwrap().plan(&file, &text).unwrap();
+        let plan = checked_plan(&file, &text);
         let (one, two) = (run(&plan, 7, gateway), run(&plan, 7, gateway));
         assert_eq!(one, two);
         assert_ne!(one.trace, run(&plan, 8, gateway).trace, "another seed, another trace");
@@ -56,9 +63,7 @@ mod long {
 #[test]
 fn every_scenario_is_valid() {
     for (file, text) in scenarios() {
-        let plan = Scenario::parse(&file, &text).and_then(|scenario| scenario.plan(&file, &text));
-        let plan = plan.unwrap_or_else(|error| panic!("{error}"));
-        assert!(!plan.seeds.is_empty(), "{file}: no seeds");
+        checked_plan(&file, &text);
     }
 }
 
