@@ -48,6 +48,8 @@ struct Copying {
     operation: Option<Output>,
     inputs: VecDeque<Input>,
     steps: u32,
+    /// True if the bucket has to be counted. An operation delays that, as in the real driver.
+    is_count_due: bool,
     next: Duration,
 }
 
@@ -76,6 +78,7 @@ fn copying(mut config: Config, seed: u64, now: Now) -> Box<dyn Machine> {
         operation: None,
         inputs: VecDeque::new(),
         steps: 0,
+        is_count_due: false,
         next: now.mono,
     })
 }
@@ -88,10 +91,11 @@ impl Copying {
             self.inputs.push_back(Input::Source(source));
         }
         self.inputs.push_back(Input::Tick);
+        self.is_count_due |= self.steps.is_multiple_of(40);
         if let Some(operation) = self.operation.take() {
             return self.finish(operation, bucket);
         }
-        let is_due = self.steps.is_multiple_of(40);
+        let is_due = std::mem::take(&mut self.is_count_due);
         match self.watched {
             Some(_) if !self.has_broker => {
                 self.watched = None;
