@@ -250,6 +250,10 @@ impl Machine for Liar {
         self.machine.snapshot(now)
     }
 
+    fn gateway(&self) -> Option<&Gateway> {
+        Some(&self.machine)
+    }
+
     fn is_malicious(&self) -> bool {
         true
     }
