@@ -75,6 +75,8 @@ pub(crate) struct Unreached {
     pub(crate) is_linked: bool,
     pub(crate) has_adverts: bool,
     pub(crate) is_member: bool,
+    /// False if this gateway is not meant to reach the region, such as one that its policy shuts out.
+    pub(crate) is_wanted: bool,
     /// True if an operator has removed the region, or if it is another spoke of our hub.
     pub(crate) is_gone: bool,
 }
@@ -211,7 +213,20 @@ impl Roster {
         config: &Config,
         now: Now,
     ) {
-        self.regions.retain(|region, it| it.review(unreached.get(region), claims.get(region), now));
+        let mut ended = BTreeSet::new();
+        for (region, expected) in &mut self.regions {
+            if !expected.review(unreached.get(region), claims.get(region), now) {
+                ended.insert(region.clone());
+            }
+        }
+        // A lost hub cannot say whether it still expects its sites, so they stay as long as it does.
+        let is_missed = |region: &RegionId| {
+            unreached.get(region).is_some_and(|signs| signs.is_wanted && !signs.is_gone)
+        };
+        let is_lost_hub = |hub: &RegionId| is_missed(hub) && !ended.contains(hub);
+        self.regions.retain(|region, it| {
+            !ended.contains(region) || (is_missed(region) && it.hubs.iter().any(is_lost_hub))
+        });
         for region in self.regions.keys() {
             if !unreached.contains_key(region) && !config.spokes.contains(region) {
                 self.roles.on_reached(region);
@@ -410,6 +425,7 @@ mod tests {
             let signs = Unreached {
                 cause,
                 is_member,
+                is_wanted: true,
                 is_linked: false,
                 has_adverts: false,
                 is_gone: false,
@@ -421,6 +437,39 @@ mod tests {
             }
 
             assert_eq!(roster.get(&region).is_some(), is_expected, "{unreached:?} for {seconds} s");
+        }
+    }
+
+    #[test]
+    fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
+        let cause = AbsenceCause::Unreachable;
+        let lost = || Unreached {
+            cause,
+            is_member: false,
+            is_wanted: true,
+            is_linked: false,
+            has_adverts: false,
+            is_gone: false,
+        };
+        for (case, of_hub, of_site, seconds, is_expected) in [
+            ("hub is lost", Some(lost()), lost(), 60, true),
+            ("hub no longer reports it", None, lost(), 60, false),
+            ("hub is given up", Some(lost()), lost(), LOST_FOR.as_secs(), false),
+            ("hub is shut out", Some(Unreached { is_wanted: false, ..lost() }), lost(), 60, false),
+            ("site is removed", Some(lost()), Unreached { is_gone: true, ..lost() }, 60, false),
+        ] {
+            let (mut roster, hub) = with_region();
+            let site: RegionId = "shop".parse().unwrap();
+            let report = ExpectedRegion::absent(site.clone(), new_absence(cause, at(0)), [].into());
+            roster.on_claims(vec![(hub.clone(), report)]);
+            let mut unreached = BTreeMap::from([(site.clone(), of_site)]);
+            unreached.extend(of_hub.map(|signs| (hub, signs)));
+
+            for now in [at(0), at(seconds)] {
+                roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
+            }
+
+            assert_eq!(roster.get(&site).is_some(), is_expected, "{case}");
         }
     }
 

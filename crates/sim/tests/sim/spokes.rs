@@ -235,6 +235,33 @@ fn records_name_the_sites_that_are_off_among_a_thousand_in_three_nights() {
 }
 
 #[test]
+fn records_name_a_site_that_only_the_hub_knew_while_the_hub_is_lost() {
+    let mut world = hub_and_spokes(5, 5);
+    let (dc, hubs) = (host(&world, "dc-1"), [host(&world, "hub-1"), host(&world, "hub-2")]);
+    world.set_away(&region("hub"), SECOND * 3600);
+    world.kill(host(&world, "site-4-1"), Ending::Silent);
+    world.kill(dc, Ending::Silent);
+    wait(&mut world, SECOND * 900);
+    // The data centre starts without stored regions.
+    world.start(dc);
+    wait(&mut world, SECOND * 60);
+    assert_eq!(missed(&mut world, "dc", 5), [1, 0]);
+
+    for hub in hubs {
+        world.kill(hub, Ending::Silent);
+    }
+    wait(&mut world, SECOND * 60);
+    // `site-3` has a link of its own with the data centre.
+    assert_eq!(missed(&mut world, "dc", 5), [0, 4]);
+
+    for hub in hubs {
+        world.start(hub);
+    }
+    wait(&mut world, SECOND * 120);
+    assert_eq!(missed(&mut world, "dc", 5), [1, 0]);
+}
+
+#[test]
 fn spokes_part_and_meet_again_at_a_reload() {
     let mut world = hub_and_spokes(5, 5);
     let sites = Spokes { regions: ["site-*".parse().unwrap()].into(), ..Spokes::default() };

@@ -258,6 +258,7 @@ impl Gateway {
                 is_linked: ages.contains_key(region),
                 has_adverts: self.adverts.database().gateways_of(region).next().is_some(),
                 is_member: self.is_member(region),
+                is_wanted: self.is_wanted(region),
                 is_gone: self.removed_regions().contains(region) || self.is_apart(region),
             };
             all.insert(region.clone(), unreached);
