@@ -57,6 +57,12 @@ impl Watch {
         self.malicious.contains(region)
     }
 
+    /// Returns true for a spoke of a malicious hub. The hub can withhold the messages and adverts
+    /// that it should carry to and from the spoke.
+    pub(super) fn has_malicious_hub(&self, region: &RegionId) -> bool {
+        self.spokes.contains(region) && self.hubs.iter().any(|hub| self.is_malicious(hub))
+    }
+
     pub(crate) fn policy_applied(&mut self, at: Duration, slot: Slot, policy: Policy) {
         self.policies.applied(at, slot, policy);
     }
@@ -101,12 +107,7 @@ impl Watch {
     /// Returns the nodes of one region that must answer a request but have not. Nodes may stay
     /// silent because of policies, hints and moves.
     pub fn missing_required(&self, asked: &SentRequest, region: &RegionId) -> Vec<Identity> {
-        // Spokes reach others only through a hub, so a malicious one can cut them off.
-        let is_cut_off = |id: &RegionId| {
-            asked.region != *region
-                && self.spokes.contains(id)
-                && self.hubs.iter().any(|hub| self.malicious.contains(hub))
-        };
+        let is_cut_off = |id: &RegionId| asked.region != *region && self.has_malicious_hub(id);
         if [&asked.region, region].iter().any(|id| self.malicious.contains(*id) || is_cut_off(id)) {
             return Vec::new();
         }

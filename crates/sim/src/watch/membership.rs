@@ -115,6 +115,13 @@ impl World {
         }
     }
 
+    /// Returns true if a list has revoked a gateway, or removed its region.
+    pub(super) fn is_shut_out(&self, view: &Snapshot) -> bool {
+        let Snapshot { region, gateway, .. } = view;
+        let mut lists = self.slots().filter_map(|slot| self.honest_list(slot));
+        lists.any(|list| list.is_removed(region) || is_revoked(list, region, gateway))
+    }
+
     fn honest_list(&self, slot: Slot) -> Option<&RegionList> {
         let config = self.config(slot);
         config.regions.as_ref()?;

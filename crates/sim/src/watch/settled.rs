@@ -45,7 +45,7 @@ impl World {
         let honest = |view: &Snapshot| !self.watch().is_malicious(&view.region);
         let views: Vec<_> = views.into_iter().filter(honest).collect();
         let mut found = live_routes(&living, &views);
-        found.extend(agreed(&views, &self.watch().spokes));
+        found.extend(agreed(self, &views));
         found.extend(views.iter().filter_map(|view| knows_other_spoke(view, &self.watch().spokes)));
         if what == Settled::Accounts {
             found.extend(views.iter().flat_map(nothing_pending));
@@ -180,7 +180,8 @@ fn knows_other_spoke(view: &Snapshot, spokes: &Spokes) -> Option<Found> {
 }
 
 /// Checks that each gateway knows the latest links of all gateways that it can reach.
-fn agreed(views: &[Snapshot], spokes: &Spokes) -> Vec<Found> {
+fn agreed(world: &World, views: &[Snapshot]) -> Vec<Found> {
+    let watch = world.watch();
     let regions: BTreeMap<_, _> = views.iter().map(|view| (&view.gateway, &view.region)).collect();
     let mut found = Vec::new();
     for truth in views {
@@ -193,9 +194,18 @@ fn agreed(views: &[Snapshot], spokes: &Spokes) -> Vec<Found> {
                     && (member.route.is_some() || member.gateway == view.gateway)
             };
             let Some(seen) = view.gateways.iter().find(reached) else { continue };
+            // A malicious region has taken this name. The real gateway cannot get it back, because
+            // its adverts are refused or withheld.
+            if watch.is_malicious(&seen.region)
+                && (world.is_shut_out(truth)
+                    || watch.has_malicious_hub(&truth.region)
+                    || watch.has_malicious_hub(&view.region))
+            {
+                continue;
+            }
             // A spoke does not know the links of other spokes.
             let is_shown = |peer: &&GatewayId| {
-                regions.get(peer).is_none_or(|its| !spokes.separates(&view.region, its))
+                regions.get(peer).is_none_or(|its| !watch.spokes.separates(&view.region, its))
             };
             let shown = seen.adjacencies.keys().filter(is_shown);
             let same = shown.eq(own.adjacencies.keys().filter(is_shown))
