@@ -190,7 +190,7 @@ fn every_planted_defect_is_caught() {
 /// `LIAR_FROM` the first seed.
 #[test]
 fn a_malicious_region_harms_only_itself() {
-    let setting = |name| std::env::var(name).ok().and_then(|value| value.parse::<u64>().ok());
+    let setting = |name| std::env::var(name).ok().map(|value| value.parse::<u64>().expect(name));
     let (first, count) = (setting("LIAR_FROM").unwrap_or(1), setting("LIAR_SEEDS").unwrap_or(30));
     let next = AtomicU64::new(first);
     let try_all = || {
