@@ -440,28 +440,47 @@ mod tests {
         }
     }
 
-    #[test]
-    fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
-        let cause = AbsenceCause::Unreachable;
-        let lost = || Unreached {
-            cause,
+    fn lost() -> Unreached {
+        Unreached {
+            cause: AbsenceCause::Unreachable,
             is_member: false,
             is_wanted: true,
             is_linked: false,
             has_adverts: false,
             is_gone: false,
-        };
+        }
+    }
+
+    /// Returns a roster, a hub in it, and a site that it knows only from the report of that hub.
+    fn with_reported_site() -> (Roster, RegionId, RegionId) {
+        let (mut roster, hub) = with_region();
+        let site: RegionId = "shop".parse().unwrap();
+        let absence = new_absence(AbsenceCause::Unreachable, at(0));
+        let collectives = ["mcollective".parse().unwrap()].into();
+        let report = ExpectedRegion::absent(site.clone(), absence, collectives);
+        roster.on_claims(vec![(hub.clone(), report)]);
+        (roster, hub, site)
+    }
+
+    #[test]
+    fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
+        let stopped = || Unreached { cause: AbsenceCause::Stopped, ..lost() };
         for (case, of_hub, of_site, seconds, is_expected) in [
             ("hub is lost", Some(lost()), lost(), 60, true),
             ("hub no longer reports it", None, lost(), 60, false),
             ("hub is given up", Some(lost()), lost(), LOST_FOR.as_secs(), false),
+            ("hub has left", Some(stopped()), lost(), 60, false),
+            (
+                "member is stopped",
+                Some(Unreached { is_member: true, ..stopped() }),
+                lost(),
+                60,
+                true,
+            ),
             ("hub is shut out", Some(Unreached { is_wanted: false, ..lost() }), lost(), 60, false),
             ("site is removed", Some(lost()), Unreached { is_gone: true, ..lost() }, 60, false),
         ] {
-            let (mut roster, hub) = with_region();
-            let site: RegionId = "shop".parse().unwrap();
-            let report = ExpectedRegion::absent(site.clone(), new_absence(cause, at(0)), [].into());
-            roster.on_claims(vec![(hub.clone(), report)]);
+            let (mut roster, hub, site) = with_reported_site();
             let mut unreached = BTreeMap::from([(site.clone(), of_site)]);
             unreached.extend(of_hub.map(|signs| (hub, signs)));
 
@@ -471,6 +490,20 @@ mod tests {
 
             assert_eq!(roster.get(&site).is_some(), is_expected, "{case}");
         }
+    }
+
+    #[test]
+    fn site_of_a_lost_hub_is_expected_after_a_restart() {
+        let (before, hub, site) = with_reported_site();
+        let mut roster = Roster::new(2);
+        for stored in before.stored(at(0).mono) {
+            roster.merge(stored, at(0));
+        }
+        let unreached = [(hub, lost()), (site.clone(), lost())].into();
+
+        roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), at(60));
+
+        assert!(roster.get(&site).is_some_and(|site| site.absence.is_some()));
     }
 
     #[test]
