@@ -196,11 +196,10 @@ fn agreed(world: &World, views: &[Snapshot]) -> Vec<Found> {
             let Some(seen) = view.gateways.iter().find(reached) else { continue };
             // A malicious region has taken this name. The real gateway cannot get it back, because
             // its adverts are refused or withheld.
-            if watch.is_malicious(&seen.region)
-                && (world.is_shut_out(truth)
-                    || watch.has_malicious_hub(&truth.region)
-                    || watch.has_malicious_hub(&view.region))
-            {
+            let is_withheld = truth.region != view.region
+                && (watch.has_malicious_hub(&truth.region)
+                    || watch.has_malicious_hub(&view.region));
+            if watch.is_malicious(&seen.region) && (is_withheld || world.is_shut_out(truth)) {
                 continue;
             }
             // A spoke does not know the links of other spokes.
