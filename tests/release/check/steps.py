@@ -8,7 +8,8 @@ class Step:
     """A target of make."""
 
     name: str
-    # True if it follows, checks or packs pages of the manual, so that a change of these repeats it.
+    # True if it follows or checks pages of the manual, so that a change of these repeats it. Other steps
+    # may pack the pages too, but test-package and test-release already show that this works.
     reads_documents: bool = False
     # True if it starts the program that the step BUILD has made.
     needs_program: bool = True
