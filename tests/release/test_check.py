@@ -82,6 +82,10 @@ class ReleaseCheck(unittest.TestCase):
         self.recipe("test-real", '[ -z "$TEST_PROFILE" ]')
         self.assertEqual(self.check("--steps", "test-real", TEST_PROFILE="dev"), (0, [BUILD.name, "test-real"]))
 
+    def test_selection_of_defects_and_seeds_does_not_reach_a_step(self):
+        self.recipe("sim", '[ -z "$DEFECT$LIAR_SEEDS" ]')
+        self.assertEqual(self.check("--steps", "sim", DEFECT="none", LIAR_SEEDS="1"), (0, ["sim"]))
+
     def test_selection_of_steps_does_not_reach_a_step(self):
         self.recipe("test-cluster", '[ -z "$STEPS" ]')
         self.assertEqual(self.check("--steps", "test-cluster", STEPS="test-cluster"), (0, ["test-cluster"]))

@@ -15,6 +15,8 @@ SHIPPED = results.FOLDER / "antiphon"
 SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "OUTDATED", "PROFILE", "RATE", "SITES", "UPDATE"}
 # make exports the STEPS of release-check, but test-cluster selects its own steps with that name.
 SHORTCUTS |= {"STEPS", "HOLD"}
+# These select single scenarios and planted defects, or change the number of random cases.
+SHORTCUTS |= {"SCENARIO", "DEFECT", "LIAR_FROM", "LIAR_SEEDS", "MUTATIONS", "MUTATION_SEED", "PROPTEST_CASES"}
 # These would change the platform of the program.
 SHORTCUTS |= {"SYSROOT", "ARCH"}
 SHORTCUT_PREFIXES = ("TEST_FLAGS", "TEST_PROFILE", "CHAOS_", "SOAK_", "FUZZ_", "CARGO_PROFILE_")
