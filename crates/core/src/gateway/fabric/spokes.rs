@@ -214,9 +214,7 @@ impl Gateway {
         let names_us = |notice: &SpokeNotice| notice.spokes.contains(self.region());
         let spreads = seeds.values().filter(|notice| names_us(notice)).map(|notice| notice.spread);
         let spread = spreads.max().unwrap_or_default();
-        let is_spoke = self.config.spokes.is_empty()
-            && self.has_heard_all_seeds()
-            && seeds.values().all(names_us);
+        let is_spoke = self.is_spoke_so_far() && self.has_heard_all_seeds();
         let notices = seeds.values().filter(|_| is_spoke);
         let mut accepted: Vec<Spokes> = notices.map(|notice| notice.spokes.clone()).collect();
         accepted.dedup();
@@ -235,6 +233,15 @@ impl Gateway {
                 self.actions.extend(self.adverts.digests(&self.peers, self.now));
             }
         }
+    }
+
+    /// Returns true if seeds have answered, and each of them names our region as a spoke. A seed that
+    /// is still silent may contradict them.
+    pub(crate) fn is_spoke_so_far(&self) -> bool {
+        let seeds = &self.fabric.role.seeds;
+        self.config.spokes.is_empty()
+            && !seeds.is_empty()
+            && seeds.values().all(|notice| notice.spokes.contains(self.region()))
     }
 
     /// Returns true if each seed has answered, and has sent its notice if it has one. Otherwise the

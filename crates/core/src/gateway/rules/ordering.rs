@@ -84,9 +84,10 @@ impl Gateway {
         }
     }
 
-    /// Returns a region whose halt this gateway may not lift because it is a spoke.
+    /// Returns a region whose halt this gateway may not lift because it is a spoke. It does not wait for
+    /// silent seeds: until they answer, a data centre may not know it as a site, and accept its lift.
     fn halting_beyond_spoke(&self, stop: &Stop) -> Option<RegionId> {
-        if !self.adverts.sharing().is_spoke() || self.policy().halts != Halts::Shared {
+        if !self.is_spoke_so_far() || self.policy().halts != Halts::Shared {
             return None;
         }
         let mut halting = self.rules.orders.store().halting(stop);

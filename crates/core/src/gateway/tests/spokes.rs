@@ -21,10 +21,15 @@ fn notify(bench: &mut Bench, link: LinkId, patterns: &[&str]) {
 
 /// Returns `eu-1`, which has links with its seeds `hub-1` and `dc-1`, and has heard of `ap`.
 fn site() -> Bench {
+    site_with(&[(LINK, "hub"), (OTHER, "dc")])
+}
+
+/// Returns the same with only these links. The other seed is silent.
+fn site_with(links: &[(LinkId, &str)]) -> Bench {
     let mut config = config("eu", "eu-1");
     config.seeds = ["hub-1:7440", "dc-1:7440"].map(|seed| seed.parse().unwrap()).into();
     let mut bench = Bench::unlinked(config.clone());
-    for ((link, region), endpoint) in [(LINK, "hub"), (OTHER, "dc")].into_iter().zip(config.seeds) {
+    for ((link, region), endpoint) in links.iter().copied().zip(config.seeds) {
         let (peer, dialed) =
             (hello(region, &format!("{region}-1"), 5), Some(DialTarget::Seed { endpoint }));
         bench.handle(Event::LinkUp { link, peer, dialed });
@@ -76,8 +81,8 @@ fn spoke_notice_of_another_peer_than_a_seed_is_not_followed() {
     assert!(!bench.gateway.is_apart(&"ap".parse().unwrap()));
 }
 
-#[test]
-fn spoke_cannot_lift_the_halt_of_a_hub() {
+/// Passes a halt of the hub to a gateway. Returns the command that lifts it.
+fn halt_by_hub(bench: &mut Bench) -> OrderGiven {
     let stop = Stop::Collective { collective: "mcollective".parse().unwrap() };
     let (by, reason) = ("root".to_owned(), "leak".to_owned());
     let lift = OrderGiven {
@@ -97,10 +102,28 @@ fn spoke_cannot_lift_the_halt_of_a_hub() {
         until: at(100).unix,
         ends: None,
     };
-    let mut bench = site();
     bench.handle(signed_order("hub", order));
-    assert_eq!(bench.gateway.may_order(&lift), Ok(()));
-    [LINK, OTHER].into_iter().for_each(|link| notify(&mut bench, link, &["eu", "ap"]));
+    lift
+}
+
+#[test]
+fn site_cannot_lift_the_halt_of_a_hub_while_another_seed_is_silent() {
+    let mut bench = site_with(&[(LINK, "hub")]);
+    let lift = halt_by_hub(&mut bench);
+
+    notify(&mut bench, LINK, &["eu", "ap"]);
+
+    assert!(knows_ap(&bench), "one seed alone separates no regions");
+    assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
+}
+
+#[test]
+fn spoke_cannot_lift_the_halt_of_a_hub() {
+    let mut bench = site();
+    let lift = halt_by_hub(&mut bench);
+    notify(&mut bench, LINK, &["eu", "ap"]);
+    assert_eq!(bench.gateway.may_order(&lift), Ok(()), "one seed names no spokes");
+    notify(&mut bench, OTHER, &["eu", "ap"]);
     assert!(matches!(bench.gateway.may_order(&lift), Err(OrderError::AtSpoke(..))));
 
     for is_stop in [true, false] {
