@@ -2,7 +2,9 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use antiphon_core::{Config, Event, Now, OrderEntry, policy::Policy, regions::SignedEntry};
+use antiphon_core::{
+    Config, Event, ExpectedRegion, Gateway, Now, OrderEntry, policy::Policy, regions::SignedEntry,
+};
 
 use crate::{broker::ConnectionId, machine::Machine, world::FoldedPing};
 
@@ -23,6 +25,19 @@ pub enum Skew {
     Behind(Duration),
 }
 
+/// The files that a gateway keeps for its next start, apart from the list of regions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Files {
+    pub(crate) orders: Vec<OrderEntry>,
+    pub(crate) regions: Vec<ExpectedRegion>,
+}
+
+impl Files {
+    pub(crate) fn of(gateway: &Gateway) -> Self {
+        Self { orders: gateway.stored_orders(), regions: gateway.expected_regions() }
+    }
+}
+
 /// A host for a gateway, with the state of its process.
 #[derive(Debug)]
 pub(crate) struct Process {
@@ -31,10 +46,10 @@ pub(crate) struct Process {
     pub(crate) config: Config,
     /// The content of the policy file, if there is one.
     pub(crate) policy: Option<Policy>,
-    /// The orders in the state directory.
-    pub(crate) orders: Vec<OrderEntry>,
-    /// The last copy of these orders.
-    pub(crate) backup: Vec<OrderEntry>,
+    /// The files that the last process has left in the state directory.
+    pub(crate) files: Files,
+    /// The last copy of these files.
+    pub(crate) backup: Files,
     /// The list of regions in the state directory.
     pub(crate) entries: Vec<Arc<SignedEntry>>,
     pub(crate) gossip: crate::world::Gossip,
@@ -91,8 +106,8 @@ impl Process {
             name,
             config,
             policy: None,
-            orders: Vec::new(),
-            backup: Vec::new(),
+            files: Files::default(),
+            backup: Files::default(),
             entries: Vec::new(),
             gossip: crate::world::Gossip::default(),
             machine: None,

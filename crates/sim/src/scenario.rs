@@ -329,9 +329,9 @@ pub struct StepSpec {
     pub resume: Option<OrderSpec>,
     /// Regions or gateways that get new certificates. The old ones expire after `for`, or at once.
     pub renew: Option<Vec<String>>,
-    /// Regions or gateways whose stored halts are copied.
+    /// Regions or gateways whose stored halts and expected regions are copied.
     pub back_up: Option<Vec<String>>,
-    /// Regions or gateways that are killed, and get the last copy of their stored halts, or none.
+    /// Regions or gateways that are killed, and get the last copy that `back_up` made, or none.
     /// With `for`, they are started again after that time.
     pub restore: Option<Vec<String>>,
     /// Links with a region that an operator takes out of use.

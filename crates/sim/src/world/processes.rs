@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use antiphon_core::{
-    Advert, AdvertDraft, Event, Gateway, Incarnation, OrderGiven, RegionId, Spokes, TicketId,
+    Advert, AdvertDraft, Event, Incarnation, OrderGiven, RegionId, Spokes, TicketId,
     policy::{CallerProof, Policy},
 };
 use bytes::Bytes;
 
 use super::{Gossip, QueuedEvent, Slot, World, small_filters};
-use crate::process::{Generation, Leaving, Skew};
+use crate::process::{Files, Generation, Leaving, Skew};
 
 /// The time that a gateway needs to sign an advert.
 pub(super) const SIGNING: Duration = Duration::from_micros(300);
@@ -66,9 +66,15 @@ impl World {
             Some(policy) => self.handle(slot, Event::PolicyApplied { policy: Box::new(policy) }),
         }
         self.restore_list(slot);
-        let orders = std::mem::take(&mut self.process_mut(slot).orders);
-        if !orders.is_empty() {
+        let Files { orders, regions } = std::mem::take(&mut self.process_mut(slot).files);
+        let has_orders = !orders.is_empty();
+        if has_orders {
             self.handle(slot, Event::OrdersRestored { orders });
+        }
+        if !regions.is_empty() {
+            self.handle(slot, Event::RegionsRestored { regions });
+        }
+        if has_orders {
             // Peers soon supply what the file has lost, so the next regular check would miss that.
             self.inspect_halts();
         }
@@ -127,7 +133,7 @@ impl World {
         let process = self.process_mut(slot);
         let machine = process.machine.take();
         let gateway = machine.as_ref().and_then(|machine| machine.gateway());
-        process.orders = gateway.map(Gateway::stored_orders).unwrap_or_default();
+        process.files = gateway.map(Files::of).unwrap_or_default();
         process.powered_off = ending != Ending::Reset;
         process.folded.clear();
         process.connection = None;
@@ -136,19 +142,19 @@ impl World {
         process.gossip = Gossip::default();
     }
 
-    /// Copies the stored orders of a host.
+    /// Copies the stored orders and expected regions of a host.
     pub fn back_up(&mut self, slot: Slot) {
-        let stored = self.gateway(slot).map(|(gateway, _)| gateway.stored_orders());
+        let stored = self.gateway(slot).map(|(gateway, _)| Files::of(gateway));
         let process = self.process_mut(slot);
-        process.backup = stored.unwrap_or_else(|| process.orders.clone());
+        process.backup = stored.unwrap_or_else(|| process.files.clone());
     }
 
-    /// Ends a process, and replaces its stored orders with the last copy, or with none.
+    /// Ends a process, and replaces these files with the last copy, or with none.
     pub fn restore(&mut self, slot: Slot) {
         self.kill(slot, Ending::Reset);
         self.watch.halts.forget(slot);
         let process = self.process_mut(slot);
-        process.orders = process.backup.clone();
+        process.files = process.backup.clone();
     }
 
     /// Drains a gateway, so that it leaves without losing messages.

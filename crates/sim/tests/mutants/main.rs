@@ -143,7 +143,7 @@ fn all() -> Vec<Known> {
         ForgetsTheMark, 3, "no-loop";
         IgnoresItsCredit, 11, "behaviour";
         MissesCredit, 7, "liveness";
-        BelievesOrigins, 15, "truthful";
+        BelievesOrigins, 19, "truthful";
         BelievesWeights, 2, "behaviour";
         BelievesNames, 39, "agreement";
         BelievesDates, 2, "liveness";

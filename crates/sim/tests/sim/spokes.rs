@@ -5,9 +5,7 @@
 use std::{collections::BTreeMap, fmt::Write as _, time::Duration};
 
 use antiphon_core::{DropReason, RegionId, RequestsQuery, Spokes};
-use antiphon_sim::{
-    Ending, Flow, Question, Recipients, Scenario, Settled, Slot, World, build, gateway,
-};
+use antiphon_sim::{Ending, Question, Recipients, Scenario, Settled, Slot, World, build, gateway};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;
@@ -240,38 +238,29 @@ fn records_name_the_sites_that_are_off_among_a_thousand_in_three_nights() {
     assert_nights_are_recorded(many(), SECOND * 3600);
 }
 
-/// Changes all paths between the hub and other regions, in both directions.
-fn set_lines_of_hub(world: &mut World, flow: Flow) {
-    let (hubs, others): (Vec<_>, Vec<_>) =
-        world.slots().partition(|slot| world.config(*slot).region == region("hub"));
-    for hub in hubs {
-        for other in &others {
-            world.edit_path(hub, *other, |path| path.flow = flow);
-            world.edit_path(*other, hub, |path| path.flow = flow);
-        }
-    }
-}
-
 #[test]
 fn records_name_a_site_that_only_the_hub_knew_while_the_hub_is_lost() {
     let mut world = hub_and_spokes(5, 5);
-    let dc = host(&world, "dc-1");
+    let (dc, hubs) = (host(&world, "dc-1"), [host(&world, "hub-1"), host(&world, "hub-2")]);
     world.set_away(&region("hub"), SECOND * 3600);
     world.kill(host(&world, "site-4-1"), Ending::Silent);
-    world.kill(dc, Ending::Silent);
+    world.restore(dc);
     wait(&mut world, SECOND * 900);
     // The data centre starts without stored regions.
     world.start(dc);
     wait(&mut world, SECOND * 60);
     assert_eq!(missed(&mut world, "dc", 5), [1, 0]);
 
-    // The hub keeps running, because simulated gateways store no regions: it would forget `site-4`.
-    set_lines_of_hub(&mut world, Flow::BlackHole);
+    for hub in hubs {
+        world.kill(hub, Ending::Silent);
+    }
     wait(&mut world, SECOND * 60);
     // `site-3` has a link of its own with the data centre.
     assert_eq!(missed(&mut world, "dc", 5), [0, 4]);
 
-    set_lines_of_hub(&mut world, Flow::Open);
+    for hub in hubs {
+        world.start(hub);
+    }
     wait(&mut world, SECOND * 120);
     assert_eq!(missed(&mut world, "dc", 5), [1, 0]);
 }
