@@ -8,12 +8,12 @@ use std::{
 };
 
 use antiphon_core::{
-    Action, Gateway, Order, OrderEffect, OrderEntry, OrderGiven, OrderId, OrderView, Snapshot,
-    Stop, policy::Policy,
+    Action, Gateway, LinkView, Order, OrderEffect, OrderEntry, OrderGiven, OrderId, OrderView,
+    RegionId, Snapshot, Stop, policy::Policy,
 };
 use antiphon_wire::Subject;
 
-use self::model::{Command, Observer};
+use self::model::{Command, Heard, Observer};
 use super::{Invariant, Watch};
 use crate::{
     message::CALLER,
@@ -36,6 +36,8 @@ pub(crate) struct Halts {
     ending: BTreeSet<OrderId>,
     /// The hosts that have had their own policy for halts. Only the model covers them.
     selective: BTreeSet<Slot>,
+    /// The regions that last lost files when no link had carried their latest signatures abroad.
+    restored_alone: BTreeSet<RegionId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,11 +47,6 @@ enum Seen {
 }
 
 impl Halts {
-    /// Forgets what a host has shown, because its files were replaced.
-    pub(crate) fn forget(&mut self, slot: Slot) {
-        self.seen.retain(|(host, _), _| *host != slot);
-    }
-
     pub(crate) fn note_policy(&mut self, slot: Slot, policy: &Policy) {
         let usual = Policy::default();
         if policy.follow_halts != usual.follow_halts || policy.halts != usual.halts {
@@ -70,12 +67,29 @@ impl Halts {
 impl World {
     /// Notes an order that a gateway is about to accept.
     pub(crate) fn expect_order(&mut self, slot: Slot, given: &OrderGiven) {
-        let observer = self.observer(slot, &given.stop, &self.stored_orders(slot));
+        let observer = self.observer(slot, &given.stop, &self.copies([slot]));
         self.watch_mut().halts.ending =
             observer.map(|observer| observer.ended_by(given)).unwrap_or_default();
         let accepts = self.honest_gateway(slot).is_some_and(|it| it.may_order(given).is_ok());
         if accepts && given.is_stop && given.stop.is_halt() {
             self.watch_mut().halts.unsigned.insert(slot, given.stop.clone());
+        }
+    }
+
+    /// Notes that the files of a host are about to be replaced.
+    pub(crate) fn expect_old_files(&mut self, slot: Slot) {
+        let region = self.config(slot).region.clone();
+        let hosts = self.slots().filter(|host| self.config(*host).region == region);
+        let is_linked = hosts
+            .filter_map(|host| self.snapshot(host))
+            .flat_map(|view| view.links)
+            .any(|link| link.region != region && has_carried_orders(&link));
+        let halts = &mut self.watch_mut().halts;
+        halts.seen.retain(|(host, _), _| *host != slot);
+        if is_linked {
+            halts.restored_alone.remove(&region);
+        } else {
+            halts.restored_alone.insert(region);
         }
     }
 
@@ -157,8 +171,7 @@ impl World {
         let views: Vec<_> = current.filter_map(|slot| Some((slot, self.snapshot(slot)?))).collect();
         let spokes = self.watch().spokes.clone();
         for (slot, ours) in &views {
-            let links =
-                ours.links.iter().filter(|it| it.state.is_up() && it.since > COMPARED_AFTER);
+            let links = ours.links.iter().filter(|link| has_carried_orders(link));
             let peers =
                 links.filter_map(|link| views.iter().find(|it| it.1.gateway == link.gateway));
             self.compare_with_model(*slot, ours, peers.clone().map(|(peer, _)| *peer));
@@ -203,10 +216,10 @@ impl World {
         view: &Snapshot,
         peers: impl Iterator<Item = Slot>,
     ) {
-        let mut known: Vec<_> = peers.flat_map(|peer| self.stored_orders(peer)).collect();
-        known.retain(|entry| !self.watch().spokes.separates(&view.region, &entry.region));
-        known.extend(self.stored_orders(slot));
-        let subjects: BTreeSet<_> = known.iter().map(|entry| &entry.order.stop).collect();
+        let mut known = self.copies(peers);
+        known.retain(|(_, entry)| !self.watch().spokes.separates(&view.region, &entry.region));
+        known.extend(self.copies([slot]));
+        let subjects: BTreeSet<_> = known.iter().map(|(_, entry)| &entry.order.stop).collect();
         for stop in subjects.into_iter().filter(|stop| stop.is_halt()) {
             let Some(observer) = self.observer(slot, stop, &known) else { continue };
             let lasting =
@@ -222,11 +235,19 @@ impl World {
         }
     }
 
-    fn observer(&self, slot: Slot, stop: &Stop, known: &[OrderEntry]) -> Option<Observer<'_>> {
-        let is_heard = |Command { entry, .. }: &&Command| {
-            entry.order.stop == *stop
-                && known.iter().any(|held| held.region == entry.region && held.order == entry.order)
-        };
+    fn observer(
+        &self,
+        slot: Slot,
+        stop: &Stop,
+        known: &[(Slot, OrderEntry)],
+    ) -> Option<Observer<'_>> {
+        let mut heard = Vec::new();
+        for (holder, copy) in known.iter().filter(|(_, copy)| copy.order.stop == *stop) {
+            let commands = self.watch().halts.given.iter().filter(|it| is_same(&it.entry, copy));
+            heard.extend(
+                commands.map(|command| Heard { command, suppliers: self.suppliers(*holder, copy) }),
+            );
+        }
         let gateway = self.gateway(slot)?.0;
         let list = gateway.region_list();
         Some(Observer {
@@ -234,8 +255,32 @@ impl World {
             policy: gateway.policy(),
             removed: list.regions().filter(|region| list.is_removed(region)).collect(),
             sites: &self.watch().spokes,
-            heard: self.watch().halts.given.iter().filter(is_heard).collect(),
+            heard,
         })
+    }
+
+    /// Returns the regions that must be followed for a host's copy of an order to count. There are none
+    /// unless the order is orphaned, because all others must keep a valid signature.
+    fn suppliers(&self, holder: Slot, copy: &OrderEntry) -> Vec<RegionId> {
+        let is_proved = copy.suppliers.is_empty() && !self.has_expired(copy);
+        if is_proved || !self.is_orphaned(copy) {
+            return Vec::new();
+        }
+        copy.suppliers.iter().chain([&self.config(holder).region]).cloned().collect()
+    }
+
+    /// Returns true if a region could not spread the new signature of an order, and has lost the order.
+    fn is_orphaned(&self, entry: &OrderEntry) -> bool {
+        let gateways = self.slots().filter_map(|slot| self.gateway(slot));
+        let mut originals = gateways.flat_map(|(gateway, _)| gateway.own_orders());
+        self.watch().halts.restored_alone.contains(&entry.region)
+            && !originals.any(|original| is_same(&original, entry))
+    }
+
+    /// Returns the orders of these hosts, each with its host.
+    fn copies(&self, hosts: impl IntoIterator<Item = Slot>) -> Vec<(Slot, OrderEntry)> {
+        let orders_of = |host| self.stored_orders(host).into_iter().map(move |entry| (host, entry));
+        hosts.into_iter().flat_map(orders_of).collect()
     }
 
     /// Returns true if a region that was removed from the list gave or lifted a halt. The halt then ends
@@ -277,6 +322,15 @@ impl World {
         let (now, what) = (self.now().mono, format!("{} {what}", self.name(slot)));
         self.watch_mut().violated(now, Invariant::Halts, what);
     }
+}
+
+fn has_carried_orders(link: &LinkView) -> bool {
+    link.state.is_up() && link.since > COMPARED_AFTER
+}
+
+/// Returns true if two entries have the same order, whatever their signatures are.
+fn is_same(one: &OrderEntry, other: &OrderEntry) -> bool {
+    one.region == other.region && one.order == other.order
 }
 
 fn stops_clients(order: &Order) -> bool {

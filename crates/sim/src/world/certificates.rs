@@ -61,10 +61,15 @@ impl World {
         let Event::Link(LinkFact::FromPeer { message, .. }) = event else { return };
         let Control::Orders(OrdersMessage::Entries { entries, .. }) = message else { return };
         for entry in entries {
-            if self.replaced.get(&entry.sealed).is_some_and(|(_, end)| *end <= self.now) {
+            if self.has_expired(entry) {
                 entry.signer = None;
             }
         }
+    }
+
+    /// Returns true if the certificate that has signed an order has expired.
+    pub(crate) fn has_expired(&self, entry: &OrderEntry) -> bool {
+        self.replaced.get(&entry.sealed).is_some_and(|(_, end)| *end <= self.now)
     }
 
     fn add_signature(&self, slot: Slot, entry: &mut OrderEntry) {

@@ -149,10 +149,10 @@ impl World {
         process.backup = stored.unwrap_or_else(|| process.files.clone());
     }
 
-    /// Ends a process, and replaces these files with the last copy, or with none.
+    /// Ends a process, and replaces its files with the last copy, or with none.
     pub fn restore(&mut self, slot: Slot) {
+        self.expect_old_files(slot);
         self.kill(slot, Ending::Reset);
-        self.watch.halts.forget(slot);
         let process = self.process_mut(slot);
         process.files = process.backup.clone();
     }

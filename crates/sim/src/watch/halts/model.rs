@@ -1,6 +1,6 @@
 //! The halts that should be in force, by the rules of the manual.
 //!
-//! The model sees which commands a gateway has heard of. It reads neither signatures nor the names in
+//! The model sees which commands a gateway has heard of, and from whom. It does not read the names in
 //! orders, and leaves out halts with an end, because these depend on clocks.
 
 use std::collections::BTreeSet;
@@ -18,6 +18,13 @@ pub(super) struct Command {
     pub(super) ends: BTreeSet<OrderId>,
 }
 
+/// One copy of a command, at a gateway or at its peer.
+pub(super) struct Heard<'a> {
+    pub(super) command: &'a Command,
+    /// The regions that pass it on without a valid signature, and so could have invented it.
+    pub(super) suppliers: Vec<RegionId>,
+}
+
 /// A gateway, and the commands about one subject that it has heard of.
 pub(super) struct Observer<'a> {
     pub(super) region: &'a RegionId,
@@ -25,13 +32,13 @@ pub(super) struct Observer<'a> {
     pub(super) sites: &'a Spokes,
     /// The regions that the gateway's list has removed.
     pub(super) removed: BTreeSet<&'a RegionId>,
-    pub(super) heard: Vec<&'a Command>,
+    pub(super) heard: Vec<Heard<'a>>,
 }
 
 impl Observer<'_> {
     /// Returns the halts without an end that should be in force.
     pub(super) fn in_force(&self) -> BTreeSet<OrderId> {
-        let halts = self.heard.iter().map(|command| &command.entry);
+        let halts = self.accepted().map(|command| &command.entry);
         let halts = halts.filter(|halt| halt.order.is_stop && halt.order.is_forever());
         halts
             .map(OrderEntry::id)
@@ -42,7 +49,7 @@ impl Observer<'_> {
     /// Returns the commands that a new one at this gateway should end.
     pub(super) fn ended_by(&self, given: &OrderGiven) -> BTreeSet<OrderId> {
         let mut ends = BTreeSet::new();
-        for own in self.heard.iter().filter(|command| command.entry.region == *self.region) {
+        for own in self.own() {
             ends.insert(own.entry.id());
             ends.extend(own.ends.iter().cloned());
         }
@@ -58,9 +65,22 @@ impl Observer<'_> {
     /// Returns true if this is a site that has tried to lift another region's halt. That succeeds, for
     /// the site alone, only while it does not know that it is one.
     pub(super) fn is_undecided(&self) -> bool {
-        let own = self.heard.iter().filter(|command| command.entry.region == *self.region);
         self.sites.contains(self.region)
-            && own.flat_map(|command| &command.ends).any(|ended| ended.region != *self.region)
+            && self
+                .own()
+                .flat_map(|command| &command.ends)
+                .any(|ended| ended.region != *self.region)
+    }
+
+    fn own(&self) -> impl Iterator<Item = &Command> {
+        let commands = self.heard.iter().map(|heard| heard.command);
+        commands.filter(|command| command.entry.region == *self.region)
+    }
+
+    /// Returns the commands whose suppliers are all followed.
+    fn accepted(&self) -> impl Iterator<Item = &Command> {
+        let is_accepted = |heard: &&Heard<'_>| heard.suppliers.iter().all(|it| self.follows(it));
+        self.heard.iter().filter(is_accepted).map(|heard| heard.command)
     }
 
     fn follows(&self, region: &RegionId) -> bool {
@@ -71,7 +91,7 @@ impl Observer<'_> {
     }
 
     fn has_ended(&self, halt: &OrderId) -> bool {
-        self.heard.iter().filter(|command| command.ends.contains(halt)).any(|command| {
+        self.accepted().filter(|command| command.ends.contains(halt)).any(|command| {
             let by = &command.entry.region;
             *by == halt.region
                 || (self.policy.halts == Halts::Shared
