@@ -71,6 +71,11 @@ impl Spokes {
         region != other && self.contains(region) && self.contains(other)
     }
 
+    /// Returns true if there are notices, and each of them separates these regions.
+    pub(crate) fn all_separate(notices: &[Self], region: &RegionId, other: &RegionId) -> bool {
+        !notices.is_empty() && notices.iter().all(|spokes| spokes.separates(region, other))
+    }
+
     /// Returns the same spokes without the region of the hub that names them.
     #[must_use]
     pub fn around(mut self, hub: &RegionId) -> Self {

@@ -48,6 +48,7 @@ pub(crate) struct OrderStore {
     ours: RegionId,
     spokes: Spokes,
     sites: BTreeSet<RegionId>,
+    notices: Vec<Spokes>,
     matters: BTreeMap<Stop, Matter>,
     forwarding: Forwarding,
     /// The time of the last review, since 1970-01-01 UTC. The other fields below are its result.
@@ -77,6 +78,7 @@ impl OrderStore {
             ours,
             spokes: Spokes::default(),
             sites: BTreeSet::new(),
+            notices: Vec::new(),
             matters: BTreeMap::new(),
             forwarding: Forwarding::new(unix),
             unix,
@@ -92,6 +94,11 @@ impl OrderStore {
     /// Takes the spokes of other hubs. Returns true if they have changed.
     pub(crate) fn set_sites(&mut self, sites: BTreeSet<RegionId>) -> bool {
         std::mem::replace(&mut self.sites, sites) != self.sites
+    }
+
+    /// Takes the spokes that the seeds of this site name. Returns true if they have changed.
+    pub(crate) fn set_notices(&mut self, notices: &[Spokes]) -> bool {
+        std::mem::replace(&mut self.notices, notices.to_vec()) != notices
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -235,8 +242,13 @@ impl OrderStore {
     pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
         self.unix = unix;
         self.forwarding.on_clock(unix);
-        let following =
-            Following { ours: &self.ours, policy, spokes: &self.spokes, sites: &self.sites };
+        let following = Following {
+            ours: &self.ours,
+            policy,
+            spokes: &self.spokes,
+            sites: &self.sites,
+            notices: &self.notices,
+        };
         self.matters.values_mut().for_each(|matter| matter.review(following, unix));
         self.force = self.following(policy);
         let mut checksums = BTreeMap::new();
@@ -326,7 +338,13 @@ impl OrderStore {
     }
 
     fn settings<'a>(&'a self, policy: &'a Policy) -> Following<'a> {
-        Following { ours: &self.ours, policy, spokes: &self.spokes, sites: &self.sites }
+        Following {
+            ours: &self.ours,
+            policy,
+            spokes: &self.spokes,
+            sites: &self.sites,
+            notices: &self.notices,
+        }
     }
 
     /// Returns the orders about a matter that are in force, the newest last.

@@ -142,8 +142,12 @@ impl World {
         {
             return;
         }
-        // A gateway that has just started carries no requests, and does not know the sites yet.
-        let has_compared = self.honest_gateway(slot).is_some_and(Gateway::has_compared_list);
+        // A gateway that has just started carries no requests, and may not know the sites yet. A site
+        // learns them from all its seeds.
+        let is_site = self.watch().spokes.contains(&self.config(slot).region);
+        let knows_sites = self
+            .honest_gateway(slot)
+            .is_some_and(|it| it.has_compared_list() && (!is_site || it.has_heard_all_seeds()));
         let is_ended = effect == OrderEffect::Ended && !self.has_only_namesake(slot, halt);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.entries().any(|it| {
@@ -160,7 +164,7 @@ impl World {
         } else if seen == Some(Seen::InForce) && is_unchallenged {
             halts.seen.remove(&(slot, position));
             self.violate_halts(slot, &format!("has lost the halt of {stop}"));
-        } else if is_ended && (has_compared || !is_lifted_by_site) {
+        } else if is_ended && (knows_sites || !is_lifted_by_site) {
             halts.seen.insert((slot, position), Seen::Lifted);
         }
     }

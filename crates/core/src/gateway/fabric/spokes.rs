@@ -220,6 +220,7 @@ impl Gateway {
         accepted.dedup();
         self.members.dialer.set_spread(spread.min(SPREAD_MAX));
         let was_spoke = self.adverts.sharing().is_spoke();
+        self.rules.orders.set_notices(&accepted);
         let has_changed = self.adverts.accept_notices(accepted);
         if self.adverts.sharing().is_spoke() {
             self.end_sessions_with_other_spokes();

@@ -97,6 +97,11 @@ impl OrderState {
         self.stale |= self.store.set_sites(sites);
     }
 
+    /// Takes the spokes that the seeds of this site name. Their lifts end only their own halts too.
+    pub(crate) fn set_notices(&mut self, notices: &[Spokes]) {
+        self.stale |= self.store.set_notices(notices);
+    }
+
     /// Notes the date of an advert that a peer in another region has just made.
     pub(crate) fn witness(&mut self, made: Duration, now: Duration) {
         self.clock.witness(made, now);

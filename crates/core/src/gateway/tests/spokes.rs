@@ -118,6 +118,23 @@ fn site_cannot_lift_the_halt_of_a_hub_while_another_seed_is_silent() {
 }
 
 #[test]
+fn halt_that_another_site_has_lifted_returns_when_the_seeds_name_both_as_spokes() {
+    let mut bench = site();
+    let OrderGiven { stop, by, reason, .. } = halt_by_hub(&mut bench);
+    let (made, until) = (at(1).unix, at(100).unix);
+    let lift = Order { stop, is_stop: false, by, reason, made, until, ends: None };
+    let is_halted = |bench: &Bench| bench.gateway.orders().iter().any(|view| view.holds);
+    bench.handle(signed_order("ap", lift));
+    assert!(!is_halted(&bench));
+
+    notify(&mut bench, OTHER, &["eu", "ap"]);
+    notify(&mut bench, LINK, &["eu"]);
+    assert!(!is_halted(&bench), "one seed does not name ap");
+    notify(&mut bench, LINK, &["eu", "ap"]);
+    assert!(is_halted(&bench));
+}
+
+#[test]
 fn spoke_cannot_lift_the_halt_of_a_hub() {
     let mut bench = site();
     let lift = halt_by_hub(&mut bench);

@@ -20,6 +20,8 @@ pub(super) struct Following<'a> {
     pub(super) spokes: &'a Spokes,
     /// The spokes of other hubs.
     pub(super) sites: &'a BTreeSet<RegionId>,
+    /// The spokes that the seeds of this site name. It is empty at other gateways.
+    pub(super) notices: &'a [Spokes],
 }
 
 impl Following<'_> {
@@ -50,7 +52,13 @@ impl Following<'_> {
     pub(super) fn lifts_for_all(self, entry: &OrderEntry) -> bool {
         self.is_shared(&entry.order.stop)
             && self.follows(entry)
-            && !entry.sources().any(|it| self.spokes.contains(it) || self.sites.contains(it))
+            && !entry.sources().any(|region| self.is_other_spoke(region))
+    }
+
+    fn is_other_spoke(self, region: &RegionId) -> bool {
+        self.spokes.contains(region)
+            || self.sites.contains(region)
+            || Spokes::all_separate(self.notices, self.ours, region)
     }
 
     /// Returns true if the orders of all regions about this matter count together.

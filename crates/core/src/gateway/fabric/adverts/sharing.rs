@@ -44,8 +44,7 @@ impl Sharing {
 
     /// Returns true if this is another spoke, which this gateway is not meant to know.
     pub(crate) fn is_other_spoke(&self, region: &RegionId) -> bool {
-        let mut accepted = self.accepted.iter();
-        self.is_spoke() && accepted.all(|spokes| spokes.separates(&self.ours, region))
+        Spokes::all_separate(&self.accepted, &self.ours, region)
     }
 
     /// Returns true if this gateway is a hub for a peer: our configuration names the peer, or the
