@@ -54,6 +54,8 @@ pub(crate) struct Roster {
 pub(crate) struct Expected {
     pub(crate) gateways: BTreeSet<GatewayId>,
     pub(crate) offer: Offer,
+    /// True if an offer has been advertised since the region was last absent.
+    is_offer_current: bool,
     pub(crate) native: BTreeSet<RegionId>,
     hubs: BTreeSet<RegionId>,
     pub(crate) absence: Option<Absence>,
@@ -114,6 +116,7 @@ impl Roster {
         self.forgotten.remove(region);
         let Some(known) = self.enter(region) else { return false };
         known.offer = new.offer;
+        known.is_offer_current = true;
         known.native = new.native;
         std::mem::replace(&mut known.gateways, new.gateways).is_empty()
     }
@@ -354,6 +357,14 @@ impl Roster {
         self.regions.iter().filter(|(_, it)| it.absence.is_some())
     }
 
+    /// Returns the last offer of each region whose adverts may lack one. The route to a region that was
+    /// absent can return before its offer does.
+    pub(super) fn remembered_offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
+        let needed =
+            self.regions.iter().filter(|(_, it)| it.absence.is_some() || !it.is_offer_current);
+        needed.map(|(region, it)| (region, &it.offer))
+    }
+
     /// Returns true if a region was lost together with all other sites of this hub.
     pub(crate) fn is_in_outage(&self, absence: Absence) -> bool {
         matches!(absence.cause, AbsenceCause::Unreachable | AbsenceCause::Unseen)
@@ -369,6 +380,7 @@ impl Expected {
             (self.absence, self.refused_until) = (None, Duration::ZERO);
             return true;
         };
+        self.is_offer_current = false;
         let before = self.absence;
         if before.is_none() {
             (self.until, self.began) = (now.mono + LOST_FOR, Some(now));

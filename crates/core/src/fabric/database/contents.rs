@@ -21,16 +21,15 @@ impl Database {
         Some((&draft.region, draft.content.topology()?))
     }
 
-    /// Returns the offers of all gateways that have not left and of all absent regions, with their
-    /// regions.
+    /// Returns the offers of all gateways that have not left, and those that the roster remembers, with
+    /// their regions.
     pub(crate) fn offers(&self) -> impl Iterator<Item = (&RegionId, &Offer)> + Clone {
-        let absent = self.roster.absent().map(|(region, expected)| (region, &expected.offer));
         let current =
             self.entries.values().filter_map(|Entry { advert: Advert { draft, .. }, .. }| {
                 let offer = draft.content.offer()?;
                 self.stays(&draft.gateway).then_some((&draft.region, offer))
             });
-        current.chain(absent)
+        current.chain(self.roster.remembered_offers())
     }
 
     pub(crate) fn offer(&self, gateway: &GatewayId) -> Option<&Offer> {

@@ -75,6 +75,20 @@ fn a_region_that_is_lost_during_a_restart_is_expected_until_it_returns() {
 }
 
 #[test]
+fn a_region_whose_route_returns_before_its_offer_gets_requests() {
+    let mut bench = Bench::new();
+    lose(&mut bench, 60);
+    let actions = bench.greet("us-1", "us", vec![topology_of("us-1", "us", "eu-1")]);
+    bench.pass(&actions);
+    assert_eq!(bench.gateway.absence(&"us".parse().unwrap()), None);
+
+    assert_eq!(ping(&mut bench), []);
+
+    let sent: Vec<_> = record(&bench).sent.iter().map(|units| units.region.to_string()).collect();
+    assert_eq!(sent, ["us"]);
+}
+
+#[test]
 fn a_region_that_left_in_order_is_not_expected_back() {
     let mut bench = Bench::new();
     let mut leaving = topology_of("us-1", "us", "eu-1");
