@@ -1,7 +1,7 @@
 //! The halts that should be in force, by the rules of the manual.
 //!
-//! The model sees which commands a gateway has heard of, and from whom. It does not read the names in
-//! orders, and leaves out halts with an end, because these depend on clocks.
+//! The model sees the commands that a gateway has heard of, and their suppliers. It does not read the
+//! names in orders, and leaves out halts with an end, because these depend on clocks.
 
 use std::collections::BTreeSet;
 
