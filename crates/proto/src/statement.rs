@@ -93,14 +93,6 @@ impl Statement {
 }
 
 impl v1::Sealed {
-    /// Prefixes the encoded envelope of an order with the date of its signature. Of two valid
-    /// signatures, a gateway of 0.3.0 keeps the one whose bytes sort last.
-    pub fn sorted_by(renewed: Duration, encoded: &[u8]) -> Bytes {
-        /// The key of the reserved field 15, and its length.
-        const FIELD: &[u8] = &[(15 << 3) | 2, 8];
-        [FIELD, &micros(renewed).to_be_bytes(), encoded].concat().into()
-    }
-
     /// Decodes the signed envelope of a statement.
     pub fn read(bytes: Bytes) -> Result<Self, FieldError> {
         let sealed = Self::decode(bytes).map_err(|error| undecodable(&error))?;

@@ -89,7 +89,7 @@ pub struct ReachAnswer {
 pub struct Sibling {
     /// The name of the gateway.
     pub gateway: String,
-    /// True if its release answers no questions.
+    /// True if its release answers no questions. Only gateways of 0.4.0 have such siblings.
     pub is_older: bool,
     /// The age of its last beacon; `None` if it has fallen silent.
     pub heard_ms: Option<u64>,

@@ -39,7 +39,7 @@ pub struct RegionsView {
     pub held: BTreeMap<Digest, BTreeSet<OperatorKey>>,
     /// The admissions that these entries replace. Only if the query names a region.
     pub replaced: BTreeSet<Digest>,
-    /// True if mergers make room in this gateway's list. They do not at 0.3.0.
+    /// True if mergers make room in this gateway's list. Commands of 0.4.0 read this.
     pub can_merge: bool,
     /// The entries, if the query asks for them.
     pub entries: Vec<SealedEntry>,

@@ -140,7 +140,7 @@ pub struct Topology {
     /// True if links with spokes may be missing here. [`AdvertContent::SpokeLinks`] has them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hub: bool,
-    /// True if it acts as a spoke, because all its seeds name it as one. Always false from 0.3.0.
+    /// True if it acts as a spoke, because all its seeds name it as one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spoke: bool,
     /// The faults that it has found in its region's broker.

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use antiphon_core::{
-    CertificateSpan, Control, Event, GatewayId, LinkFact, OrderEntry, OrdersMessage, Release,
+    CertificateSpan, Control, Event, GatewayId, LinkFact, OrderEntry, OrdersMessage,
     SignatureState, SignatureWork,
 };
 use bytes::Bytes;
@@ -32,7 +32,7 @@ impl World {
     /// Signs the orders of a gateway's region again, if their certificates were replaced.
     pub(super) fn renew_signatures(&mut self, slot: Slot) {
         let Some((gateway, now)) = self.gateway(slot) else { return };
-        if self.replaced.is_empty() || self.config(slot).release() == Release::V0_3 {
+        if self.replaced.is_empty() {
             return;
         }
         let span = |gateway: &GatewayId, not_after| CertificateSpan {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_core::{BrokerPing, Event, GatewayId, Release};
+use antiphon_core::{BrokerPing, Event, GatewayId};
 
 use super::{QueuedEvent, Slot, World};
 
@@ -26,9 +26,7 @@ impl World {
     }
 
     pub(super) fn subscribe_to_pings(&mut self, slot: Slot) {
-        if self.config(slot).release() == Release::Current {
-            self.report_ping(slot, BrokerPing::Subscribed);
-        }
+        self.report_ping(slot, BrokerPing::Subscribed);
     }
 
     pub(super) fn ping_on_broker(&mut self, slot: Slot, gateway: GatewayId) {

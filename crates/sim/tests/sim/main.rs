@@ -13,4 +13,3 @@ mod slow_region;
 mod spokes;
 mod swarm;
 mod trust;
-mod upgrade;

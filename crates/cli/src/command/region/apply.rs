@@ -114,7 +114,6 @@ impl SubmitArgs {
             let targets = confirmations::targets(&report, before, &after, &loaded.refused);
             let expected = confirmations::Expected {
                 entries: in_force(&after, regions),
-                list: after,
                 shut_out: revoked.unwrap_or_default(),
             };
             let confirmed =

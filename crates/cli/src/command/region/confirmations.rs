@@ -26,10 +26,9 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The entries that gateways have to confirm, and the list that contains them.
+/// The entries that gateways have to confirm.
 pub(super) struct Expected {
     pub(super) entries: Vec<SignedEntry>,
-    pub(super) list: RegionList,
     /// The running gateways whose certificates a CRL among the entries revokes.
     pub(super) shut_out: BTreeSet<GatewayId>,
 }
@@ -130,7 +129,7 @@ pub(super) async fn wait(
     }
 }
 
-fn progress(view: &RegionsView, Expected { entries, list, .. }: &Expected) -> Progress {
+fn progress(view: &RegionsView, Expected { entries, .. }: &Expected) -> Progress {
     let Some(settings) = &view.settings else {
         return Progress::Refuses("it uses no list: add [regions] to its file".to_owned());
     };
@@ -149,23 +148,8 @@ fn progress(view: &RegionsView, Expected { entries, list, .. }: &Expected) -> Pr
     if missing.peek().is_none() {
         return Progress::Confirmed;
     }
-    let has_no_room = |signed: &SignedEntry| {
-        let status = view.regions.iter().find(|status| status.region == signed.entry.region);
-        status.is_some_and(|status| {
-            let mut counting = status.revocations.clone();
-            counting.retain(|id| !status.unsigned.contains(id));
-            !view.held.contains_key(&signed.id) && list.exceeds_unmerged(signed, &counting)
-        })
-    };
-    // An entry that still fits, such as the revocation of a gateway, is waited for first.
-    let is_full = !view.can_merge && missing.clone().all(has_no_room);
     match missing.find_map(|signed| keys::refusal(&settings.signers, signed)) {
         Some(reason) => Progress::Refuses(format!("in its file, {reason}")),
-        None if is_full => Progress::Refuses(
-            "its list has no room, so it still accepts the certificates that were revoked last: \
-             upgrade it, because 0.3.0 cannot merge revocations"
-                .to_owned(),
-        ),
         None if view.stored => Progress::Pending("the change has not reached it".to_owned()),
         None => Progress::Pending("it has not stored its list: see its antiphon status".to_owned()),
     }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Absence, AbsenceCause, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId,
-    RegionId, Release, Topology,
+    RegionId, Topology,
     fabric::roster::{Conduct, Expected, LINKED_AFTER, Unreached},
     gateway::fabric::links::send,
 };
@@ -330,17 +330,7 @@ impl Gateway {
             return Conduct::Agrees;
         }
         let Some(peer) = self.peers.get(gateway) else {
-            // An earlier release does not advertise that it agrees. Its sites dial only their hubs.
-            let is_old_site = topology.release() != Release::Current
-                && !takes_dials
-                && topology.adjacencies.keys().all(|other| {
-                    let known = self.adverts.database().topology(other);
-                    known.is_some_and(|(region, theirs)| {
-                        (theirs.hub && !theirs.adjacencies.contains_key(gateway))
-                            || self.region_of(gateway) == Some(region)
-                    })
-                });
-            return if is_old_site { Conduct::Agrees } else { Conduct::Unknown };
+            return Conduct::Unknown;
         };
         let listed = self.region_list().member(peer.region());
         let listed = listed.and_then(|region| region.gateways.get(gateway));

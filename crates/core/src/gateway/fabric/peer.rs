@@ -218,8 +218,8 @@ impl Peer {
             if is_handover && old.phase == Phase::Open {
                 actions.extend(self.close_previous(REPLACED));
                 self.previous = Some(old.id);
-                // After a silence, TCP may still have to repeat receipts. Those for gateways of 0.3.0
-                // are not sent again on the new link.
+                // After a silence, TCP may still have to repeat receipts. Only those for deliveries
+                // are sent again on the new link.
                 let wait = old.health.was_suspect().then_some(periods.link_close);
                 self.previous_until = link.since + wait.unwrap_or_default();
             } else {

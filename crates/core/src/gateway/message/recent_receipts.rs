@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use crate::{Creator, Gateway, GatewayId, Outcome, RECEIPTS_MAX, Receipt, Release};
+use crate::{Creator, Gateway, GatewayId, Outcome, RECEIPTS_MAX, Receipt};
 
 /// The time for which a receipt is kept: until a silent link has been closed.
 const KEPT: Duration = Duration::from_secs(60);
@@ -57,14 +57,7 @@ impl Gateway {
     /// Sends the receipts again that were made since this time for the chosen creators.
     pub(crate) fn repeat_receipts(&mut self, since: Duration, chosen: impl Fn(&GatewayId) -> bool) {
         let since = since.max(self.now.mono.saturating_sub(KEPT));
-        let is_wanted = |entry: &&Entry| {
-            let creator = &entry.creator.gateway;
-            let topology = || self.adverts.database().topology(creator);
-            // Earlier releases would count a copy for other units of the same frame.
-            entry.made >= since
-                && chosen(creator)
-                && topology().is_some_and(|(_, topology)| topology.release() == Release::Current)
-        };
+        let is_wanted = |entry: &&Entry| entry.made >= since && chosen(&entry.creator.gateway);
         let entries = self.traffic.recent_receipts.entries.iter();
         let repeated: Vec<Entry> = entries.filter(is_wanted).cloned().collect();
         for Entry { creator, receipt, .. } in repeated {

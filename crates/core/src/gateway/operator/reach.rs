@@ -14,7 +14,7 @@ use antiphon_wire::reach::{
 };
 
 use crate::{
-    AdvertContent, AdvertDraft, Gateway, GatewayId, Now, RegionId, RegionView, Release,
+    AdvertContent, AdvertDraft, Gateway, GatewayId, Now, RegionId, RegionView,
     delivery::records::Evidence,
     model::policy::{Action, CallerProof, Direction, Effect, PolicyRequest, Verdict},
 };
@@ -269,18 +269,13 @@ impl Answering<'_> {
     }
 
     fn siblings(&self) -> Vec<Sibling> {
-        let Gateway { local, members, peers, .. } = self.gateway;
         let lost = self.gateway.troubles(self.gateway.region()).lost_gateways;
         let mut heard: BTreeMap<_, _> = lost.iter().map(|gateway| (gateway, None)).collect();
-        heard.extend(local.beacons.heard_at().map(|(gateway, at)| (gateway, Some(at))));
+        heard
+            .extend(self.gateway.local.beacons.heard_at().map(|(gateway, at)| (gateway, Some(at))));
         let sibling = |(gateway, heard): (&GatewayId, Option<Duration>)| {
-            let linked = peers.get(gateway).map(|peer| &peer.hello().version);
-            let version = linked.or_else(|| Some(&members.get(gateway)?.member.version));
-            // A dead gateway of an older release must not make the client trust routes.
-            let is_older = !lost.contains(gateway)
-                && version.is_some_and(|version| !Release::answers_clients(version));
             let heard_ms = heard.map(|at| millis(self.now.mono.saturating_sub(at)));
-            Sibling { gateway: gateway.to_string(), is_older, heard_ms }
+            Sibling { gateway: gateway.to_string(), is_older: false, heard_ms }
         };
         heard.into_iter().map(sibling).collect()
     }

@@ -42,8 +42,6 @@ pub(crate) struct Signs {
     pub(crate) observes: bool,
     /// True if it drains, or has left.
     pub(crate) leaves: bool,
-    /// True if its release does not subscribe to pings.
-    pub(crate) ignores_pings: bool,
 }
 
 /// The result of [`Connections::review`].
@@ -182,7 +180,7 @@ impl Connections {
                 State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => {
                     if watched.next_ping <= now {
                         watched.next_ping = now + PING_INTERVAL;
-                        if self.can_ping && !signs.ignores_pings {
+                        if self.can_ping {
                             review.pings.push(gateway.clone());
                         }
                     }
@@ -261,7 +259,7 @@ impl Watched {
     /// Follows the time and the signs. Returns true if the connection has just ended in disorder.
     fn advance(&mut self, signs: Signs, config: &Config, now: Duration) -> bool {
         let is_linked = signs.link_heard.is_some();
-        let claims_broker = is_linked && signs.has_broker && !signs.ignores_pings;
+        let claims_broker = is_linked && signs.has_broker;
         self.has_silent_link &= !is_linked;
         match self.state {
             State::Alive if self.beacon_deadline(config) <= now => self.begin_pings(),

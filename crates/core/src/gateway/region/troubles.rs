@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, num::NonZeroU32};
 
 use super::connections::{Review, Signs};
 use crate::{
-    Action, AdvertDraft, BrokerTroubles, Gateway, GatewayId, RegionId, Release,
-    fabric::database::Database, gateway::fabric::peers::Peers,
+    Action, AdvertDraft, BrokerTroubles, Gateway, GatewayId, RegionId, fabric::database::Database,
+    gateway::fabric::peers::Peers,
 };
 
 impl Gateway {
@@ -107,6 +107,5 @@ fn signs(gateway: &GatewayId, database: &Database, peers: &Peers) -> Signs {
         has_broker: topology.broker && topology.state.takes_frames(),
         observes: database.observes(gateway),
         leaves: !topology.state.takes_frames(),
-        ignores_pings: topology.release() != Release::Current,
     }
 }

@@ -193,7 +193,7 @@ impl Gateway {
     /// made before a restart.
     pub(crate) fn learn_orders(&mut self, draft: &AdvertDraft) {
         let AdvertContent::Orders(orders) = &draft.content else { return };
-        // A gateway of 0.3.0 also advertises its halts while it knows one of 0.2.0.
+        // Halts count only as signed orders, so an advert cannot give one.
         let is_forwarding = |order: &&Order| matches!(order.stop, Stop::Forwarding { .. });
         for order in orders.orders.iter().filter(is_forwarding).take(ORDERS_MAX) {
             let entry = OrderEntry::unsigned(draft.region.clone(), order.clone());

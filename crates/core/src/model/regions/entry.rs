@@ -96,7 +96,7 @@ pub struct Revoked {
     /// Serial numbers in hexadecimal, by the digest of the subject and key of their CA.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub serials: BTreeMap<Digest, BTreeSet<String>>,
-    /// The earlier revocations that this one takes the place of. Gateways of 0.3.0 keep them too.
+    /// The earlier revocations that this one takes the place of.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub merges: BTreeSet<Digest>,
     /// The names of the certificates and the reason, for people. No rule depends on it.

@@ -109,7 +109,7 @@ impl RegionList {
             let region = offered.entry.region.clone();
             let known = self.records.get(&region);
             if !known.is_some_and(|record| record.contains(&offered.id)) {
-                // Old join files and gateways of 0.3.0 still have the revocations that were merged.
+                // Old join files and stored lists still have the revocations that were merged.
                 if known.is_some_and(|record| record.has_absorbed(&offered)) {
                     continue;
                 }
@@ -252,14 +252,7 @@ impl RegionList {
     /// Returns the entries of a region that peers get.
     #[must_use]
     pub fn shared(&self, region: &RegionId) -> Vec<Arc<SignedEntry>> {
-        let mut shared: Vec<_> =
-            self.read(region).into_iter().flat_map(Reading::shared).cloned().collect();
-        if shared.iter().any(|signed| signed.is_merger()) {
-            // A gateway of 0.3.0 takes entries in this order until it is full. Mergers would use up
-            // its room with certificates that it rejects already.
-            shared.sort_by_key(|signed| (signed.is_merger(), signed.entry.made));
-        }
-        shared
+        self.read(region).into_iter().flat_map(Reading::shared).cloned().collect()
     }
 
     /// Returns a checksum of these entries and of their keys, or `None` if there are none.

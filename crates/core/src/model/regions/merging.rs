@@ -25,11 +25,10 @@ struct Batch<'a> {
 impl RegionList {
     /// Returns the mergers that make room for these new revocations of a region, as far as possible.
     ///
-    /// Returns none while the revocations fit, because a merger takes room at a gateway of 0.3.0 and
-    /// frees none there, and because its certificates can only be reinstated together.
+    /// Returns none while the revocations fit, because merged certificates can only be reinstated together.
     #[must_use]
     pub fn mergers_for(&self, region: &RegionId, new: &[SignedEntry]) -> Vec<Revoked> {
-        // Gateways have a reserve, also at 0.3.0.
+        // Gateways have a reserve.
         let needing = new.iter().filter(|signed| {
             signed.entry.content.revoked().is_some_and(|revoked| revoked.gateways.is_empty())
         });

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Digest, RegionList, SignedEntry, Source, record::Record, signers::have_signed};
+use super::{RegionList, SignedEntry, Source, record::Record, signers::have_signed};
 use crate::model::id::RegionId;
 
 /// Limit on all entries, in bytes.
@@ -54,21 +54,6 @@ impl RegionList {
         // The last bytes count as used, because no entry fits into them.
         let percent = |bytes: usize| (bytes + WEIGHT_MIN - 1) * Room::FULL / REVOKED_BYTES_MAX;
         Room { used: percent(used), merged: percent(used.saturating_sub(self.mergeable(region))) }
-    }
-
-    /// Returns true if a gateway of 0.3.0 has no room for an entry of this list. `held` are the
-    /// revocations that are in force there for the entry's region.
-    #[must_use]
-    pub fn exceeds_unmerged(&self, new: &SignedEntry, held: &[Digest]) -> bool {
-        let Some(revoked) = new.entry.content.revoked() else { return false };
-        let region = &new.entry.region;
-        // Those that this list no longer has were merged, so they have the least weight.
-        let large = self.revocations(region).filter(|signed| weight(signed) > WEIGHT_MIN);
-        let large = large.filter(|signed| held.contains(&signed.id));
-        let excess: usize = large.map(|signed| weight(signed) - WEIGHT_MIN).sum();
-        let used = held.len() * WEIGHT_MIN + excess + self.lifted_weight(region);
-        let reserve = if revoked.gateways.is_empty() { 0 } else { GATEWAY_RESERVE };
-        used + weight(new) > REVOKED_BYTES_MAX + reserve
     }
 
     pub(super) fn turn_of(&self, offered: &SignedEntry) -> Turn {

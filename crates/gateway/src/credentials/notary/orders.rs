@@ -24,11 +24,7 @@ impl Notary {
             order: entry.order.clone(),
             renewed: entry.renewed,
         };
-        let sealed = self.seal(body, ChainPart::Whole)?;
-        entry.sealed = match entry.renewed {
-            Some(date) => Sealed::sorted_by(date, &sealed),
-            None => sealed,
-        };
+        entry.sealed = self.seal(body, ChainPart::Whole)?;
         entry.signer = Some(gateway);
         Ok(())
     }

@@ -115,9 +115,7 @@ impl Draw {
         if self.chance.happens(0.5) {
             return Vec::new();
         }
-        // Gateways of 0.3.0 do not sign their orders again.
-        let current = self.regions.iter().filter(|(_, spec)| spec.release.is_none());
-        let renew = Some(current.map(|(name, _)| name.clone()).collect());
+        let renew = Some(self.regions.keys().cloned().collect());
         let at = self.chance.between(FAULTS.1, FAULTS.1 + Duration::from_secs(10));
         let restore = Some(self.gateway());
         vec![

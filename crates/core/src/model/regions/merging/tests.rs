@@ -53,20 +53,14 @@ fn assert_catches_up(mut behind: RegionList, list: &RegionList) {
 }
 
 #[test]
-fn merging_waits_until_an_unmerged_list_would_refuse() {
+fn merging_waits_until_the_list_is_full() {
     let mut list = list_with((0..511).map(night));
-    let held = |list: &RegionList| list.status(&region("ap")).unwrap().revocations;
-    let gateway = Revoked::gateway("ap-2".parse().unwrap(), None);
-    assert!(!list.exceeds_unmerged(&entry(&list, night(511)), &held(&list)));
     assert_eq!(revoke(&mut list, night(511)), []);
-    let full = held(&list);
-    assert_eq!(revoke(&mut list, gateway.clone()), []);
+    assert_eq!(revoke(&mut list, Revoked::gateway("ap-2".parse().unwrap(), None)), []);
 
     assert_eq!(revoke(&mut list, user(1)).len(), 1);
 
-    assert!(list.exceeds_unmerged(&entry(&list, user(1)), &full));
-    assert!(!list.exceeds_unmerged(&entry(&list, gateway), &full));
-    assert!(list.shared(&region("ap")).last().unwrap().is_merger());
+    assert!(list.shared(&region("ap")).iter().any(|signed| signed.is_merger()));
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn renewal_signs_an_order_once_and_changes_only_its_signature() {
 
     assert_eq!(new.order, old.order);
     assert_eq!(renewer.notary.examine_order(&new.sealed, UnixTime::now()), SignatureState::Current);
-    assert!(new.sealed > old.sealed, "a gateway of 0.3.0 keeps the greater bytes");
+    assert!(new.renewed > old.renewed);
     assert_eq!(renewer.round(vec![old], now()), [], "a gateway with the same name has undone it");
     assert_eq!(renewer.round(vec![new], now() + 2 * SPACING), []);
 }
