@@ -115,7 +115,7 @@ fn signatures_of_eu(fabric: &Fabric, gateway: &str) -> Vec<serde_json::Value> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs two earlier releases: make test-upgrade PREVIOUS=FILE OUTDATED=FILE"]
 async fn an_outdated_gateway_is_refused_with_advice_until_it_is_upgraded() {
-    const ADVICE: &str = "runs 0.2.0 or earlier: upgrade it to 0.3.0 first";
+    const ADVICE: &str = "runs 0.3.0 or earlier: upgrade it to 0.4.0 first";
     let mut fabric = Fabric::up(|options| (options.regions, options.gateways) = (3, 1)).await;
     fabric.restart_as("us-1", &program_in(PREVIOUS)).await;
     fabric.whole().await;

@@ -91,7 +91,7 @@ pub(crate) fn hello(gateway: &str) -> Hello {
         region: gateway.rsplit_once('-').unwrap().0.parse().unwrap(),
         gateway: gateway.parse().unwrap(),
         incarnation: Incarnation(1),
-        version: "0.1.0".to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
         endpoint: format!("{gateway}.example.net:7440").parse().unwrap(),
     }
 }
@@ -119,7 +119,7 @@ pub(crate) fn audit_log() -> AuditLog {
 pub(crate) fn report() -> Report {
     let config = core_config();
     let daemon = antiphon_admin::Daemon {
-        version: "0.1.0".to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
         pid: 4242,
         uptime: Duration::from_secs(60),
         config: "gateway.toml".to_owned(),

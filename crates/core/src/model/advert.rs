@@ -171,7 +171,7 @@ impl Topology {
     /// Returns the release of the gateway.
     #[must_use]
     pub fn release(&self) -> Release {
-        self.presence.as_ref().map_or(Release::V0_3, |it| Release::of(&it.contact.version))
+        self.presence.as_ref().map_or(Release::V0_4, |it| Release::of(&it.contact.version))
     }
 
     /// Returns true if the gateway takes part in gossip.
@@ -258,7 +258,7 @@ pub struct AdvertKey {
 }
 
 impl AdvertDraft {
-    /// Returns true if the advert shows that its gateway runs 0.2.0 or earlier.
+    /// Returns true if the advert shows that its gateway runs 0.3.0 or earlier.
     #[must_use]
     pub fn is_of_refused_release(&self) -> bool {
         let is_refused = |topology: &Topology| {

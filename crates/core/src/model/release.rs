@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 /// The release of a gateway, as far as it changes what other gateways do.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Release {
-    /// The release before this one. Scenarios that were written for 0.3.0 call it `0.2.0`.
-    #[serde(rename = "0.3.0", alias = "0.2.0")]
-    V0_3,
+    /// The release before this one. Scenarios that name an older release mean this one.
+    #[serde(rename = "0.4.0", alias = "0.3.0", alias = "0.2.0")]
+    V0_4,
     /// This release, or a newer one.
     #[default]
     #[serde(rename = "current")]
@@ -15,11 +15,10 @@ pub enum Release {
 }
 
 impl Release {
-    /// Returns true for a version of 0.2, whose gateways are refused because they do not compare
-    /// orders. Gateways of 0.1.0 are recognised by the features that they lack.
+    /// Returns true if gateways with this version are too old for a link.
     #[must_use]
     pub fn is_refused(version: &str) -> bool {
-        version.starts_with("0.2.")
+        is_before_0_4(version)
     }
 
     /// Returns true if a gateway with this version answers the questions of clients.
@@ -38,14 +37,14 @@ impl Release {
     /// Returns the release that the version in a hello or an advert belongs to.
     #[must_use]
     pub fn of(version: &str) -> Self {
-        if version.starts_with("0.3.") { Self::V0_3 } else { Self::Current }
+        if version.starts_with("0.4.") { Self::V0_4 } else { Self::Current }
     }
 
     /// Returns the version that a gateway of this release advertises.
     #[must_use]
     pub const fn version(self) -> &'static str {
         match self {
-            Self::V0_3 => "0.3.0",
+            Self::V0_4 => "0.4.0",
             Self::Current => env!("CARGO_PKG_VERSION"),
         }
     }

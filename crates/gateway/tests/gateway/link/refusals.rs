@@ -117,7 +117,7 @@ async fn a_protocol_that_we_do_not_speak_is_refused() {
 
 #[tokio::test]
 async fn an_outdated_gateway_is_refused_with_advice_whichever_side_dials() {
-    is_refused_as_outdated(|own| own.hello.version = "0.2.0".to_owned()).await;
+    is_refused_as_outdated(|own| own.hello.version = "0.3.0".to_owned()).await;
     is_refused_as_outdated(|own| {
         own.features.remove(antiphon_proto::ADVERT_CHAINS);
     })
@@ -128,7 +128,7 @@ async fn is_refused_as_outdated(age: fn(&mut antiphon_proto::Greeting)) {
     let authority = Authority::new();
     let mut us = Side::over_tls("us-1", authority.tls("us-1"), |_, _| {}).await;
     let mut old = Side::over_tls("eu-1", authority.tls("eu-1"), move |own, _| age(own)).await;
-    let advice = "version: eu-1 runs 0.2.0 or earlier: upgrade it to 0.3.0 first";
+    let advice = "version: eu-1 runs 0.3.0 or earlier: upgrade it to 0.4.0 first";
     let is_reported =
         |event| matches!(event, LinkEvent::Outdated { gateway } if gateway.as_str() == "eu-1");
 
@@ -370,7 +370,7 @@ fn hello_of(gateway: &str, endpoint: &Endpoint) -> antiphon_proto::v1::Hello {
         region: gateway.rsplit_once('-').unwrap().0.parse().unwrap(),
         gateway: gateway.parse().unwrap(),
         incarnation: Incarnation(1),
-        version: "0.1.0".into(),
+        version: env!("CARGO_PKG_VERSION").into(),
         endpoint: endpoint.clone(),
     };
     (&Greeting::own("acme".parse().unwrap(), hello)).into()

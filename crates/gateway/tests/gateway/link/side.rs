@@ -188,7 +188,7 @@ fn hello(gateway: &str, endpoint: Endpoint) -> Hello {
         region: gateway.rsplit_once('-').unwrap().0.parse().unwrap(),
         gateway: gateway.parse().unwrap(),
         incarnation: Incarnation(1),
-        version: "0.1.0".into(),
+        version: env!("CARGO_PKG_VERSION").into(),
         endpoint,
     }
 }
