@@ -233,17 +233,7 @@ pub(crate) fn is_name(text: &str) -> bool {
 /// Returns true if a DNS name of a certificate matches a name or a pattern, in which `*` matches any
 /// characters. Case is ignored, and a wildcard in the certificate never matches.
 pub(crate) fn matches(pattern: &str, dns_name: &str) -> bool {
-    if !pattern.contains('*') {
-        return pattern.eq_ignore_ascii_case(dns_name);
-    }
-    let (pattern, name) = (pattern.to_ascii_lowercase(), dns_name.to_ascii_lowercase());
-    let mut parts = pattern.split('*');
-    let (first, last) = (parts.next().unwrap_or_default(), parts.next_back().unwrap_or_default());
-    let middle = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
-    let rest = middle.and_then(|middle| {
-        parts.try_fold(middle, |rest, part| rest.split_once(part).map(|(_, rest)| rest))
-    });
-    rest.is_some() && !name.contains('*')
+    !dns_name.contains('*') && antiphon_wire::wildcard::matches_ignoring_case(pattern, dns_name)
 }
 
 pub(crate) fn unknown_region(leaf: &Leaf) -> IdentityError {

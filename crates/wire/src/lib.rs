@@ -40,6 +40,7 @@ mod transport;
 mod v1;
 mod v2;
 mod version;
+pub mod wildcard;
 
 pub use caller::CallerParts;
 pub use fault::{

@@ -70,14 +70,7 @@ impl Filter {
     }
 
     fn fits(&self, text: &str) -> bool {
-        let wanted = self.wanted.as_str();
-        match (wanted.strip_prefix('*'), wanted.strip_suffix('*')) {
-            (Some(""), _) => true,
-            (Some(end), Some(_)) => text.contains(end.trim_end_matches('*')),
-            (Some(end), None) => text.ends_with(end),
-            (None, Some(start)) => text.starts_with(start),
-            (None, None) => text == wanted,
-        }
+        antiphon_wire::wildcard::matches(&self.wanted, text)
     }
 
     /// Returns true if the cell matches, or one of the texts in it.
@@ -229,6 +222,7 @@ mod tests {
         let with = |filter: &str| {
             names(&PickArgs { filter: vec![filter.parse().unwrap()], ..PickArgs::default() })
         };
+        assert_eq!(with("gateway=u*1"), ["us-1"]);
         assert_eq!(with("gateway=us-1"), ["us-1"]);
         assert_eq!(with("Gateway=us*"), ["us-2", "us-1"]);
         assert_eq!(with("gateway=*1"), ["us-1", "eu-1"]);

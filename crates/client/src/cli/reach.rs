@@ -176,10 +176,6 @@ async fn judgement_of(
 
 /// Returns true if a name or a pattern accepts a region, in any case. `*` matches any characters.
 fn matches(pattern: &str, region: &str) -> bool {
-    let (pattern, region) = (pattern.to_ascii_lowercase(), region.to_ascii_lowercase());
-    let mut parts = pattern.split('*');
-    let rest = region.strip_prefix(parts.next().unwrap_or_default());
-    let Some(last) = parts.next_back() else { return pattern == ALL || rest == Some("") };
-    let rest = parts.fold(rest, |rest, part| Some(rest?.split_once(part)?.1));
-    rest.is_some_and(|rest| rest.ends_with(last))
+    pattern.eq_ignore_ascii_case(ALL)
+        || antiphon_wire::wildcard::matches_ignoring_case(pattern, region)
 }

@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
+use antiphon_wire::wildcard;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -29,20 +30,10 @@ impl Pattern {
         &self.0
     }
 
-    /// Returns true if the pattern matches this text. The time is bounded by the product of both
-    /// lengths.
+    /// Returns true if the pattern matches this text.
     #[must_use]
     pub fn matches(&self, text: &str) -> bool {
-        let mut parts = self.0.split('*');
-        let first = parts.next().unwrap_or_default();
-        let Some(mut rest) = text.strip_prefix(first) else { return false };
-        let Some(last) = parts.next_back() else { return rest.is_empty() };
-        for part in parts {
-            // The earliest match leaves the most text for the other parts.
-            let Some((_, after)) = rest.split_once(part) else { return false };
-            rest = after;
-        }
-        rest.ends_with(last)
+        wildcard::matches(&self.0, text)
     }
 }
 
