@@ -99,10 +99,8 @@ impl Known<'_> {
     /// Returns true if the gateway is meant to apply the halts of a region.
     fn follows(&self, region: &RegionId) -> bool {
         let Report { core, daemon, .. } = self.report;
-        let policy = &core.policy.policy;
         *region == core.region
-            || (policy.follow_halts.includes(region)
-                && !policy.shut_out.contains(region)
+            || (core.policy.policy.follows_halts_of(region)
                 && !core.spokes.separates(&core.region, region)
                 && !daemon.regions.as_ref().is_some_and(|list| list.removed.contains(region)))
     }

@@ -120,6 +120,12 @@ pub enum Verdict<'p> {
 }
 
 impl Policy {
+    /// Returns true if the halts of another region count under this policy.
+    #[must_use]
+    pub fn follows_halts_of(&self, region: &RegionId) -> bool {
+        self.follow_halts.includes(region) && !self.shut_out.contains(region)
+    }
+
     /// Returns the default policy of a region that belongs to another team than the others.
     #[must_use]
     pub fn for_separate_teams() -> Self {
