@@ -25,12 +25,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("text", &[]),
     ("filter", &["wire"]),
     ("playbook", &["text"]),
-    ("sim", &["core", "wire"]),
+    ("reach", &["text", "wire"]),
+    ("sim", &["core", "reach", "wire"]),
     ("proto", &["core", "wire"]),
     ("https", &[]),
     ("host", &[]),
     ("errors", &[]),
-    ("output", &[]),
+    ("output", &["text"]),
     ("broker", &["errors", "https", "text"]),
     ("identity", &["errors", "host", "https", "text", "wire"]),
     ("admin", &["buckets", "core", "https", "identity", "proto"]),
@@ -67,7 +68,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "client",
         &[
             "broker", "config", "ddl", "errors", "filter", "https", "identity", "output",
-            "playbook", "puppet", "settings", "text", "wire",
+            "playbook", "puppet", "reach", "settings", "text", "wire",
         ],
     ),
     ("lab", &["https", "identity", "output"]),
@@ -92,7 +93,7 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Crates whose results depend only on their input.
-const PURE: &[&str] = &["wire", "core", "buckets", "playbook", "sim"];
+const PURE: &[&str] = &["wire", "core", "buckets", "playbook", "reach", "sim"];
 
 /// Crates that read clocks, randomness, files or sockets, or run tasks in the background.
 const IMPURE: &[&str] = &[

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antiphon_broker::SubscriptionId;
+use antiphon_reach::Origin;
 use antiphon_wire::{
     Agent, Cluster, Collective, Federation, Filter, IdError, Identity, RequestId, Subject,
     Transport,
@@ -220,10 +221,11 @@ impl Client {
         &mut self,
         at: Instant,
         payload: Bytes,
-        region: Option<String>,
+        origin: Option<&Origin>,
     ) -> Next {
         match Transport::decode(payload) {
             Ok(transport) => {
+                let region = origin.map(|origin| origin.region.clone());
                 self.regions.record(transport.sender().unwrap_or_default(), region);
                 Next::Answer { at, transport: Box::new(transport) }
             }
@@ -353,9 +355,9 @@ impl Exchange<'_> {
                 // Without this check, a continuous flood of messages would keep the client
                 // listening past the deadline.
                 ConnectionEvent::Message { at, .. } if at > deadline => return Ok(Next::TimedOut),
-                ConnectionEvent::Message { at, subscription, payload, region } => {
+                ConnectionEvent::Message { at, subscription, payload, origin } => {
                     if Some(subscription) == self.subscription {
-                        return Ok(self.client.read_reply(at, payload, region));
+                        return Ok(self.client.read_reply(at, payload, origin.as_ref()));
                     }
                 }
             }

@@ -9,6 +9,7 @@ use antiphon_broker::{
     BarrierId, BrokerCommand, BrokerEvent, Operation, Publication, RefusedPublish, SubscriptionId,
 };
 use antiphon_https::dns;
+use antiphon_reach::Origin;
 use antiphon_wire::reach;
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -44,9 +45,8 @@ pub enum ConnectionEvent {
         subscription: SubscriptionId,
         /// The payload.
         payload: Bytes,
-        /// The region from which a gateway delivered the message. `None` for the client's own
-        /// region.
-        region: Option<String>,
+        /// The place where the message entered the fabric. `None` for the client's own region.
+        origin: Option<Origin>,
     },
     /// Replies may have been lost.
     Trouble(String),
@@ -268,9 +268,9 @@ impl Connection {
     ) -> Result<Option<ConnectionEvent>, ConnectionError> {
         match event {
             BrokerEvent::Message(delivery) => {
-                let region = regions::origin(&delivery.headers);
+                let origin = regions::origin(&delivery.headers);
                 let (subscription, payload) = (delivery.subscription, delivery.payload);
-                Ok(Some(ConnectionEvent::Message { at, subscription, payload, region }))
+                Ok(Some(ConnectionEvent::Message { at, subscription, payload, origin }))
             }
             BrokerEvent::Disconnected { reason } => Ok(Some(ConnectionEvent::Trouble(format!(
                 "the broker connection was lost: {reason}"

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use antiphon_wire::{Collective, Filter, IdError, Identity};
 
+pub(crate) use antiphon_reach::WINDOW;
 pub(crate) use broadcast::{ANSWERS_MAX, send_ping};
 pub use broadcast::{Continue, Pong, ping, ping_until_quiet};
 pub use external::ExternalError;
@@ -27,9 +28,6 @@ pub(crate) use source::{Source, Wanted};
 use crate::client::{Client, ExchangeError};
 use crate::connection::ConnectionError;
 use crate::filter::literal_identities;
-
-/// The time without an answer after which windowed discovery ends. Choria uses the same value.
-pub(crate) const WINDOW: Duration = Duration::from_millis(300);
 
 /// The way in which nodes are found.
 #[derive(Clone, Debug, PartialEq, Eq)]

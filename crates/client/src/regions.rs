@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use antiphon_reach::Origin;
+
 /// The header in which a gateway reports the origin of a message: `<region>.<gateway>`. Replies
 /// from nodes of the client's own region do not have it.
 const ORIGIN: &str = "Antiphon-Origin";
@@ -31,12 +33,13 @@ impl Regions {
     }
 }
 
-/// Returns the region that the headers of a message name.
-pub(crate) fn origin(headers: &[(String, String)]) -> Option<String> {
+/// Returns the region and gateway that the headers of a message name.
+pub(crate) fn origin(headers: &[(String, String)]) -> Option<Origin> {
     let (_, value) = headers.iter().find(|(name, _)| name.eq_ignore_ascii_case(ORIGIN))?;
-    let region = value.split_once('.').map_or(value.as_str(), |(region, _)| region);
+    let (region, gateway) = value.split_once('.').unwrap_or((value.as_str(), ""));
     let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_');
-    (!region.is_empty() && region.bytes().all(legal)).then(|| region.to_owned())
+    (!region.is_empty() && region.bytes().all(legal))
+        .then(|| Origin { region: region.to_owned(), gateway: gateway.to_owned() })
 }
 
 #[cfg(test)]
@@ -49,7 +52,8 @@ mod tests {
 
     #[test]
     fn the_mark_of_a_gateway_names_the_region() {
-        assert_eq!(origin(&headers("eu.eu-1")).as_deref(), Some("eu"));
+        let expected = Origin { region: "eu".to_owned(), gateway: "eu-1".to_owned() };
+        assert_eq!(origin(&headers("eu.eu-1")), Some(expected));
         assert_eq!(origin(&headers("\u{1b}[2J.x")), None);
         assert_eq!(origin(&[]), None);
     }

@@ -6,11 +6,10 @@
 mod command_line;
 pub mod document;
 mod format;
-pub mod human;
 pub mod render;
 pub mod screen;
 pub mod table;
-pub mod text;
 
+pub use antiphon_text::{human, printable as text};
 pub use command_line::{CommandLine, quoted};
 pub use format::Format;

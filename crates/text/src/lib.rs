@@ -2,8 +2,12 @@
 //!
 //! Every file that a person may have written or edited is read with [`read_text`], so that files from
 //! Windows and from spreadsheets work like any other.
+//!
+//! [`human`] and [`printable`] prepare numbers and foreign text for messages, also in pure crates.
 
 mod file;
+pub mod human;
+pub mod printable;
 mod replace;
 mod toml;
 mod value;

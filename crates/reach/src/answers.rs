@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antiphon_wire::reach::{Delivery, Nodes, ReachAnswer, RegionReport, Sibling};
-use tokio::time::Instant;
 
 /// Limit on the gateways whose answers are kept. Further ones are ignored.
 const GATEWAYS_MAX: usize = 32;
@@ -15,16 +14,16 @@ const RECEIPT_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// An answer, with the times of its question and its arrival.
 #[derive(Clone, Debug)]
-pub(super) struct Received {
-    pub(super) answer: ReachAnswer,
-    pub(super) asked: Instant,
+pub(crate) struct Received {
+    pub(crate) answer: ReachAnswer,
+    pub(crate) asked: Duration,
     /// The client's wall clock at the arrival, in seconds since 1970-01-01 UTC.
-    pub(super) unix: u64,
+    pub(crate) unix: u64,
 }
 
 /// The latest answers, by gateway.
 #[derive(Debug, Default)]
-pub(super) struct Answers {
+pub(crate) struct Answers {
     latest: BTreeMap<String, Received>,
     /// The latest answers that knew the request. A gateway forgets it when it restarts.
     carriers: BTreeMap<String, Received>,
@@ -32,15 +31,15 @@ pub(super) struct Answers {
 
 /// The merged reports about one region.
 #[derive(Debug)]
-pub(super) struct Region<'a> {
-    pub(super) name: &'a str,
-    pub(super) report: RegionReport,
+pub(crate) struct Region<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) report: RegionReport,
     /// The client's wall clock when the report arrived.
-    pub(super) unix: u64,
+    pub(crate) unix: u64,
 }
 
 impl Answers {
-    pub(super) fn add(&mut self, received: Received) {
+    pub(crate) fn add(&mut self, received: Received) {
         let gateway = received.answer.gateway.clone();
         if self.latest.len() >= GATEWAYS_MAX && !self.latest.contains_key(&gateway) {
             return;
@@ -52,30 +51,30 @@ impl Answers {
     }
 
     /// Returns the time of the latest question that was answered.
-    pub(super) fn as_of(&self) -> Option<Instant> {
+    pub(crate) fn as_of(&self) -> Option<Duration> {
         self.latest.values().map(|received| received.asked).max()
     }
 
     /// Returns the number of the request's messages that gateways have taken from the broker.
-    pub(super) fn carried(&self) -> u64 {
+    pub(crate) fn carried(&self) -> u64 {
         self.carriers.values().map(|received| received.answer.carried).fold(0, u64::saturating_add)
     }
 
     /// Returns the number of a federated client's targets that gateways have sent to a region; `None`
     /// if no gateway reports it.
-    pub(super) fn carried_to(&self, region: &str) -> Option<u64> {
+    pub(crate) fn carried_to(&self, region: &str) -> Option<u64> {
         let reports = self.carriers.values().filter_map(|it| it.answer.regions.get(region));
         reports.filter_map(|report| report.carried).reduce(u64::saturating_add)
     }
 
-    pub(super) fn receipt_wait(&self) -> Duration {
+    pub(crate) fn receipt_wait(&self) -> Duration {
         let longest = self.latest.values().map(|received| received.answer.receipt_wait_ms).max();
         Duration::from_millis(longest.unwrap_or_default()).min(RECEIPT_WAIT_MAX)
     }
 
     /// Returns the answers whose view of the fabric counts, the best first. A gateway that is starting
     /// takes regions for lost that it has not dialled yet, so it counts only if there is no other.
-    pub(super) fn ranked(&self) -> Vec<&Received> {
+    pub(crate) fn ranked(&self) -> Vec<&Received> {
         let ready = self.latest.values().filter(|received| received.answer.is_ready);
         let mut ranked: Vec<_> = self.carriers.values().chain(ready).collect();
         if ranked.is_empty() {
@@ -86,22 +85,22 @@ impl Answers {
     }
 
     /// Returns true if the view of the fabric is only that of gateways which are starting.
-    pub(super) fn are_all_starting(&self) -> bool {
+    pub(crate) fn are_all_starting(&self) -> bool {
         self.carriers.is_empty() && self.latest.values().all(|received| !received.answer.is_ready)
     }
 
     /// Returns the siblings that have never answered.
-    pub(super) fn silent_siblings(&self) -> impl Iterator<Item = &Sibling> {
+    pub(crate) fn silent_siblings(&self) -> impl Iterator<Item = &Sibling> {
         self.siblings().filter(|sibling| !self.latest.contains_key(&sibling.gateway))
     }
 
     /// Returns true if a gateway took the request, and then stopped answering without a goodbye.
-    pub(super) fn has_silent_carrier(&self) -> bool {
+    pub(crate) fn has_silent_carrier(&self) -> bool {
         self.carriers.keys().any(|gateway| self.has_fallen_silent(gateway))
     }
 
     /// Returns the names of all regions that the gateways know.
-    pub(super) fn known_regions(&self) -> BTreeSet<String> {
+    pub(crate) fn known_regions(&self) -> BTreeSet<String> {
         let answers = self.latest.values().map(|received| &received.answer);
         answers
             .flat_map(|answer| answer.regions.keys().chain(&answer.other_regions))
@@ -110,7 +109,7 @@ impl Answers {
     }
 
     /// Returns the regions that should get the request, sorted by name.
-    pub(super) fn regions(&self) -> impl Iterator<Item = Region<'_>> {
+    pub(crate) fn regions(&self) -> impl Iterator<Item = Region<'_>> {
         let mut regions = BTreeMap::new();
         for received in self.ranked() {
             for (name, report) in &received.answer.regions {

@@ -3,19 +3,21 @@
 //! A region is reached if one of its nodes has answered, or its broker has confirmed the request. A
 //! reported loss wins over both.
 
+mod replies;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use antiphon_output::human;
+use antiphon_text::human;
+use antiphon_text::printable::clean_line;
 use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport};
 
-use super::Audience;
-use super::answers::{Answers, Region};
-use crate::fabric::{Missing, MissingRegion};
-use crate::text::clean_line;
+use self::replies::doubt_about_answers;
+use crate::answers::{Answers, Region};
+use crate::{Audience, Missing, MissingRegion};
 
 /// The reason for a region that got a request for all nodes, and stayed silent.
-pub(crate) const NO_NODE_ANSWERED: &str = "none of its nodes answered";
+pub const NO_NODE_ANSWERED: &str = "none of its nodes answered";
 /// The time after a region's loss in which the client waits for it, because its gateway may restart.
 const RETURN_SECONDS: u64 = 5;
 /// The last second of the year 9999. Later dates cannot be printed.
@@ -23,36 +25,38 @@ const DATE_SECONDS_MAX: u64 = 253_402_300_799;
 
 /// The client's own knowledge of a request.
 #[derive(Debug)]
-pub(super) struct Observed {
-    pub(super) audience: Audience,
-    pub(super) ttl: Duration,
-    pub(super) is_federated: bool,
+pub(crate) struct Observed {
+    pub(crate) audience: Audience,
+    pub(crate) ttl: Duration,
+    pub(crate) is_federated: bool,
     /// The regions from which gateways have delivered replies.
-    pub(super) answered: BTreeSet<String>,
+    pub(crate) answered: BTreeSet<String>,
     /// True if a reply came without passing a gateway.
-    pub(super) has_local_reply: bool,
+    pub(crate) has_local_reply: bool,
     /// A gateway that may have carried the request, but cannot answer questions.
-    pub(super) mute_gateway: Option<String>,
+    pub(crate) mute_gateway: Option<String>,
 }
 
 /// The verdicts for all regions, if no further evidence arrives.
 #[derive(Debug, Default)]
-pub(crate) struct Judgement {
-    pub(crate) missing: Missing,
+pub struct Judgement {
+    /// The parts that the result lacks.
+    pub missing: Missing,
     /// Remarks that change no exit code.
-    pub(crate) notes: Vec<String>,
-    pub(crate) known_regions: BTreeSet<String>,
+    pub notes: Vec<String>,
+    /// The names of all regions that the gateways know.
+    pub known_regions: BTreeSet<String>,
     /// True if a region counts as reached only because there is a route to it.
-    pub(crate) is_predicted: bool,
+    pub is_predicted: bool,
     /// True if one of the gateways cannot answer, so that silence does not mean that all are dead.
-    pub(crate) has_mute_gateway: bool,
+    pub has_mute_gateway: bool,
     /// The ways in which doubts may still be resolved.
-    pub(super) remedies: BTreeSet<Remedy>,
+    pub(crate) remedies: BTreeSet<Remedy>,
 }
 
 /// A way to resolve a doubt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Remedy {
+pub(crate) enum Remedy {
     /// A receipt, or the first reply of a region that must answer, may be on its way.
     AwaitReceipt,
     /// A link is late, and will soon be heard or given up. Routes then avoid it, so a discovery can be
@@ -76,7 +80,7 @@ enum Verdict {
 }
 
 /// Judges a request that consists of this number of messages.
-pub(super) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Judgement {
+pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Judgement {
     let judge = Judge { answers, observed, messages };
     let mut judgement = Judgement {
         known_regions: answers.known_regions(),
@@ -114,12 +118,12 @@ pub(super) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
 
 impl Judgement {
     /// Returns an empty judgement that has no evidence.
-    pub(crate) fn predicted() -> Self {
+    pub fn predicted() -> Self {
         Self { is_predicted: true, ..Self::default() }
     }
 
     /// Returns true if the same discovery may have a better result.
-    pub(super) fn is_worth_repeating(&self) -> bool {
+    pub(crate) fn is_worth_repeating(&self) -> bool {
         let may_help =
             [Remedy::Repeat, Remedy::AwaitLink].iter().any(|it| self.remedies.contains(it));
         may_help && !self.remedies.contains(&Remedy::None)
@@ -199,13 +203,8 @@ impl Judge<'_> {
         if !(has_answered || is_confirmed || report.is_local) {
             return self.without_receipt(region);
         }
-        if let Some(verdict) = doubt_about_answers(report) {
+        if let Some(verdict) = self.lost_replies(region) {
             return verdict;
-        }
-        // Replies return to the gateway that took the request, so only the first may have arrived.
-        if report.delivery == Some(Delivery::InDoubt) && self.answers.has_silent_carrier() {
-            let reason = "its answers go to a gateway that has stopped answering".to_owned();
-            return Verdict::InDoubt(reason, Remedy::Repeat);
         }
         if has_answered { Verdict::Reached } else { self.without_reply(region) }
     }
@@ -323,17 +322,6 @@ impl Judge<'_> {
     }
 }
 
-/// Returns a verdict if a region's answers may be missing although the request has arrived.
-fn doubt_about_answers(report: &RegionReport) -> Option<Verdict> {
-    if let Some(doubt) = &report.doubt {
-        return Some(Verdict::InDoubt(doubt.clone(), Remedy::None));
-    }
-    let gateway = report.overdue_gateway.as_ref()?;
-    let reason =
-        format!("its answers may be going to gateway {gateway}, which is silent or has restarted");
-    Some(Verdict::InDoubt(reason, Remedy::AwaitLink))
-}
-
 fn dropped(reason: &str) -> String {
     format!("the request was dropped ({reason})")
 }
@@ -350,10 +338,9 @@ fn describe(Obstacle { kind, since, cause }: &Obstacle) -> String {
 #[cfg(test)]
 mod tests {
     use antiphon_wire::reach::{ReachAnswer, Sibling};
-    use tokio::time::Instant;
 
     use super::*;
-    use crate::reach::answers::Received;
+    use crate::answers::Received;
 
     #[test]
     fn loss_that_only_a_starting_gateway_reports_is_waited_out() {
@@ -371,7 +358,7 @@ mod tests {
             let regions = [("us".to_owned(), report)].into();
             let answer = ReachAnswer { is_ready, regions, ..ReachAnswer::default() };
             let mut answers = Answers::default();
-            answers.add(Received { answer, asked: Instant::now(), unix: 0 });
+            answers.add(Received { answer, asked: Duration::ZERO, unix: 0 });
 
             let judgement = judge(&answers, &observed, 1);
             assert_eq!(judgement.missing.regions.len(), 1);
@@ -394,7 +381,7 @@ mod tests {
             let regions = [("us".to_owned(), RegionReport::default())].into();
             let answer = ReachAnswer { siblings, regions, ..ReachAnswer::default() };
             let mut answers = Answers::default();
-            answers.add(Received { answer, asked: Instant::now(), unix: 0 });
+            answers.add(Received { answer, asked: Duration::ZERO, unix: 0 });
 
             assert_eq!(judge(&answers, &observed, 1).missing.regions.len(), missing);
         }

@@ -1,0 +1,24 @@
+//! The client's verdict on which regions a request has reached, as a state machine without I/O.
+//!
+//! An [`Inquiry`] decides when to ask the gateways on the client's broker about a request, and how long
+//! to wait. It merges their answers, and turns them into a [`Judgement`]. A [`Search`] is a discovery
+//! with such an inquiry, which is repeated if that may help.
+//!
+//! The client and the simulator drive them. Times are durations since a start that the driver chooses.
+
+mod answers;
+mod audience;
+mod finding;
+mod inquiry;
+mod judge;
+mod missing;
+mod request;
+mod search;
+
+pub use audience::Audience;
+pub use finding::{Finding, Silence};
+pub use inquiry::{Inquiry, Step};
+pub use judge::{Judgement, NO_NODE_ANSWERED};
+pub use missing::{Missing, MissingRegion};
+pub use request::{Asker, Gateways, Origin, Reply, Sent, Wanted};
+pub use search::{Heard, Outcome, Search, WINDOW};

@@ -1,0 +1,77 @@
+//! The client's knowledge of itself, of its request, and of the replies.
+
+use std::time::Duration;
+
+use antiphon_wire::reach::Intent;
+use antiphon_wire::{Cluster, Collective, Filter, Identity, RequestId};
+
+/// The client that asks the gateways.
+#[derive(Clone, Debug, Default)]
+pub struct Asker {
+    /// The work that its command has for nodes.
+    pub intent: Intent,
+    /// The time for which nodes accept its requests.
+    pub ttl: Duration,
+    /// The names to which it sends requests, if it is federated.
+    pub federations: Vec<Cluster>,
+    /// Its expectation of gateways on its broker.
+    pub gateways: Gateways,
+}
+
+/// A client's expectation of gateways on its broker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Gateways {
+    /// Silence would be a fault, and so is worth a longer wait.
+    #[default]
+    Expected,
+    /// The broker may have none.
+    Possible,
+    /// The configuration turns the question off.
+    Ignored,
+}
+
+/// The nodes that a search looks for.
+#[derive(Clone, Copy, Debug)]
+pub struct Wanted<'a> {
+    /// The filter of the discovery.
+    pub filter: &'a Filter,
+    /// The only nodes that count, if a list names them.
+    pub listed: Option<&'a [Identity]>,
+    /// The time that nodes have to answer.
+    pub timeout: Duration,
+    /// True if the search ends early when nodes stop answering.
+    pub window: bool,
+}
+
+/// A request that the client has published.
+#[derive(Clone, Debug)]
+pub struct Sent {
+    /// The id, which differs in each repetition.
+    pub id: RequestId,
+    /// The collective in which it was published.
+    pub collective: Collective,
+    /// The number of its messages, in all batches.
+    pub messages: u64,
+    /// The time of its last batch.
+    pub at: Duration,
+}
+
+/// A message on the reply subject of a discovery.
+#[derive(Clone, Copy, Debug)]
+pub struct Reply<'a> {
+    /// The name of the node; `None` if this is not a Choria message.
+    pub sender: Option<&'a str>,
+    /// The place where it entered the fabric; `None` if it passed no gateway.
+    pub origin: Option<&'a Origin>,
+    /// The time of its arrival.
+    pub at: Duration,
+}
+
+/// The place where a reply entered the fabric, by its header `Antiphon-Origin`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Origin {
+    /// The region of the node.
+    pub region: String,
+    /// The gateway that took the reply from that region's broker.
+    pub gateway: String,
+}
