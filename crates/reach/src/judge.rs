@@ -5,7 +5,7 @@
 
 mod replies;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use antiphon_text::human;
@@ -46,6 +46,10 @@ pub struct Judgement {
     pub notes: Vec<String>,
     /// The names of all regions that the gateways know.
     pub known_regions: BTreeSet<String>,
+    /// The client's region, if a gateway reports it.
+    pub own_region: Option<String>,
+    /// The number of known nodes that are not connected, for each addressed region that has some.
+    pub disconnected: BTreeMap<String, u64>,
     /// True if a region counts as reached only because there is a route to it.
     pub is_predicted: bool,
     /// True if one of the gateways cannot answer, so that silence does not mean that all are dead.
@@ -84,10 +88,14 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
     let judge = Judge { answers, observed, messages };
     let mut judgement = Judgement {
         known_regions: answers.known_regions(),
+        own_region: answers.ranked().iter().find_map(|received| received.answer.region.clone()),
         has_mute_gateway: observed.mute_gateway.is_some(),
         ..Judgement::default()
     };
     for region in answers.regions().filter(|region| judge.is_needed(region)) {
+        if region.report.disconnected > 0 {
+            judgement.disconnected.insert(region.name.to_owned(), region.report.disconnected);
+        }
         let verdict = judge.verdict(&region);
         if region.report.nodes != Nodes::Absent || judge.has_answered(&region) {
             judgement.add(&region, verdict);

@@ -66,6 +66,9 @@ pub struct ReachAnswer {
     pub sequence: u32,
     /// The name of the gateway that answers.
     pub gateway: String,
+    /// The region of the gateway. Gateways of 0.4.0 do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
     /// True if the gateway takes requests from its broker. One that starts or drains does not.
     pub is_ready: bool,
     /// True if the gateway knows no other region, although there should be some.
@@ -106,6 +109,9 @@ pub struct RegionReport {
     /// The gateway's knowledge of its nodes in the collective.
     #[serde(skip_serializing_if = "is_default")]
     pub nodes: Nodes,
+    /// The number of known nodes in the collective that are not connected; zero without monitors.
+    #[serde(skip_serializing_if = "is_default")]
+    pub disconnected: u64,
     /// The reason why requests do not get there at present.
     #[serde(skip_serializing_if = "is_default")]
     pub obstacle: Option<Obstacle>,
