@@ -46,6 +46,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "simulation",
             "replay",
             "top",
+            "installer",
             "check",
             "command",
             "console",

@@ -8,7 +8,6 @@ pub mod completion;
 pub mod config;
 pub mod context;
 pub mod gateway;
-mod holder;
 pub mod identity;
 pub mod lab;
 pub mod man;

@@ -1,5 +1,7 @@
 //! Inspection of certificates: their content, and whether a gateway would accept them.
 
+pub(crate) mod files;
+pub(crate) mod holder;
 mod show;
 
 use std::{path::Path, time::Duration};

@@ -8,6 +8,7 @@
 //!   gateways or from a file, [`resource`] turns a report into tables and documents, and [`output`]
 //!   prints them.
 //! - [`check`] contains the checks of `antiphon check`, and [`identity`] inspects certificates.
+//! - [`installer`] writes the configuration of a gateway, and installs it.
 //! - [`drawing`] draws the topology as text and pictures. [`top`] is the live view in a terminal,
 //!   [`console`] the one in a browser.
 //! - [`simulation`] and [`replay`] show the results of simulations and of replayed recordings.
@@ -20,6 +21,7 @@ pub mod context;
 pub mod drawing;
 mod failure;
 pub mod identity;
+pub mod installer;
 pub mod output;
 pub mod replay;
 pub mod resource;

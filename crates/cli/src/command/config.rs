@@ -1,9 +1,5 @@
 //! `antiphon config`: creates and checks the configuration of gateways.
 
-mod copy;
-mod folder;
-mod new;
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
@@ -15,9 +11,9 @@ use antiphon_gateway::{
     preflight::LocalList,
 };
 
-pub(super) use self::new::regions_section;
 use crate::{
     Exit, Failure,
+    installer::{self, copy},
     output::{human, screen},
 };
 
@@ -25,7 +21,7 @@ use crate::{
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Create the configuration of a gateway
-    New(Box<new::Args>),
+    New(Box<installer::Args>),
     /// Check gateway configurations, and report every problem at once
     Check {
         /// Configuration files
@@ -42,7 +38,7 @@ pub enum Command {
 /// invalid file is not an error: all files are checked, and then the result is [`Exit::Usage`].
 pub fn run(command: Command) -> Result<Exit, Failure> {
     match command {
-        Command::New(args) => new::run(*args),
+        Command::New(args) => installer::run(*args),
         Command::CopyCertificates(args) => copy::run(&args),
         Command::Check { files } => {
             let read: Vec<Option<Config>> =

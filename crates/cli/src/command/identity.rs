@@ -20,7 +20,7 @@ use anyhow::anyhow;
 
 use crate::{
     Exit, Failure,
-    command::holder::Holder,
+    identity::holder::Holder,
     identity::{InspectedFile, Rules, document, tables},
     output::{Format, screen::message},
 };

@@ -6,7 +6,6 @@ mod confirmations;
 mod convert;
 mod crl;
 mod describe;
-pub(super) mod files;
 mod forget;
 mod identity;
 mod init;
@@ -18,7 +17,7 @@ mod show;
 mod sign;
 mod source;
 
-use crate::{Exit, Failure};
+use crate::{Exit, Failure, identity::files};
 
 /// The subcommands of `antiphon region`.
 #[derive(Debug, clap::Subcommand)]

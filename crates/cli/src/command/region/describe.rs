@@ -14,7 +14,7 @@ use anyhow::anyhow;
 use super::files::{self, invalid};
 use crate::{
     Exit, Failure,
-    command::holder::{Holder, LINK_PORT, check_dialable},
+    identity::holder::{Holder, LINK_PORT, check_dialable},
     output::screen::{message, print},
 };
 

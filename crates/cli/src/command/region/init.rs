@@ -15,8 +15,7 @@ use super::{
     neighbours,
 };
 use crate::{
-    Exit, Failure, command::config::regions_section, output::screen::message,
-    source::admin::AdminArgs,
+    Exit, Failure, installer::regions_section, output::screen::message, source::admin::AdminArgs,
 };
 
 /// The arguments of `antiphon region init`.

@@ -27,15 +27,15 @@ pub struct Args {
 
 /// The absolute paths of the original files.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Sources {
-    pub(super) certificate: PathBuf,
-    pub(super) key: PathBuf,
-    pub(super) ca: PathBuf,
-    pub(super) crl: Option<PathBuf>,
+pub(crate) struct Sources {
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: PathBuf,
+    pub(crate) ca: PathBuf,
+    pub(crate) crl: Option<PathBuf>,
 }
 
 /// Copies the files once, or until the gateway is configured in another way.
-pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &Args) -> Result<Exit, Failure> {
     folder::require_root()?;
     let folder = Folder::of_service()?;
     let mut logged = None;
@@ -69,7 +69,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
 impl Sources {
     /// Returns the name of each copy, with its original. The CRL is the last, because it may revoke
     /// the previous certificate.
-    pub(super) fn files(&self) -> Vec<(&'static str, &PathBuf, Role)> {
+    pub(crate) fn files(&self) -> Vec<(&'static str, &PathBuf, Role)> {
         let mut files = vec![
             (folder::CA, &self.ca, Role::Ca),
             (folder::KEY, &self.key, Role::Key),
@@ -80,7 +80,7 @@ impl Sources {
     }
 
     /// Loads the originals. Fails unless they belong together and are valid now.
-    pub(super) fn load(&self) -> Result<Credentials, Failure> {
+    pub(crate) fn load(&self) -> Result<Credentials, Failure> {
         let mut files =
             CredentialFiles::new(self.certificate.clone(), self.key.clone(), self.ca.clone());
         files.crl.extend(self.crl.clone());
@@ -95,7 +95,7 @@ impl Sources {
 
     /// Copies the originals if they are valid, so that a gateway can always start with its copies.
     /// Returns the names of the files that have changed.
-    pub(super) fn copy_to(&self, folder: &Folder) -> Result<Vec<&'static str>, Failure> {
+    pub(crate) fn copy_to(&self, folder: &Folder) -> Result<Vec<&'static str>, Failure> {
         // Operators delete the CRL to make the agent fetch a new one. That must not stop a renewal.
         let present = Self { crl: self.crl.clone().filter(|crl| crl.exists()), ..self.clone() };
         let contents = present.read()?;

@@ -8,7 +8,7 @@ use super::{
     plan::{FABRIC_DEFAULT, Plan},
 };
 use crate::{
-    command::holder::LINK_PORT,
+    identity::holder::LINK_PORT,
     output::{CommandLine, human},
 };
 

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     Failure,
-    command::config::copy::Sources,
+    installer::copy::Sources,
     output::{screen::message, text::clean_line},
 };
 

@@ -11,7 +11,7 @@ use super::{
     peer_ca::{PeerCa, ca_name, crl_name},
     plan::Plan,
 };
-use crate::command::config::folder::{CA, CERTIFICATE, CRL, KEY, VOUCH_CERTIFICATE, VOUCH_KEY};
+use crate::installer::folder::{CA, CERTIFICATE, CRL, KEY, VOUCH_CERTIFICATE, VOUCH_KEY};
 
 impl Plan<'_> {
     /// Returns the text of a new file.

@@ -29,10 +29,8 @@ use super::{
 };
 use crate::{
     Failure,
-    command::{
-        config::folder::{self, Folder, Role},
-        holder::{LINK_PORT, check_dialable},
-    },
+    identity::holder::{LINK_PORT, check_dialable},
+    installer::folder::{self, Folder, Role},
     output::screen::message,
 };
 

@@ -12,13 +12,13 @@ use anyhow::anyhow;
 use crate::Failure;
 
 /// The default port for links.
-pub(super) const LINK_PORT: u16 = 7440;
+pub(crate) const LINK_PORT: u16 = 7440;
 /// The name that `puppetserver ca setup` adds to the certificate of every server, also with its
 /// domain.
 const PUPPET: &str = "puppet";
 
 /// Rejects an address that names no single host, such as `0.0.0.0`.
-pub(super) fn check_dialable(flag: &str, address: &Endpoint) -> Result<(), Failure> {
+pub(crate) fn check_dialable(flag: &str, address: &Endpoint) -> Result<(), Failure> {
     let is_no_host =
         |ip: IpAddr| ip.is_unspecified() || ip.is_multicast() || ip == Ipv4Addr::BROADCAST;
     if address.host().parse().is_ok_and(is_no_host) {
@@ -30,25 +30,25 @@ pub(super) fn check_dialable(flag: &str, address: &Endpoint) -> Result<(), Failu
 
 /// The identity in a certificate: fabric, region and gateway, or else its DNS names.
 #[derive(Default)]
-pub(super) struct Holder {
-    pub(super) fabric: Option<RegionId>,
-    pub(super) region: Option<RegionId>,
-    pub(super) gateway: Option<GatewayId>,
+pub(crate) struct Holder {
+    pub(crate) fabric: Option<RegionId>,
+    pub(crate) region: Option<RegionId>,
+    pub(crate) gateway: Option<GatewayId>,
     /// The names that identify the region, if no URI does.
-    pub(super) names: Vec<String>,
+    pub(crate) names: Vec<String>,
     /// The names of the host.
-    pub(super) hosts: Vec<String>,
+    pub(crate) hosts: Vec<String>,
 }
 
 impl Holder {
     /// Returns the host name that identifies the holder: its subject's, if it has several.
-    pub(super) fn host(&self) -> Option<String> {
+    pub(crate) fn host(&self) -> Option<String> {
         let names = if self.region.is_some() { &self.hosts } else { &self.names };
         names.iter().find(|name| !name.contains('*')).map(|name| name.to_ascii_lowercase())
     }
 
     /// Reads the identity from a certificate file.
-    pub(super) fn read(certificate: &Path) -> Result<Self, Failure> {
+    pub(crate) fn read(certificate: &Path) -> Result<Self, Failure> {
         Inspected::from_file(certificate).map(Self::of).map_err(Failure::usage)
     }
 

@@ -1,6 +1,8 @@
 //! `antiphon config new`: creates the configuration of a gateway from a few values.
 
 mod answers;
+pub mod copy;
+pub(crate) mod folder;
 mod join;
 mod peers;
 mod service;
@@ -20,8 +22,7 @@ use antiphon_wire::Collective;
 use anyhow::anyhow;
 
 use self::answers::Answers;
-pub(in crate::command) use self::text::regions_section;
-use super::folder;
+pub(crate) use self::text::regions_section;
 use crate::{
     Exit, Failure,
     output::{
@@ -134,7 +135,7 @@ fn name(text: &str) -> Result<(RegionId, String), String> {
 ///
 /// Fails if a value is missing and there is no terminal to ask on, if the file exists, or if it
 /// cannot be written or installed.
-pub(super) fn run(mut args: Args) -> Result<Exit, Failure> {
+pub(crate) fn run(mut args: Args) -> Result<Exit, Failure> {
     if peers::is_meant(&args) {
         return peers::run(&args);
     }

@@ -15,24 +15,24 @@ use tempfile::NamedTempFile;
 
 use crate::Failure;
 
-pub(super) const PATH: &str = "/etc/antiphon";
-pub(super) const CONFIG: &str = "gateway.toml";
-pub(super) const CERTIFICATE: &str = "gateway.pem";
-pub(super) const KEY: &str = "gateway-key.pem";
-pub(super) const CA: &str = "ca.pem";
-pub(super) const CRL: &str = "crl.pem";
-pub(super) const VOUCH_CERTIFICATE: &str = "vouch.pem";
-pub(super) const VOUCH_KEY: &str = "vouch-key.pem";
+pub(crate) const PATH: &str = "/etc/antiphon";
+pub(crate) const CONFIG: &str = "gateway.toml";
+pub(crate) const CERTIFICATE: &str = "gateway.pem";
+pub(crate) const KEY: &str = "gateway-key.pem";
+pub(crate) const CA: &str = "ca.pem";
+pub(crate) const CRL: &str = "crl.pem";
+pub(crate) const VOUCH_CERTIFICATE: &str = "vouch.pem";
+pub(crate) const VOUCH_KEY: &str = "vouch-key.pem";
 /// The paths from which renewed certificates are copied.
-pub(super) const SOURCES: &str = "sources.toml";
+pub(crate) const SOURCES: &str = "sources.toml";
 /// The options and the result of the last `config new --peer`.
-pub(super) const RECORD: &str = "install.toml";
+pub(crate) const RECORD: &str = "install.toml";
 
 /// A folder that belongs to the service's user. The packages create it.
 const STATE: &str = "/var/lib/antiphon";
 
 /// The folder of the service's configuration.
-pub(super) struct Folder {
+pub(crate) struct Folder {
     path: PathBuf,
     /// The access to files that only the service may read.
     private: Access,
@@ -55,7 +55,7 @@ enum Readers {
 
 /// The purpose of a file that is copied.
 #[derive(Clone, Copy)]
-pub(super) enum Role {
+pub(crate) enum Role {
     Certificate,
     Key,
     Ca,
@@ -65,7 +65,7 @@ pub(super) enum Role {
 
 impl Folder {
     /// Returns the folder of the installed package.
-    pub(super) fn of_service() -> Result<Self, Failure> {
+    pub(crate) fn of_service() -> Result<Self, Failure> {
         let state = fs::metadata(STATE).map_err(|error| {
             Failure::usage(anyhow!("{STATE}: {error}: --install needs the Debian or RPM package"))
         })?;
@@ -73,22 +73,22 @@ impl Folder {
     }
 
     /// Returns a folder whose keys belong to the owner of `state`.
-    pub(super) fn new(path: &Path, state: &Metadata) -> Self {
+    pub(crate) fn new(path: &Path, state: &Metadata) -> Self {
         Self { path: path.to_owned(), private: Access { mode: 0o600, ..Access::of(state) } }
     }
 
-    pub(super) fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
     /// Returns true if the file exists, and [`put`](Self::put) would change its content.
-    pub(super) fn differs(&self, name: &str, content: &[u8], role: Role) -> bool {
+    pub(crate) fn differs(&self, name: &str, content: &[u8], role: Role) -> bool {
         let (content, _) = role.copy(content.to_vec());
         has_content(&self.file(name), &content).is_ok_and(|is_equal| !is_equal)
     }
 
     /// Writes a file, unless it is up to date. Returns true if it was written.
-    pub(super) fn put(&self, name: &str, content: &[u8], role: Role) -> Result<bool, Failure> {
+    pub(crate) fn put(&self, name: &str, content: &[u8], role: Role) -> Result<bool, Failure> {
         let file = self.file(name);
         let (content, readers) = role.copy(content.to_vec());
         let access = match readers {
@@ -107,7 +107,7 @@ impl Folder {
     }
 
     /// Replaces the content of a file of the operator. Keeps its owner, its mode, and a link to it.
-    pub(super) fn edit(&self, name: &str, content: &str) -> Result<(), Failure> {
+    pub(crate) fn edit(&self, name: &str, content: &str) -> Result<(), Failure> {
         let file = self.file(name);
         let edit = || {
             let target = fs::canonicalize(&file)?;
@@ -117,7 +117,7 @@ impl Folder {
     }
 
     /// Deletes a file if it exists.
-    pub(super) fn remove(&self, name: &str) -> Result<(), Failure> {
+    pub(crate) fn remove(&self, name: &str) -> Result<(), Failure> {
         let file = self.file(name);
         match fs::remove_file(&file) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -128,14 +128,14 @@ impl Folder {
     }
 
     /// Writes a value for a later command.
-    pub(super) fn store(&self, name: &str, value: &impl Serialize) -> Result<(), Failure> {
+    pub(crate) fn store(&self, name: &str, value: &impl Serialize) -> Result<(), Failure> {
         let text = toml::to_string(value).map_err(Failure::usage)?;
         let text = format!("# Written by antiphon config new. Do not edit.\n{text}");
         self.put(name, text.as_bytes(), Role::Public).map(drop)
     }
 
     /// Reads a value that [`store`](Self::store) has written; `None` if there is no file.
-    pub(super) fn load<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Failure> {
+    pub(crate) fn load<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Failure> {
         let file = self.file(name);
         self.require_protected()?;
         if !file.exists() {
@@ -152,7 +152,7 @@ impl Folder {
     }
 
     /// Fails if other users can place files or links in the folder.
-    pub(super) fn require_protected(&self) -> Result<(), Failure> {
+    pub(crate) fn require_protected(&self) -> Result<(), Failure> {
         require_protected(&self.path)
     }
 }
@@ -191,7 +191,7 @@ fn require_protected(path: &Path) -> Result<(), Failure> {
 }
 
 /// Fails unless this process runs as root.
-pub(super) fn require_root() -> Result<(), Failure> {
+pub(crate) fn require_root() -> Result<(), Failure> {
     if geteuid().is_root() {
         return Ok(());
     }
@@ -215,11 +215,11 @@ fn replace(file: &Path, content: &[u8], access: Access) -> io::Result<()> {
     fs::File::open(folder)?.sync_all()
 }
 
-pub(super) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
+pub(crate) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     fs::read(file).map_err(|error| failed("read", file, &error))
 }
 
-pub(super) fn failed(action: &str, file: &Path, error: &io::Error) -> Failure {
+pub(crate) fn failed(action: &str, file: &Path, error: &io::Error) -> Failure {
     Failure::usage(anyhow!("cannot {action} {}: {error}", file.display()))
 }
 

@@ -22,7 +22,7 @@ use rustix::fs::{Access, access};
 use super::{Args, join::Join, server};
 use crate::{
     Failure,
-    command::holder::{Holder, LINK_PORT, check_dialable},
+    identity::holder::{Holder, LINK_PORT, check_dialable},
     output::human,
     output::screen::message,
 };

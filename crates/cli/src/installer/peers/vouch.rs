@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     Exit, Failure,
-    command::config::folder::{self, Folder, Role},
+    installer::folder::{self, Folder, Role},
     output::{human, screen::message, text::clean_line},
 };
 

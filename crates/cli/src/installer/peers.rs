@@ -31,10 +31,7 @@ use self::plan::Plan;
 use super::Args;
 use crate::{
     Exit, Failure,
-    command::{
-        config::folder::{self, Folder},
-        runtime,
-    },
+    installer::folder::{self, Folder},
     output::screen::message,
 };
 
@@ -55,7 +52,7 @@ pub(super) fn run(args: &Args) -> Result<Exit, Failure> {
     folder::require_root()?;
     let folder = Folder::of_service()?;
     folder.require_protected()?;
-    runtime()?.block_on(Box::pin(install(args, &folder)))
+    tokio::runtime::Runtime::new()?.block_on(Box::pin(install(args, &folder)))
 }
 
 async fn install(args: &Args, folder: &Folder) -> Result<Exit, Failure> {

@@ -9,7 +9,7 @@ use anyhow::anyhow;
 
 use crate::{
     Failure,
-    command::{holder::Holder, region::files},
+    identity::{files, holder::Holder},
     output::{human, screen::message},
 };
 

@@ -23,17 +23,17 @@ use crate::{
 /// The file name that means standard input.
 const STDIN: &str = "-";
 /// The last line of a certificate in the texts of the list.
-pub(super) const PEM_END: &str = "-----END CERTIFICATE-----\n";
+pub(crate) const PEM_END: &str = "-----END CERTIFICATE-----\n";
 /// Limit on a file, in bytes. The largest list that gateways accept fits.
 const BYTES_MAX: u64 = 128 << 20;
 
 /// Returns the usage error for a file.
-pub(super) fn invalid(file: &Path, reason: impl Display) -> Failure {
+pub(crate) fn invalid(file: &Path, reason: impl Display) -> Failure {
     Failure::usage(anyhow!("{}: {reason}", file.display()))
 }
 
 /// Reads a file, or standard input for `-`.
-pub(in crate::command) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
+pub(crate) fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     let read = if file.as_os_str() == STDIN {
         io::stdin().take(BYTES_MAX + 1).read_to_end(&mut bytes)
@@ -53,16 +53,16 @@ fn read_text(file: &Path) -> Result<String, Failure> {
 }
 
 /// Reads a list, and verifies its signatures.
-pub(in crate::command) fn read_list(file: &Path) -> Result<ListFile, Failure> {
+pub(crate) fn read_list(file: &Path) -> Result<ListFile, Failure> {
     ListFile::parse(&read_text(file)?).map_err(|error| invalid(file, with_sources(&error)))
 }
 
-pub(super) fn read_request(file: &Path) -> Result<Request, Failure> {
+pub(crate) fn read_request(file: &Path) -> Result<Request, Failure> {
     Request::parse(&read_text(file)?).map_err(|error| invalid(file, with_sources(&error)))
 }
 
 /// Returns the CAs in a file as PEM, without a key that the file may also contain.
-pub(super) fn read_cas(file: &Path) -> Result<String, Failure> {
+pub(crate) fn read_cas(file: &Path) -> Result<String, Failure> {
     let bytes = read(file)?;
     let bundle = TrustBundle::from_pem(&bytes, file).map_err(Failure::usage)?;
     bundle.require_valid(file, UnixTime::now()).map_err(Failure::usage)?;
@@ -71,7 +71,7 @@ pub(super) fn read_cas(file: &Path) -> Result<String, Failure> {
 
 /// Returns true if one of the CAs in `pem` has issued the first certificate of a file, even if that
 /// has expired.
-pub(in crate::command) fn is_issued_by(file: &Path, pem: &str) -> Result<bool, Failure> {
+pub(crate) fn is_issued_by(file: &Path, pem: &str) -> Result<bool, Failure> {
     let chain = Inspected::from_file(file).map_err(Failure::usage)?;
     let Some((first, rest)) = chain.split_first() else { return Ok(false) };
     let Ok(bundle) = TrustBundle::from_pem(pem.as_bytes(), file) else { return Ok(false) };
@@ -82,14 +82,14 @@ pub(in crate::command) fn is_issued_by(file: &Path, pem: &str) -> Result<bool, F
 }
 
 /// Returns the fingerprints of the CAs in `pem`, without those that are only above others.
-pub(in crate::command) fn issuing_cas(pem: &str) -> Vec<Fingerprint> {
+pub(crate) fn issuing_cas(pem: &str) -> Vec<Fingerprint> {
     let Some(bundle) = bundle_of(pem) else { return Vec::new() };
     let roots = bundle.open_roots();
     bundle.authorities().filter(|ca| !roots.contains(ca.name)).map(|ca| ca.fingerprint).collect()
 }
 
 /// Returns the fingerprints of all CAs in `pem`.
-pub(super) fn all_cas(pem: &str) -> Vec<Fingerprint> {
+pub(crate) fn all_cas(pem: &str) -> Vec<Fingerprint> {
     bundle_of(pem).iter().flat_map(TrustBundle::authorities).map(|ca| ca.fingerprint).collect()
 }
 
@@ -98,7 +98,7 @@ fn bundle_of(pem: &str) -> Option<TrustBundle> {
 }
 
 /// Replaces a file atomically.
-pub(super) fn write(file: &Path, text: &str) -> Result<(), Failure> {
+pub(crate) fn write(file: &Path, text: &str) -> Result<(), Failure> {
     if file.as_os_str() == STDIN {
         return Ok(print(text)?);
     }
@@ -107,17 +107,13 @@ pub(super) fn write(file: &Path, text: &str) -> Result<(), Failure> {
 }
 
 /// Prints a list, and the fingerprint that its receiver will see.
-pub(super) fn print_list(list: &ListFile) -> Result<(), Failure> {
+pub(crate) fn print_list(list: &ListFile) -> Result<(), Failure> {
     message(format_args!("fingerprint of the list: {}", list.fingerprint()));
     Ok(print(&list.to_text())?)
 }
 
 /// Shows the fingerprint of a file, and fails if the operator expects another one.
-pub(in crate::command) fn compare(
-    file: &Path,
-    found: &str,
-    expected: Option<&str>,
-) -> Result<(), Failure> {
+pub(crate) fn compare(file: &Path, found: &str, expected: Option<&str>) -> Result<(), Failure> {
     let digits = |text: &str| text.replace([' ', '-', ':'], "").to_ascii_lowercase();
     if let Some(expected) = expected.filter(|expected| digits(expected) != digits(found)) {
         return Err(invalid(file, format_args!("its fingerprint is {found}, expected {expected}")));

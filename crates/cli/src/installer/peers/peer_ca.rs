@@ -11,10 +11,8 @@ use antiphon_text::Text;
 use super::{site::show, stop};
 use crate::{
     Failure,
-    command::{
-        config::folder::{self, Folder, Role},
-        region::files::issuing_cas,
-    },
+    identity::files::issuing_cas,
+    installer::folder::{self, Folder, Role},
 };
 
 /// The command that prints the file for `--peer-ca`, on a machine of that region.

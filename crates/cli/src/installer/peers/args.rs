@@ -4,7 +4,7 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use antiphon_core::{Endpoint, RegionId};
 
-use crate::command::holder::LINK_PORT;
+use crate::identity::holder::LINK_PORT;
 
 pub(super) const PUPPET_PORT: u16 = 8140;
 
@@ -12,7 +12,7 @@ pub(super) const PUPPET_PORT: u16 = 8140;
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 #[command(next_help_heading = "On the machine of Choria's broker")]
 #[group(requires = "install", conflicts_with_all = ["file", "join", "seed", "hub", "names"])]
-pub(in crate::command::config::new) struct PeerArgs {
+pub(in crate::installer) struct PeerArgs {
     /// Another region and all its broker machines, named as in their certificates; may be repeated.
     /// Other values then come from Choria's and Puppet's files. A later run adds to the earlier ones
     #[arg(long, value_name = "REGION=HOST,...", value_parser = peer)]

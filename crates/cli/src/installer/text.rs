@@ -134,11 +134,7 @@ impl Answers {
 }
 
 /// Returns the section `[regions]` for the list in `file`.
-pub(in crate::command) fn regions_section(
-    file: &Path,
-    signers: &[Signers],
-    unlisted: Unlisted,
-) -> String {
+pub(crate) fn regions_section(file: &Path, signers: &[Signers], unlisted: Unlisted) -> String {
     let group = |group: &Signers| {
         let regions = group.regions.as_ref().map(|all| format!("regions = {}\n", list(all)));
         let (keys, required, regions) =

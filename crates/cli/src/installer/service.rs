@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use super::{answers::Answers, is_there};
 use crate::{
     Failure,
-    command::config::folder::{self, Folder, Role},
+    installer::folder::{self, Folder, Role},
 };
 
 pub(super) const GATEWAY_UNIT: &str = "antiphon-gateway.service";
