@@ -75,7 +75,10 @@ pub struct Config {
     /// The time for which a spoke may be off without being lost; `None`: no spoke may.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub away: Option<Duration>,
-    /// The regions that the configuration admits by name. Once seen, they are expected.
+    /// True if our region is a site, whatever its seeds report.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_site: bool,
+    /// The regions that the configuration admits by name. Its data centres are always expected.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub named_regions: BTreeSet<RegionId>,
     /// The configured costs of links, by the region of the peer. Other costs are measured.
@@ -159,6 +162,7 @@ impl Config {
             reach: Reach::All,
             spokes: Spokes::default(),
             away: None,
+            is_site: false,
             named_regions: BTreeSet::new(),
             costs: BTreeMap::new(),
             hints: HintsConfig::default(),

@@ -69,6 +69,10 @@ pub(super) fn read(root: &Table<'_>, teams: Teams, core: &mut Core) {
     if core.away.is_some() && core.spokes.is_empty() {
         root.section("spokes").warn("away", "has no effect without spokes.regions");
     }
+    if core.is_site && !core.spokes.is_empty() {
+        root.section("link")
+            .problem("site", "a site cannot be a hub: remove it, or spokes.regions");
+    }
     if core.seeds.is_empty() && !core.reach.is_all() && !root.has("regions") {
         let reason =
             "is missing, but gateways of other regions cannot dial this one: name one of them";
@@ -83,6 +87,7 @@ fn link(table: &Table<'_>, core: &mut Core) {
     table.each("seeds").assign(&mut core.seeds);
     core.peers = regions(table, "peers");
     table.get("reach").assign(&mut core.reach);
+    table.flag("site").assign(&mut core.is_site);
     table.get::<BTreeMap<String, u32>>("costs").parse_keys().assign(&mut core.costs);
     table.duration("ping").assign(&mut core.periods.ping);
     table.duration("timeout").assign(&mut core.periods.link_timeout);

@@ -46,6 +46,7 @@ const RELOADABLE: &[&str] = &[
     "link.reach",
     "link.resume",
     "link.seeds",
+    "link.site",
     "link.timeout",
     "link.tls",
     "log.filter",
