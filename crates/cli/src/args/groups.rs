@@ -32,13 +32,19 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("This program", &["context", "version", "completion", "man"]),
 ];
 
-/// Puts the grouped commands at the beginning of the help.
+/// The first task of a new user.
+const JOIN: &str = "  As root on each broker of eu, and with the names swapped in us:
+  antiphon config new --install --region eu --peer us=broker.us.example.net";
+
+/// Puts the way to join data centres, and the grouped commands, at the beginning of the help.
 pub(super) fn lead(command: Command) -> Command {
     let header = *command.get_styles().get_header();
     let literal = *command.get_styles().get_literal();
     let names = GROUPS.iter().flat_map(|(_, names)| *names);
     let width = names.map(|name| name.len()).max().unwrap_or_default();
     let mut text = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
+    writeln!(text, "\n{header}Join two data centres:{header:#}\n{JOIN}")
+        .expect("writing to a string does not fail");
     for (title, names) in GROUPS {
         write!(text, "\n{header}{title}:{header:#}\n").expect("writing to a string does not fail");
         for name in names {
@@ -68,6 +74,13 @@ mod tests {
 
     /// The width that is left for a description on a terminal of 80 columns.
     const ABOUT_MAX: usize = 64;
+
+    #[test]
+    fn help_shows_a_valid_command_that_joins_data_centres() {
+        let help = lead(Cli::command()).render_help().to_string();
+        let line = help.lines().find(|line| line.contains("--peer")).unwrap();
+        Cli::command().try_get_matches_from(line.split_whitespace()).unwrap();
+    }
 
     #[test]
     fn every_command_is_in_a_group_and_every_name_is_a_command() {
