@@ -18,7 +18,7 @@ use crate::{
 };
 
 use self::features::Features;
-pub use self::minimise::minimise;
+pub use self::minimise::{minimise, reductions};
 
 /// The properties of random scenarios.
 #[derive(Clone, Debug, PartialEq, Eq)]

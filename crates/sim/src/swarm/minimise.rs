@@ -4,20 +4,26 @@ use super::plan_of;
 use crate::{machine::Make, run::run, scenario::Scenario};
 
 /// Returns the smallest scenario that violates the same invariant first.
-///
-/// Removes one part after the other, as long as the violation remains. In the result, no single part
-/// can be removed. Runs the simulation once for each attempt.
 pub fn minimise(scenario: &Scenario, seed: u64, make: Make) -> Scenario {
-    let Some(wanted) = first_broken(scenario, seed, make) else { return scenario.clone() };
-    let mut smallest = scenario.clone();
-    smallest.seeds = vec![seed];
-    while let Some(smaller) = smaller_than(&smallest).into_iter().find(|candidate| {
-        let plan = candidate.plan("swarm", "");
-        plan.is_ok() && first_broken(candidate, seed, make) == Some(wanted)
-    }) {
-        smallest = smaller;
-    }
-    smallest
+    reductions(scenario, seed, make).last().unwrap_or_else(|| scenario.clone())
+}
+
+/// Returns a failing scenario, and then ever smaller ones that violate the same invariant first.
+///
+/// Removes one part after the other, as long as the violation remains. From the last scenario, no
+/// single part can be removed. Runs the simulation once for each attempt.
+pub fn reductions(scenario: &Scenario, seed: u64, make: Make) -> impl Iterator<Item = Scenario> {
+    let wanted = first_broken(scenario, seed, make);
+    let mut candidates = vec![Scenario { seeds: vec![seed], ..scenario.clone() }];
+    std::iter::from_fn(move || {
+        let wanted = wanted?;
+        let smallest = candidates.drain(..).find(|candidate| {
+            let plan = candidate.plan("swarm", "");
+            plan.is_ok() && first_broken(candidate, seed, make) == Some(wanted)
+        })?;
+        candidates = smaller_than(&smallest);
+        Some(smallest)
+    })
 }
 
 /// Returns the first invariant that a run violates.

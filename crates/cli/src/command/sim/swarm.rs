@@ -122,18 +122,21 @@ fn try_seed(number: u64, shape: &Shape) -> Seed {
 fn minimise(seed: &Seed, shape: &Shape, folder: &Path) -> anyhow::Result<()> {
     let number = seed.seed;
     screen::message(format_args!("seed {number}: reducing the scenario"));
-    let smaller = pool::each(&[number], 1, |number| {
-        swarm::minimise(&swarm::scenario(*number, shape), *number, gateway)
+    let path = folder.join(format!("seed-{number}.toml"));
+    let breaks = seed.violations.first().map(|violation| format!("# Breaks: {violation}\n"));
+    let breaks = breaks.unwrap_or_default();
+    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    // Each step is written, so that an interrupted command leaves the smallest scenario so far.
+    let results = pool::each(&[number], 1, |number| {
+        let scenario = swarm::scenario(*number, shape);
+        swarm::reductions(&scenario, *number, gateway)
+            .try_for_each(|smaller| fs::write(&path, format!("{breaks}{}", smaller.to_toml())))
     });
-    let Some(Ok(smallest)) = smaller.into_iter().next() else {
+    let Some(Ok(written)) = results.into_iter().next() else {
         screen::message(format_args!("seed {number}: cannot reduce a scenario that panics"));
         return Ok(());
     };
-    let path = folder.join(format!("seed-{number}.toml"));
-    let breaks = seed.violations.first().map(|violation| format!("# Breaks: {violation}\n"));
-    let text = breaks.unwrap_or_default() + &smallest.to_toml();
-    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
+    written.with_context(|| format!("cannot write {}", path.display()))?;
     screen::message(format_args!("seed {number}: {}", path.display()));
     Ok(())
 }
