@@ -110,6 +110,12 @@ test-release: program ## package: Pack a release twice under different condition
 	DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS \
 	  && SCHEMAS="$$(.ci/cyclonedx)" && export SCHEMAS && $(PACKAGED) tests/release/files "$(PROGRAM)"
 
+test-publish: program ## package: Publish a release to a registry on loopback, and fetch its image and chart
+	.ci/debian-packages skopeo rpmbuild openssl
+	@hash skopeo rpmbuild openssl || { echo "skipped: this needs skopeo, rpmbuild and openssl"; exit 77; }
+	tools="$$(.ci/deploy-tools)" && registry="$$(.ci/debian-program docker-registry docker-registry)" \
+	  && HELM="$$tools/bin/helm" $(PACKAGED) tests/release/publish "$(PROGRAM)" "$$registry"
+
 # Some crates are compiled again: 9 minutes of processor time.
 test-install: ## package: Install a release from its packages, its image, a folder and git, and run each (root)
 	export DEB_COMPRESS="-Zgzip -z1" RPM_COMPRESS=w1.gzdio && $(MAKE) release-files PROFILE=dev
