@@ -54,7 +54,7 @@ program: $(if $(ANTIPHON),,build)
 
 demo: ## start: Demonstrate a fabric of three regions, with failures
 	@test -e target/debug/antiphon \
-	  || echo "Building Antiphon. The first time, this takes some 19 minutes of CPU time."
+	  || echo "Building Antiphon. The first time, this takes 10 to 20 minutes of CPU time."
 	$(WITH_NATS) && $(CARGO) build $(QUICK_COMMAND) && target/debug/antiphon lab demo
 
 # A test's module decides its tier: see CONTRIBUTING.md. The tests of `cli` make cargo build the
@@ -79,11 +79,14 @@ quick-programs:
 	$(TEST) --profile dev --quiet --test workspace $(TEST_FLAGS) -- architecture:: traces::
 	$(TEST) --profile dev --quiet $(QUICK_PROGRAMS) $(TEST_FLAGS) -- --skip real:: --skip slow::
 
-release-check: ## start: Run every check on this commit (STEPS selects some, EXCUSE lets some be skipped)
+release-check: ## start: Run the checks that a release must pass (STEPS selects some, EXCUSE lets some be skipped)
 	@PYTHONPATH=tests/release python3 -B -m check --steps $(STEPS) --excuse $(EXCUSE)
 
-test-release-check: ## test: Test that release-check fails and resumes as it should
-	PYTHONPATH=tests/release python3 -B -m unittest test_check
+platform-check: ## package: Check arm64, macOS, cargo install, a cluster and reproducible builds (STEPS, EXCUSE)
+	@PYTHONPATH=tests/release python3 -B -m check --platforms --steps $(STEPS) --excuse $(EXCUSE)
+
+test-release-check: ## test: Test that release-check fails and resumes as it should, and that search keeps its budget
+	PYTHONPATH=tests/release python3 -B -m unittest test_check test_search
 
 test-real: program ## test: Run the other tests with real brokers
 	$(WITH_NATS) && $(TEST) --profile $(TEST_PROFILE) --test workspace --test client $(TEST_FLAGS) \

@@ -7,9 +7,12 @@ check-scripts: ## test: Check shell scripts and Python
 	tools="$$(.ci/lint-tools)/bin" && "$$tools/shellcheck" $(SCRIPTS) \
 	  && "$$tools/ruff" check --quiet && "$$tools/ruff" format --check --quiet \
 	  && MYPYPATH=tests/network "$$tools/../mypy/bin/python" -B -m mypy --strict --cache-dir /dev/null bench/*.py bench/wan tests/network/lines tests/chaos \
-	    tests/release/check
+	    tests/release/check tests/release/search.py deploy/release/image_index.py
 
-lint: check-scripts ## test: Check format, lints and documentation
+check-workflows: ## test: Check the workflows in .github
+	tools="$$(.ci/lint-tools)/bin" && "$$tools/actionlint" -shellcheck "$$tools/shellcheck" .github/workflows/*.yml
+
+lint: check-scripts check-workflows ## test: Check format, lints and documentation
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	$(CARGO) clippy --workspace --locked --test vault --test console -- -D warnings # not among "all targets"

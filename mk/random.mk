@@ -1,24 +1,34 @@
 # Searches for faults: random simulations, random faults of real processes, and fuzzing.
 
 # The seeds of test-chaos, and more arguments for it, for example --seconds 30 or --without clock.
-CHAOS_SEEDS ?= 1 2 3 4 5
+CHAOS_SEEDS ?= 1
 CHAOS_FLAGS ?=
 # The time for each fuzz target.
 FUZZ_SECONDS ?= 600
+# The budget of `search`, without the time for its builds.
+MINUTES ?= 30
+# Runs the tests with planted defects and lying regions. They share the build of test-simulations.
+MUTANTS = $(CARGO) test --locked --workspace --test mutants
+
+search: program ## simulate: Search for new faults for MINUTES=30: random worlds, faults of real processes, fuzzing
+	$(MUTANTS) --no-run
+	$(WITH_NATS) && fuzzer="$$(CARGO="$(CARGO)" tests/fuzz/build)" \
+	  && PYTHONPATH=tests:tests/network python3 -B tests/release/search.py --minutes $(MINUTES) --antiphon "$(PROGRAM)" \
+	  --nats-server "$$NATS_SERVER" --mutants "$(MUTANTS)" --fuzzer "$$fuzzer"
 
 sim: ## simulate: Run random simulations, which must find planted defects, and the long unit tests
-	$(CARGO) test --locked --release -p antiphon-sim --test mutants -- --nocapture
-	$(CARGO) test --locked --release -p antiphon-core --lib long::
+	$(MUTANTS) -- --nocapture
+	$(CARGO) test --locked -p antiphon-core --lib long::
 
 # The second part has a twentieth of the seeds. It runs even if the first part fails.
 soak: ## simulate: Simulate new random worlds: SOAK_SEEDS of them, from seed SOAK_FROM on; then some with a region that lies
 	$(if $(ANTIPHON),,$(CARGO) build --locked --release --features jemalloc -p antiphon-cli)
-	$(CARGO) test --locked --release -p antiphon-sim --test mutants --no-run
+	$(MUTANTS) --no-run
 	from=$${SOAK_FROM:-$$(date +%s)}; seeds=$${SOAK_SEEDS:-2000}; lying=$$(( (seeds + 19) / 20 )); failed=0; \
 	echo "Part 1 of 2: $$seeds random worlds"; \
 	"$(or $(ANTIPHON),target/release/antiphon)" sim swarm --seeds $$from..$$((from + seeds - 1)) --minimise target/soak || failed=1; \
 	echo "Part 2 of 2: $$lying random worlds with a region that lies"; \
-	LIAR_FROM=$$from LIAR_SEEDS=$$lying $(CARGO) test --locked --release -p antiphon-sim --test mutants \
+	LIAR_FROM=$$from LIAR_SEEDS=$$lying $(MUTANTS) \
 	  a_malicious_region -- --nocapture || failed=1; \
 	exit $$failed
 

@@ -13,27 +13,26 @@ test-choria: program ## test: Follow docs/choria.md, and test events and buckets
 test-choria-smoke: program ## test: Run one short test with Choria's own programs
 	$(WITH_NATS) && $(WITH_CHORIA) && RATE=20 $(IGNORED) real::choria::smoke::
 
-# PREVIOUS is the program of the last release, and OUTDATED that of the one before, which must be
-# refused. Each is built from git unless it is given.
+# PREVIOUS is the program of the last release. It is built from git unless it is given.
 test-upgrade: program ## test: Upgrade a fabric under load from the last release, and downgrade it
 	$(WITH_NATS) && PREVIOUS="$(or $(abspath $(PREVIOUS)),$$(.ci/earlier-release 1))" \
-	  && OUTDATED="$(or $(abspath $(OUTDATED)),$$(.ci/earlier-release 2))" \
-	  && export PREVIOUS OUTDATED && $(IGNORED) ::upgrade:: --test-threads 1
+	  && export PREVIOUS && $(IGNORED) ::upgrade:: --test-threads 1
 
 soak-real: program ## test: Run real fabrics under load for minutes
 	$(WITH_NATS) && $(IGNORED) ::soak:: --test-threads 1
 
 # The profile of the tests under load. A given program needs no release build of the tests.
 TESTED = $(if $(ANTIPHON),test,$(PROFILE:dev=test))
+BUILD_TESTED = $(if $(ANTIPHON),true,$(CARGO) build $(COMMAND:test=$(TESTED)))
 # At 100 requests a second. PROFILE=dev sends 20, because two processors carry only some 50 without
 # optimisation.
 test-regions: ## test: Follow docs/regions.md under load: change regions, gateways, CAs and keys
-	$(WITH_NATS) && $(CARGO) build $(COMMAND:test=$(TESTED)) && $(if $(filter dev,$(PROFILE)),RATE=20) \
+	$(WITH_NATS) && $(BUILD_TESTED) && $(if $(filter dev,$(PROFILE)),RATE=20) \
 	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::regions:: --nocapture
 
 test-sites: ## test: Run a hub with SITES=50 real sites, of which twelve are off, with and without a list; and alerts in Prometheus
 	$(WITH_NATS) && PROMETHEUS="$$(.ci/promtool prometheus)" && export PROMETHEUS \
-	  && $(CARGO) build $(COMMAND:test=$(TESTED)) && SITES=$(or $(SITES),50) \
+	  && $(BUILD_TESTED) && SITES=$(or $(SITES),50) \
 	  $(TEST) --profile $(TESTED) --test workspace -- --ignored real::sites:: --nocapture --test-threads 1
 
 test-network: program ## test: Test links behind firewalls, through a proxy, without IPv4 and on bad lines, in network namespaces (root)

@@ -6,13 +6,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
-from check.steps import BUILD, PROGRAM, STEPS
+from check.steps import BUILD, GATE, LANES, PLATFORMS, PROGRAM, STEPS
 
 ROOT = Path(__file__).resolve().parents[2]
 NAMES = [step.name for step in STEPS]
+GATE_NAMES = [step.name for step in GATE]
 MAKEFILE = f"""{" ".join(NAMES)}:
 \t@echo $@ >>target/ran; if [ -e target/$@.sh ]; then sh target/$@.sh; fi
 """
@@ -42,36 +44,36 @@ class ReleaseCheck(unittest.TestCase):
         (self.folder / f"target/{step}.sh").write_text(script)
 
     def check(self, *arguments, **variables):
-        """Returns the exit code and the steps that ran."""
+        """Returns the exit code and the steps that ran, in the order of the table."""
         ran = self.folder / "target/ran"
         ran.write_text("")
         environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release"), **variables}
         command = [sys.executable, "-B", "-m", "check", *arguments]
         done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True)
         self.output = done.stdout + done.stderr
-        return done.returncode, ran.read_text().split()
+        return done.returncode, sorted(ran.read_text().split(), key=NAMES.index)
 
     def test_failed_step_fails_the_run_and_is_the_only_one_repeated(self):
         self.recipe("test-real", "exit 1")
-        self.assertEqual(self.check("--excuse", "test-real"), (1, NAMES))
+        self.assertEqual(self.check("--excuse", "test-real"), (1, GATE_NAMES))
         self.assertRegex(self.output, r"test-real +failed")
         self.recipe("test-real", "true")
         self.assertEqual(self.check(), (0, ["test-real"]))
 
     def test_skipped_step_fails_the_run_unless_it_is_excused(self):
-        self.recipe("fuzz", "exit 77")
+        self.recipe("sim", "exit 77")
         self.recipe("test-real", "echo 'skipped: needs sshd'")
-        self.assertEqual(self.check("--excuse", "fuzz"), (1, NAMES))
-        self.assertEqual(self.check("--excuse", "test-real"), (1, ["test-real", "fuzz"]))
-        self.assertEqual(self.check("--excuse", "test-real", "fuzz")[0], 0)
-        self.assertRegex(self.output, r"fuzz +skipped, excused")
+        self.assertEqual(self.check("--excuse", "sim"), (1, GATE_NAMES))
+        self.assertEqual(self.check("--excuse", "test-real"), (1, ["test-real", "sim"]))
+        self.assertEqual(self.check("--excuse", "test-real", "sim")[0], 0)
+        self.assertRegex(self.output, r"sim +skipped, excused")
 
     def test_changed_document_repeats_its_readers_and_changed_code_repeats_all(self):
         self.check()
         self.commit("README.md", "text")
-        self.assertEqual(self.check(), (0, [step.name for step in STEPS if step.reads_documents]))
+        self.assertEqual(self.check(), (0, [step.name for step in GATE if step.reads_documents]))
         self.commit("main.rs", "code")
-        self.assertEqual(self.check(), (0, NAMES))
+        self.assertEqual(self.check(), (0, GATE_NAMES))
 
     def test_single_step_gets_the_shipped_program_and_no_shortcut(self):
         self.recipe("test-chaos", 'grep shipped "$ANTIPHON" && [ -z "$CHAOS_SEEDS" ]')
@@ -96,6 +98,37 @@ class ReleaseCheck(unittest.TestCase):
         self.recipe(BUILD.name, "exit 1")
         self.assertEqual(self.check("--steps", "test"), (1, [BUILD.name]))
 
+    def test_platforms_resume_and_searches_run_only_by_name(self):
+        self.recipe("check-macos", "exit 1")
+        self.assertEqual(self.check("--platforms"), (1, [BUILD.name, *(step.name for step in PLATFORMS)]))
+        self.assertEqual(self.check("--platforms"), (1, ["check-macos"]))
+        self.assertEqual(self.check()[0], 0)
+        self.recipe("fuzz", "exit 1")
+        self.assertEqual(self.check("--steps", "fuzz"), (1, ["fuzz"]))
+        self.assertRegex(self.output, r"fuzz +failed")
+
+    def test_lanes_run_side_by_side_and_a_signal_ends_all(self):
+        names = [lane[0].name for lane in LANES]
+        for name in names:
+            self.recipe(
+                name, f"trap 'touch target/{name}.ended; exit' TERM; touch target/{name}.began; sleep 600 & wait"
+            )
+        command = [sys.executable, "-B", "-m", "check"]
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/release")}
+        process = subprocess.Popen(command, cwd=self.folder, env=environment, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(process.terminate)
+        self.wait_for_files("*.began", len(names))
+        process.terminate()
+        self.assertNotIn("Traceback", process.communicate(timeout=60)[1])
+        self.assertEqual(process.returncode, 130)
+        self.wait_for_files("*.ended", len(names))
+
+    def wait_for_files(self, pattern, count):
+        deadline = time.monotonic() + 120
+        while len(list(self.folder.glob(f"target/{pattern}"))) < count:
+            self.assertLess(time.monotonic(), deadline, pattern)
+            time.sleep(0.05)
+
     def test_unknown_step_and_uncommitted_file_are_refused(self):
         self.assertEqual(self.check("--excuse", "fuz"), (2, []))
         (self.folder / "main.rs").touch()
@@ -106,6 +139,6 @@ class ReleaseCheck(unittest.TestCase):
         text = "".join(file.read_text() for file in [ROOT / "Makefile", *ROOT.glob("mk/*.mk")])
         targets = set(re.findall(r"^([a-z0-9-]+):", text, re.MULTILINE))
         checks = {target for target in targets if target.startswith(("test", "check", "soak"))}
-        parts_of_steps = {"test-all", "test-quick", "test-choria-smoke", "check-scripts"}
+        parts_of_steps = {"test-all", "test-quick", "test-choria-smoke", "check-scripts", "check-workflows"}
         self.assertEqual(checks - set(NAMES), parts_of_steps)
         self.assertLessEqual(set(NAMES), targets)

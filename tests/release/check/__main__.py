@@ -6,8 +6,9 @@ import sys
 from datetime import timedelta
 
 from . import results
-from .run import SHIPPED, current_commit, run
-from .steps import BUILD, STEPS, Step
+from .run import SHIPPED, current_commit
+from .schedule import run_all
+from .steps import BUILD, GATE, PLATFORMS, STEPS, Step
 
 
 def main() -> int:
@@ -15,7 +16,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="release-check", description=__doc__)
     for option, meaning in [("--steps", "run only these, even if they passed"), ("--excuse", "these may be skipped")]:
         parser.add_argument(option, nargs="*", default=[], choices=names, metavar="STEP", help=meaning)
+    parser.add_argument("--platforms", action="store_true", help="check the platforms instead of the gate")
     options = parser.parse_args()
+    group = PLATFORMS if options.platforms else GATE
 
     commit = current_commit()
     results.FOLDER.mkdir(parents=True, exist_ok=True)
@@ -24,7 +27,7 @@ def main() -> int:
     if options.steps:
         selected = [step for step in STEPS if step.name in options.steps]
     else:
-        selected = [step for step in STEPS if not results.has_passed(step)]
+        selected = [step for step in group if not results.has_passed(step)]
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
@@ -33,24 +36,14 @@ def main() -> int:
         print("interrupted: the same command resumes", file=sys.stderr)
         return 130
 
-    print_table(options.excuse)
-    open_steps = [step for step in STEPS if not is_settled(step, options.excuse)]
+    print_table([step for step in STEPS if step in group or step in selected], options.excuse)
+    open_steps = [step for step in group if not is_settled(step, options.excuse)]
+    goal = "all platforms" if options.platforms else "a release"
     if open_steps:
-        print(f"\n{commit} is not ready for a release: {len(open_steps)} of {len(STEPS)} steps have not passed")
+        print(f"\n{commit} is not ready for {goal}: {len(open_steps)} of {len(group)} steps have not passed")
     else:
-        print(f"\n{commit} is ready for a release")
-    return 1 if any(step in selected for step in open_steps) else 0
-
-
-def run_all(selected: list[Step]) -> None:
-    """Runs the selected steps, and the build if they need it."""
-    must_build = any(step.needs_program for step in selected) and not results.has_passed(BUILD)
-    for step in STEPS:
-        is_wanted = step in selected or (step == BUILD and must_build)
-        if is_wanted and step.needs_program and not results.has_passed(BUILD):
-            results.forget(step)
-        elif is_wanted:
-            run(step)
+        print(f"\n{commit} is ready for {goal}")
+    return 0 if all(is_settled(step, options.excuse) for step in selected) else 1
 
 
 def is_settled(step: Step, excused: list[str]) -> bool:
@@ -61,9 +54,9 @@ def is_settled(step: Step, excused: list[str]) -> bool:
     return result.outcome == "passed" or (result.outcome == "skipped" and step.name in excused)
 
 
-def print_table(excused: list[str]) -> None:
+def print_table(steps: list[Step], excused: list[str]) -> None:
     print(f"{'STEP':<20} {'RESULT':<17} {'TIME':>8}  COMMIT")
-    for step in STEPS:
+    for step in steps:
         result = results.load(step)
         if result is None:
             print(f"{step.name:<20} not run")

@@ -1,5 +1,6 @@
 """Runs one step."""
 
+import asyncio
 import os
 import shutil
 import subprocess
@@ -12,7 +13,7 @@ from .steps import BUILD, PROGRAM, Step
 # A copy of the program, because other targets build it again with other profiles.
 SHIPPED = results.FOLDER / "antiphon"
 # Variables that would make a step check less, or another program. Steps do not inherit them.
-SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "OUTDATED", "PROFILE", "RATE", "SITES", "UPDATE"}
+SHORTCUTS = {"MAKEFLAGS", "MAKEOVERRIDES", "ANTIPHON", "PREVIOUS", "PROFILE", "RATE", "SITES", "UPDATE"}
 # make exports the STEPS of release-check, but test-cluster selects its own steps with that name.
 SHORTCUTS |= {"STEPS", "HOLD"}
 # These select single scenarios and planted defects, or change the number of random cases.
@@ -32,12 +33,12 @@ def current_commit() -> str:
     return results.git("rev-parse", "--short=12", "HEAD")
 
 
-def run(step: Step) -> None:
+async def run(step: Step) -> None:
     """Runs a step with its output in a log, and stores the result."""
     commit = current_commit()
     results.forget(step)
     begun = time.monotonic()
-    outcome = OUTCOMES.get(make(step), "failed")
+    outcome = OUTCOMES.get(await make(step), "failed")
     if current_commit() != commit:
         sys.exit(f"the commit changed while {step.name} ran: run release-check again")
     if step == BUILD and outcome == "passed":
@@ -46,7 +47,7 @@ def run(step: Step) -> None:
     print(f"{step.name}: {outcome}", file=sys.stderr)
 
 
-def make(step: Step) -> int:
+async def make(step: Step) -> int:
     command = ["timeout", "--verbose", "--kill-after=30s", step.limit, ".ci/step", "make", step.name]
     if step.needs_program:
         command.append(f"ANTIPHON={SHIPPED}")
@@ -54,13 +55,15 @@ def make(step: Step) -> int:
     path = results.FOLDER / f"{step.name}.log"
     print(f"{step.name}: running, with its output in {path}", file=sys.stderr)
     with path.open("w") as log:
-        process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        process = await asyncio.create_subprocess_exec(
+            *command, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+        )
     try:
-        return process.wait()
-    except KeyboardInterrupt:
+        return await process.wait()
+    except asyncio.CancelledError:
         # `timeout` has its own process group, which Ctrl-C does not reach. It passes this signal on.
         process.terminate()
-        process.wait()
+        await process.wait()
         raise
 
 

@@ -1,4 +1,4 @@
-"""The steps of a release's check, in their order."""
+"""The steps of a release's checks, and which of them run side by side."""
 
 from dataclasses import dataclass
 
@@ -21,7 +21,8 @@ class Step:
 BUILD = Step("package-program", needs_program=False)
 PROGRAM = "target/package/antiphon"
 
-STEPS = [
+# These run alone, because they compile what the lanes share, or keep all processors busy.
+OPENING = [
     Step("check", reads_documents=True, needs_program=False),
     Step("check-advisories", needs_program=False),
     Step("test-release-check", needs_program=False),
@@ -29,34 +30,62 @@ STEPS = [
     BUILD,
     Step("test", reads_documents=True),
     Step("test-real", reads_documents=True),
-    Step("test-simulations", needs_program=False),
-    Step("test-choria", reads_documents=True),
-    Step("test-upgrade"),
-    Step("test-causes"),
-    Step("test-network"),
-    Step("test-regions", reads_documents=True),
-    Step("test-sites", reads_documents=True),
-    Step("test-buckets"),
-    Step("test-vault"),
-    Step("test-console"),
-    Step("test-puppetdb"),
-    Step("test-package", reads_documents=True),
-    Step("test-puppet", reads_documents=True),
-    Step("test-deploy", reads_documents=True),
-    Step("test-release", reads_documents=True),
-    Step("test-rpm", needs_program=False),
-    Step("test-deb", needs_program=False),
-    Step("test-image"),
+]
+
+# The lanes run side by side, and the steps of each lane in their order.
+LANES = [
+    # Steps that compute, or put a fabric under load.
+    [
+        Step("test-upgrade"),
+        Step("test-regions", reads_documents=True),
+        Step("test-sites", reads_documents=True),
+        Step("soak-real"),
+        Step("test-buckets"),
+        Step("test-simulations", needs_program=False),
+        Step("sim", needs_program=False),
+        Step("test-rpm", needs_program=False),
+        Step("test-deb", needs_program=False),
+        Step("test-image"),
+    ],
+    # Steps that install Debian's packages or pack ours. They would contend for apt's lock and for target/deb.
+    [
+        Step("test-choria", reads_documents=True),
+        Step("test-package", reads_documents=True),
+        Step("test-puppet", reads_documents=True),
+        Step("test-puppetdb"),
+        Step("test-console"),
+        Step("test-deploy", reads_documents=True),
+        Step("test-release", reads_documents=True),
+        Step("test-publish"),
+        Step("test-chart-site", reads_documents=True),
+    ],
+    # Steps that mostly wait.
+    [
+        Step("test-vault"),
+        Step("test-causes"),
+        Step("test-network"),
+        Step("test-chaos"),
+        Step("soak-vault"),
+    ],
+]
+
+# The steps that every release must pass. All their seeds are fixed.
+GATE = OPENING + [step for lane in LANES for step in lane]
+
+# The steps whose results change only with packaging or dependencies. Most compile the program again.
+PLATFORMS = [
     Step("test-arm64"),
     Step("check-macos", needs_program=False),
     Step("test-kubernetes", needs_program=False),
     Step("test-cluster", needs_program=False),
     Step("test-install", reads_documents=True, needs_program=False),
-    Step("test-chaos", limit="3h"),
-    Step("soak-real"),
-    Step("soak-vault"),
-    Step("sim", needs_program=False),
-    Step("soak", limit="6h"),
-    Step("fuzz", needs_program=False, limit="6h"),
     Step("test-reproducible", needs_program=False, limit="3h"),
 ]
+
+# These try new inputs in each run, so they run only if they are named. `make search` has a budget instead.
+SEARCHES = [
+    Step("soak", limit="6h"),
+    Step("fuzz", needs_program=False, limit="6h"),
+]
+
+STEPS = GATE + PLATFORMS + SEARCHES
