@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{Peer, load::sign};
 
-/// The time between two requests.
+/// The usual time between two requests.
 const EVERY: Duration = Duration::from_millis(20);
 /// The longest time that a prompt answer takes. Later ones were held up by something.
 const PROMPT: Duration = Duration::from_millis(500);
@@ -27,7 +27,7 @@ const LOOK: Duration = Duration::from_millis(100);
 /// counted because a machine that stood still meanwhile has not waited.
 const LAST: u32 = 50;
 
-/// A client that sends fifty requests a second to all nodes.
+/// A client that keeps sending requests to all nodes.
 pub struct Stream {
     stop: CancellationToken,
     task: JoinHandle<Seen>,
@@ -60,16 +60,24 @@ pub struct Outage {
 }
 
 impl Stream {
-    /// Starts to send requests in a region, until [`Stream::end`].
+    /// Starts to send fifty requests a second in a region, until [`Stream::end`].
     ///
     /// # Panics
     /// If the broker is not there.
     pub async fn begin(lab: &Lab, region: &str) -> Self {
+        Self::begin_every(EVERY, lab, region).await
+    }
+
+    /// Starts a stream with this time between two requests.
+    ///
+    /// # Panics
+    /// If the broker is not there.
+    pub async fn begin_every(every: Duration, lab: &Lab, region: &str) -> Self {
         let mut listener = Peer::connect(lab, region).await;
         listener.subscribe("mcollective.reply.>").await;
         let client = Peer::connect(lab, region).await;
         let stop = CancellationToken::new();
-        let publishing = tokio::spawn(publish(client, sign(lab, region), stop.clone()));
+        let publishing = tokio::spawn(publish(client, sign(lab, region), every, stop.clone()));
         Self { stop, task: tokio::spawn(listen(listener, publishing)) }
     }
 
@@ -86,9 +94,10 @@ impl Stream {
 async fn publish(
     mut client: Peer,
     mut requests: mpsc::Receiver<(Bytes, String)>,
+    every: Duration,
     stop: CancellationToken,
 ) -> BTreeMap<String, Instant> {
-    let mut tick = interval(EVERY);
+    let mut tick = interval(every);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut asked = BTreeMap::new();
     loop {

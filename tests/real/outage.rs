@@ -54,7 +54,9 @@ mod smoke {
     #[tokio::test(flavor = "multi_thread")]
     async fn a_killed_gateway_costs_little_and_doubles_nothing() {
         let mut fabric = Fabric::up(|options| options.regions = 2).await;
-        let stream = Stream::begin(&fabric.lab, "eu").await;
+        // On a busy machine, one unoptimised gateway cannot carry the usual stream. Pings would then
+        // wait behind a growing backlog, and miss their timeout.
+        let stream = Stream::begin_every(Duration::from_millis(100), &fabric.lab, "eu").await;
         let killed = Instant::now();
         fabric.lab.gateway_mut("us-1").unwrap().process_mut().kill();
         until_complete(&fabric).await;

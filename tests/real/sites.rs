@@ -145,7 +145,10 @@ async fn assert_all_views(trust: Trust) {
         until_away(&star, off.len()).await;
         assert_tools(&star, HUBS[0], 0, &off).await;
         assert_tools(&star, "eu-1", 0, &off).await;
-        assert!(unknown_checks(&star).await <= unknown);
+        // Some checks have no result until a restarted gateway has read its broker's list of nodes.
+        let is_settled = async || (unknown_checks(&star).await <= unknown).then_some(());
+        let settled = wait::until(PATIENCE, is_settled).await;
+        assert!(settled.is_some(), "sites that are away leave more than {unknown} checks unknown");
         if !is_restarted {
             assert_no_alert(&star, off.len()).await;
         }
