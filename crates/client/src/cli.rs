@@ -19,6 +19,7 @@ mod progress;
 mod reach;
 mod region;
 mod req;
+mod scope;
 mod tasks;
 
 use std::process::ExitCode;
@@ -43,6 +44,7 @@ pub use tasks::{
 
 use antiphon_wire::Filter;
 
+use self::piped::Effect;
 use crate::client::Client;
 use crate::config::Profile;
 use crate::connect::connect;
@@ -87,6 +89,9 @@ fn profile(
     environment: &Environment,
 ) -> Result<Profile, CommandError> {
     let profile = options.profile(environment)?;
+    if let Err(ignored) = options.check_region() {
+        console.warn(&ignored.to_string());
+    }
     if !profile.colour {
         console.style = Style::Plain;
     }
@@ -123,14 +128,24 @@ async fn connected(
     Ok(client)
 }
 
-/// Checks the filter, and looks for a list of nodes from another request on standard input.
+/// Checks the filter of a command that only reads, and looks for a list of nodes on standard input.
 async fn prepare(
     discovery: &mut DiscoveryArgs,
     filter: Result<Filter, CommandError>,
     console: &mut Console,
     environment: &Environment,
 ) -> Result<(), CommandError> {
-    discovery.take_input(&filter?, console, environment).await
+    discovery.take_input(&filter?, Effect::Reads, console, environment).await
+}
+
+/// Does the same as [`prepare`] for a command that acts.
+async fn prepare_action(
+    discovery: &mut DiscoveryArgs,
+    filter: Result<Filter, CommandError>,
+    console: &mut Console,
+    environment: &Environment,
+) -> Result<(), CommandError> {
+    discovery.take_input(&filter?, Effect::Acts, console, environment).await
 }
 
 /// Prints the error, if there is one, and returns the exit code.

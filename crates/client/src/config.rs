@@ -191,8 +191,7 @@ impl Config {
     }
 }
 
-/// Returns the federation clusters from the environment, otherwise from the command line, otherwise
-/// from the file. Choria uses the same order.
+/// Returns the federation clusters from the environment and the command line, otherwise from the file.
 fn federations(
     file: &[String],
     flag: &[String],
@@ -201,7 +200,14 @@ fn federations(
 ) -> Result<Vec<Cluster>, ConfigError> {
     let variable = environment.get("CHORIA_FED_COLLECTIVE").map(settings::split);
     let (names, source) = match (variable, flag) {
-        (Some(names), _) => (names, "CHORIA_FED_COLLECTIVE".to_owned()),
+        (Some(mut names), _) => {
+            // Choria ignores the option here, and so asks regions that the user has left out.
+            names.retain(|name| flag.is_empty() || flag.contains(name));
+            if names.is_empty() {
+                return Err(ConfigError::NoFederation);
+            }
+            (names, "CHORIA_FED_COLLECTIVE".to_owned())
+        }
         (None, []) => (file.to_vec(), path.display().to_string()),
         (None, flag) => (flag.to_vec(), "--federations".to_owned()),
     };

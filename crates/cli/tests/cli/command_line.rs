@@ -184,35 +184,6 @@ fn completions_name_the_commands() {
     assert!(stdout(&script).contains("collectives"));
 }
 
-#[test]
-fn a_command_before_the_pipe_that_names_no_nodes_does_not_mean_all() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let config = folder.path().join("client.conf");
-    let settings = ["certificate", "key", "ca"].map(|name| {
-        format!("plugin.security.file.{name} = {}/none.pem\n", folder.path().display())
-    });
-    let text = format!(
-        "plugin.choria.use_srv = false\nplugin.security.provider = file\n{}",
-        settings.concat()
-    );
-    fs::write(&config, text).expect("a file");
-    let said = |script: &str| {
-        let mut shell = Command::new("sh");
-        shell.args(["-c", script]).env("ANTIPHON", env!("CARGO_BIN_EXE_antiphon"));
-        shell.env("CONFIG", &config).env("MCOLLECTIVE_CERTNAME", "alice.mcollective");
-        stderr(&shell.output().expect("a shell")).to_owned()
-    };
-    let request = r#""$ANTIPHON" req rpcutil ping --config "$CONFIG""#;
-    for script in [format!("false | {request}; true"), format!("echo | {request}; true")] {
-        assert!(said(&script).contains("contains no nodes"), "{script}");
-    }
-    // Without a list from a pipe, the next error is the missing certificate.
-    for script in [format!("{request} < /dev/null; true"), format!("false | {request} -I n1; true")]
-    {
-        assert!(said(&script).contains("none.pem"), "{script}");
-    }
-}
-
 /// Returns a text in the forms in which editors, shells and spreadsheets save it.
 fn saved(text: &str) -> [(&'static str, Vec<u8>); 6] {
     let windows = text.replace('\n', "\r\n");

@@ -18,5 +18,6 @@ mod machine;
 mod manual;
 mod region;
 mod schemas;
+mod scope;
 mod slow;
 mod top;

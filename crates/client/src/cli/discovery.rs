@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use super::answering::answering;
 use super::options::seconds;
-use super::piped::{self, Piped};
 use super::reach::{Purpose, Reach};
 use super::{CommandError, Verdict};
 use crate::client::{Client, is_empty};
@@ -22,7 +21,6 @@ use crate::discovery::{
     Continue, Discovered, DiscoveryError, GROUP, ListFormat, Method, Source, Validation, Wanted,
     discover,
 };
-use crate::environment::Environment;
 use crate::fabric::Missing;
 use crate::filter::literal_identities;
 use crate::reach::{Audience, Finding, Search, search};
@@ -166,34 +164,6 @@ impl Way {
 }
 
 impl DiscoveryArgs {
-    /// Uses the output of another request as the list of nodes, if standard input contains it and
-    /// no option selects another way to find nodes.
-    ///
-    /// # Errors
-    /// Returns an error if it is unclear whether the input should select the nodes.
-    pub(super) async fn take_input(
-        &mut self,
-        filter: &Filter,
-        console: &mut Console,
-        environment: &Environment,
-    ) -> Result<(), CommandError> {
-        let is_chosen = self.nodes.is_some() || self.method.is_some() || self.query.is_some();
-        if !environment.has_own_input() || is_chosen {
-            return Ok(());
-        }
-        match piped::look(console).await {
-            Piped::Json => self.method = Some("stdin".to_owned()),
-            // As in Choria, plain names are not a list of nodes. But a user who pipes names to a
-            // command hardly wants to address all nodes.
-            Piped::Names if is_empty(filter) => return Err(CommandError::NamesOnInput),
-            Piped::Nothing if is_empty(filter) => return Err(CommandError::NothingOnInput),
-            // Ignoring a list would send the request to more nodes than the user meant.
-            Piped::Unknown => return Err(CommandError::UnknownInput),
-            Piped::Names | Piped::Nothing | Piped::Other => {}
-        }
-        Ok(())
-    }
-
     /// Finds the nodes that a user wants.
     pub(super) async fn nodes(
         &self,
@@ -319,6 +289,7 @@ impl DiscoveryArgs {
         };
         let name = match name {
             "inventory" => name,
+            "flatfile" | "file" if options.contains_key("file") => name,
             _ if has_expression && is_default => "mc",
             "puppetdb" | "choria" | "external" if has_expression && self.query.is_none() => "mc",
             _ => name,
@@ -335,7 +306,7 @@ impl DiscoveryArgs {
         let source = match name {
             "mc" | "broadcast" => None,
             "inventory" => Some(self.inventory(&options, sources)?),
-            "external" => Some(self.external(options, config, sources)?),
+            "external" => Some(self.external(options.clone(), config, sources)?),
             "flatfile" | "file" => Some(self.list(&options, console)?),
             "stdin" => Some(stdin(console)?),
             _ if is_puppetdb => {
@@ -344,6 +315,7 @@ impl DiscoveryArgs {
             }
             other => return Err(CommandError::Method { method: other.to_owned() }),
         };
+        self.check_options(name, &options)?;
         Ok(Way { method: name.to_owned(), source })
     }
 

@@ -77,6 +77,20 @@ pub enum CommandError {
     /// The filter options are all empty, for example because a shell variable is not set.
     #[error("the filter is empty and would select all nodes; omit the option to ask all nodes")]
     EmptyFilter,
+    /// One of several filter options is empty.
+    #[error("a filter by {kind} is empty and would exclude no node; give it a value, or omit it")]
+    EmptyCondition {
+        /// The kind of filter, with its option.
+        kind: &'static str,
+    },
+    /// A request to a service has a filter or a list of nodes.
+    #[error(
+        "{agent} is a service, whose node the broker chooses; omit the filter or list of nodes"
+    )]
+    SelectionForService {
+        /// The name of the service.
+        agent: String,
+    },
     /// The limit (`--limit`) is invalid.
     #[error(transparent)]
     Limit(#[from] LimitError),
@@ -151,6 +165,17 @@ pub enum CommandError {
     /// Standard input was redirected from a command or file that named no nodes.
     #[error("standard input contains no nodes; add < /dev/null to ask all nodes")]
     NothingOnInput,
+    /// A client earlier in the pipeline printed neither JSON nor full host names.
+    #[error(
+        "the earlier command in the pipe printed no JSON: add -j to it, or --nodes - here if it prints names"
+    )]
+    TextOnInput,
+    /// A client is piped into a command that finds its nodes in another way.
+    #[error("{selector} selects the nodes, so those in the pipe would be ignored")]
+    UnusedInput {
+        /// The option or file that selects the nodes.
+        selector: &'static str,
+    },
     /// Standard input is a pipe, and this system cannot inspect it for a list of nodes.
     #[error(
         "standard input is a pipe: add --nodes - to ask the nodes in it, or < /dev/null to ignore it"
@@ -200,6 +225,10 @@ impl CommandError {
             | Self::Filter(_)
             | Self::Word(_)
             | Self::EmptyFilter
+            | Self::EmptyCondition { .. }
+            | Self::SelectionForService { .. }
+            | Self::TextOnInput
+            | Self::UnusedInput { .. }
             | Self::Limit(_)
             | Self::Method { .. }
             | Self::Option { .. }

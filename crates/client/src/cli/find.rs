@@ -82,6 +82,9 @@ impl FindArgs {
         let profile = profile(&self.connect, console, environment)?;
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
         let way = self.discovery.way(&profile.config, &profile.sources, &wanted, console)?;
+        if !way.asks_nodes(&wanted) && !self.connect.federations.is_empty() {
+            console.warn("no node is asked, so the list may have nodes outside --federations");
+        }
         let found = match way.asks_nodes(&wanted) {
             false => way.look_up(&wanted, console).await,
             true => {

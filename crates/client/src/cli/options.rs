@@ -24,7 +24,8 @@ pub struct ConnectArgs {
     /// Use the client and the brokers of a lab
     #[arg(long, value_name = "DIR")]
     pub lab: Option<PathBuf>,
-    /// The region of the lab whose broker is used [default: the first region]
+    /// The region of the lab whose broker is used; --federations selects nodes [default: the first
+    /// region]
     #[arg(long, value_name = "NAME")]
     pub region: Option<String>,
     /// The version of Choria's protocol to use in the lab
@@ -43,10 +44,6 @@ impl ConnectArgs {
                 region: self.region.clone(),
                 protocol: self.protocol,
             },
-            (None, None) if self.region.is_some() => {
-                let problem = "needs --lab; to ask only one region, use --federations".to_owned();
-                return Err(CommandError::Option { option: "--region", problem });
-            }
             (None, Some(path)) => Source::File(path.clone()),
             (None, None) => Source::Search,
         };
@@ -87,7 +84,27 @@ impl FilterArgs {
         if words != FilterWords::default() && words.filter(None)? == Filter::default() {
             return Err(CommandError::EmptyFilter);
         }
+        if let Some(kind) = self.empty_condition() {
+            return Err(CommandError::EmptyCondition { kind });
+        }
         Ok(words.filter(agent)?)
+    }
+
+    /// Returns the kind of a condition that is empty, and without which more nodes would match.
+    fn empty_condition(&self) -> Option<&'static str> {
+        let is_blank = |word: &String| word.trim().is_empty();
+        // Of several identities, one is enough. So an empty one beside others adds no node.
+        if !self.identities.is_empty() && self.identities.iter().all(is_blank) {
+            return Some("identities (-I)");
+        }
+        let kinds = [
+            ("facts (-F)", self.facts.as_slice()),
+            ("classes (-C)", self.classes.as_slice()),
+            ("agents (-A)", self.agents.as_slice()),
+            ("facts and classes (-W)", self.combined.as_slice()),
+            ("an expression (-S)", self.compound.as_slice()),
+        ];
+        kinds.into_iter().find(|(_, words)| words.iter().any(is_blank)).map(|(kind, _)| kind)
     }
 
     /// Returns the nodes that these options select. The nodes also need `agent`.
@@ -171,17 +188,5 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     match text.parse::<f64>() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).map_err(|_| bad()),
         Err(_) => humantime::parse_duration(text).map_err(|_| bad()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn region_without_a_lab_points_to_federations() {
-        let args = ConnectArgs { region: Some("us".to_owned()), ..ConnectArgs::default() };
-        let error = args.profile(&Environment::of_process()).err().unwrap();
-        assert!(error.to_string().contains("use --federations"), "{error}");
     }
 }

@@ -5,19 +5,26 @@
 //! the data from the others. So the input is only inspected, and stays untouched unless it
 //! contains JSON.
 
+mod meaning;
 mod origin;
+mod upstream;
 
 use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::time::Duration;
 
 use antiphon_text::Text;
+use antiphon_wire::Filter;
 use rustix::fs::{FileType, fstat, tell};
 use rustix::io::{Errno, pread, read};
 use serde::de::IgnoredAny;
 use tokio::time::{Instant, sleep};
 
+use super::{CommandError, DiscoveryArgs};
 use crate::console::Console;
+use crate::environment::Environment;
+pub(super) use meaning::Effect;
+use meaning::Meaning;
 use origin::{is_redirected, wait_time};
 
 /// The maximum number of bytes to inspect: the capacity of a pipe.
@@ -29,18 +36,32 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// The time after which the command informs the user that it is waiting.
 const NOTICE: Duration = Duration::from_secs(2);
 
+/// Standard input, and its origin.
+#[derive(Clone, Copy, Debug)]
+struct Input {
+    content: Piped,
+    /// True if a shell connected it to this command alone, and not to a script or loop around it.
+    is_redirected: bool,
+    /// True if the command has waited for a client earlier in the pipeline.
+    follows_client: bool,
+}
+
 /// The content of standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Piped {
+enum Piped {
     /// JSON: a list of nodes, or results that contain node names.
     Json,
     /// Lines that are all fully qualified host names.
     Names,
-    /// No data, although a shell connected standard input to another command or a file.
+    /// The end of a pipe or file, without data.
     Nothing,
+    /// An open pipe in which no data arrived in time.
+    Silence,
+    /// Neither a pipe nor a file.
+    Absent,
     /// A pipe, on a system that cannot inspect one.
     Unknown,
-    /// Any other content, which is ignored.
+    /// Any other content.
     Other,
 }
 
@@ -55,32 +76,83 @@ enum Seen {
     Elsewhere,
 }
 
+impl DiscoveryArgs {
+    /// Uses the output of another request as the list of nodes, if standard input contains it and
+    /// no option selects another way to find nodes. Fails if the purpose of the input is unclear.
+    pub(super) async fn take_input(
+        &mut self,
+        filter: &Filter,
+        effect: Effect,
+        console: &mut Console,
+        environment: &Environment,
+    ) -> Result<(), CommandError> {
+        // A file with a list may be standard input itself, under many names.
+        let has_list = self.nodes.is_some()
+            || matches!(self.method.as_deref(), Some("stdin" | "flatfile" | "file"));
+        if !environment.has_own_input() || has_list {
+            return Ok(());
+        }
+        if self.method.is_some() || self.query.is_some() {
+            return match effect {
+                Effect::Acts => refuse_list("--dm or --query", environment),
+                Effect::Reads => Ok(()),
+            };
+        }
+        match meaning::of(look(console).await, filter, effect)? {
+            Meaning::List => self.method = Some("stdin".to_owned()),
+            Meaning::Doubtful => console.say(
+                "note: standard input does not narrow this request; add --nodes - to read the nodes from it, or < /dev/null to ignore it",
+            ),
+            Meaning::Unrelated => {}
+        }
+        Ok(())
+    }
+}
+
+/// Fails if a client is piped into this command, whose nodes `selector` selects instead.
+pub(super) fn refuse_list(
+    selector: &'static str,
+    environment: &Environment,
+) -> Result<(), CommandError> {
+    if environment.has_own_input() && is_redirected() && upstream::follows_client() {
+        return Err(CommandError::UnusedInput { selector });
+    }
+    Ok(())
+}
+
 /// Inspects the standard input of this process. Waits as long as data may still arrive.
-pub(super) async fn look(console: &mut Console) -> Piped {
+async fn look(console: &mut Console) -> Input {
     let stdin = io::stdin();
-    let (start, wait_time) = (Instant::now(), wait_time());
-    let is_ours = is_redirected();
+    let start = Instant::now();
+    let wait_time = wait_time();
+    let is_redirected = is_redirected();
+    let mut follows_client = false;
     let mut noticed = false;
-    loop {
+    let content = loop {
         let text = match see(stdin.as_fd()) {
             Ok(Seen::Text(bytes)) => bytes,
             Ok(Seen::Silence) => Vec::new(),
-            Ok(Seen::End) if is_ours => return Piped::Nothing,
-            Err(Errno::NOSYS) => return Piped::Unknown,
-            Ok(Seen::End | Seen::Elsewhere) | Err(_) => return Piped::Other,
+            Ok(Seen::End) => break Piped::Nothing,
+            Err(Errno::NOSYS) => break Piped::Unknown,
+            Ok(Seen::Elsewhere) | Err(_) => break Piped::Absent,
         };
         if text.iter().any(|byte| !byte.is_ascii_whitespace()) {
-            return classify(&text);
+            break classify(&text);
         }
+        // The client may start after this command, and `jq` may print after the client has ended.
+        follows_client = follows_client || (!noticed && upstream::follows_client());
         // The input may end after these empty lines. That is visible only after they are consumed.
-        if is_ours && !text.is_empty() {
+        if (is_redirected || follows_client) && !text.is_empty() {
             match read(&stdin, &mut vec![0; text.len()]) {
                 Ok(_) => continue,
-                Err(_) => return Piped::Other,
+                Err(_) => break Piped::Other,
             }
         }
-        if start.elapsed() >= wait_time || console.stop.is_cancelled() {
-            return Piped::Other;
+        if console.stop.is_cancelled() {
+            break Piped::Absent;
+        }
+        if !follows_client && start.elapsed() >= wait_time {
+            break Piped::Silence;
         }
         if start.elapsed() >= NOTICE && !noticed {
             noticed = true;
@@ -88,7 +160,8 @@ pub(super) async fn look(console: &mut Console) -> Piped {
                 .say("waiting for a list of nodes on standard input; add < /dev/null to ask without a list");
         }
         sleep(PAUSE).await;
-    }
+    };
+    Input { content, is_redirected, follows_client }
 }
 
 fn see(input: BorrowedFd<'_>) -> Result<Seen, Errno> {

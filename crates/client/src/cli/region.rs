@@ -28,7 +28,7 @@ impl ConnectArgs {
         config: &Config,
         environment: &Environment,
     ) -> Result<Option<String>, ConfigError> {
-        match &self.region {
+        match self.region.as_ref().filter(|_| self.lab.is_some()) {
             Some(region) => Ok(Some(region.clone())),
             None => Ok(TaskSettings::of(config, environment)?.region),
         }

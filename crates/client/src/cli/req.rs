@@ -8,9 +8,10 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use super::options::seconds;
+use super::piped::refuse_list;
 use super::{
-    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, prepare,
-    with_client,
+    CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
+    prepare_action, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
@@ -105,8 +106,10 @@ impl ReqArgs {
         let planned = self.connect.profile(environment);
         let planned = planned.and_then(|profile| self.plan(&profile.config));
         let prepared = match planned {
-            Ok(plan) if plan.is_for_any_node() => Ok(()),
-            Ok(plan) => prepare(&mut self.discovery, Ok(plan.filter()), console, environment).await,
+            Ok(plan) if plan.is_for_any_node() => refuse_list("the broker", environment),
+            Ok(plan) => {
+                prepare_action(&mut self.discovery, Ok(plan.filter()), console, environment).await
+            }
             Err(error) => Err(error),
         };
         if let Err(error) = prepared {
@@ -128,6 +131,11 @@ impl ReqArgs {
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
         let plan = self.plan(&client.config)?;
+        if self.format.is_document() && !matches!(self.show(), Show::Described | Show::All) {
+            console.warn(
+                "--display does not apply to JSON or YAML; to pass on those nodes, use --senders",
+            );
+        }
         self.ask(&plan, client, console).await
     }
 

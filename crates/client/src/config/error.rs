@@ -48,6 +48,9 @@ pub enum ConfigError {
         /// The cause.
         error: IdError,
     },
+    /// The environment and the command line together leave no federation cluster to ask.
+    #[error("CHORIA_FED_COLLECTIVE has no name, or none of --federations; change or unset it")]
+    NoFederation,
     /// The client is not a member of the collective.
     #[error("collective {collective:?} is not one of {known} ({})", path.display())]
     UnknownCollective {

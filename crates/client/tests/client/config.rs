@@ -99,12 +99,16 @@ fn a_file_of_choria_s_is_read_whole() {
 }
 
 #[test]
-fn federations_come_from_the_environment_then_the_flag_then_the_file() {
+fn federations_come_from_the_environment_and_the_flag_then_the_file() {
     let files = Files::new();
     let source = Source::File(files.write("client.conf", CHORIA));
     let set = environment(&[("CHORIA_FED_COLLECTIVE", "paris, rome")]);
 
-    let from_environment = load(&source, &["tokyo"], &set).unwrap();
+    assert_eq!(clusters(&load(&source, &["rome"], &set).unwrap()), ["rome"]);
+    let disjoint = load(&source, &["tokyo"], &set).unwrap_err();
+    assert!(one_line(&disjoint).contains("none of --federations"));
+    assert!(load(&source, &[], &environment(&[("CHORIA_FED_COLLECTIVE", ",")])).is_err());
+    let from_environment = load(&source, &[], &set).unwrap();
     assert_eq!(clusters(&from_environment), ["paris", "rome"]);
     assert_eq!(clusters(&load(&source, &["tokyo"], &environment(&[])).unwrap()), ["tokyo"]);
     let bad = load(&source, &["a.b"], &environment(&[])).unwrap_err();

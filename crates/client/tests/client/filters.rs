@@ -88,3 +88,11 @@ async fn a_client_that_must_not_ask_everybody_does_not() {
     assert_eq!(run(&mut client, "req rpcutil ping -I n1 --senders").await.out, "n1\n");
     assert_eq!(run(&mut client, "ping --names -F a=b").await.out, "n1\n");
 }
+
+#[test]
+fn playbook_keeps_an_empty_list_of_names_as_an_empty_condition() {
+    let text = "playbook: 1\nname: job\nnodes: {few: {identities: []}}\n\
+        steps: [{name: ping, on: few, action: rpcutil.ping}]\n";
+    let playbook = antiphon_playbook::Playbook::parse(text).unwrap();
+    assert_eq!(playbook.nodes["few"].identities, [""]);
+}

@@ -259,4 +259,9 @@ async fn a_service_is_asked_once_and_its_first_reply_ends_it() {
     assert_eq!(ended.code(), 0, "{ended:?}");
     assert_eq!(ended.json()["replies"].as_array().unwrap().len(), 1);
     assert_eq!(log.lock().unwrap()[0].0, "mcollective.broadcast.service.signer");
+
+    for selection in ["-I n2", "--nodes -"] {
+        let refused = run(&mut client, &format!("req signer sign {selection}")).await;
+        assert!(refused.result.unwrap_err().to_string().contains("is a service"), "{selection}");
+    }
 }

@@ -20,7 +20,9 @@ pub(super) fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
     let agents = texts(reader, "agents");
     let classes = texts(reader, "classes");
     let facts = texts(reader, "facts");
-    let identities = texts(reader, "identities");
+    let identities = table.take("identities").map(|field| reader.texts(&field));
+    let names_no_node = identities.as_ref().is_some_and(Vec::is_empty);
+    let mut identities = identities.unwrap_or_default();
     let select = table.take("select").and_then(|field| reader.text(&field));
     let collective = table.take("collective").and_then(|field| reader.text(&field));
     let source = table.take("source").and_then(|field| reader.choice(&field, &SOURCES));
@@ -49,6 +51,11 @@ pub(super) fn set(reader: &mut Reader, field: &Field<'_>) -> Option<NodeSet> {
     if ways > 1 {
         let message = "use only one way to find nodes: list, command, or filters (agents, classes, facts, identities, select) with a source or query";
         reader.problem(field, message.to_owned());
+    }
+    // An empty list of names must not select all nodes. The search refuses an empty name, whereas
+    // a problem here would also keep stored runs from resuming.
+    if names_no_node && list.is_none() && command.is_empty() {
+        identities.push(String::new());
     }
     let default = if query.is_some() { NodeSource::PuppetDb } else { NodeSource::Nodes };
     let source = source.unwrap_or(default);

@@ -47,8 +47,14 @@ pub(super) fn is_redirected() -> bool {
     let Some((ours, theirs)) = input(Path::new("/proc/self")).zip(input(&parent)) else {
         return false;
     };
-    let name = std::fs::read_to_string(parent.join("comm")).unwrap_or_default();
-    ours != theirs && SHELLS.contains(&name.trim())
+    ours != theirs && is_shell(&parent)
+}
+
+fn is_shell(process: &Path) -> bool {
+    let name = std::fs::read_to_string(process.join("comm")).unwrap_or_default();
+    // A shell that a `#!` line started has the name of its script.
+    let program = std::fs::read_link(process.join("exe")).unwrap_or_default();
+    SHELLS.iter().any(|shell| name.trim() == *shell || program.ends_with(shell))
 }
 
 /// Returns the process that started this one. Skips wrappers such as `sudo`.

@@ -13,6 +13,7 @@ use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
+use crate::cli::piped::refuse_list;
 use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client};
 use crate::client::Client;
 use crate::config::Config;
@@ -127,7 +128,12 @@ impl RunPlaybookArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, PlaybookError> {
+        self.connect.check_region()?;
         let prepared = Prepared::new(&self.file, (&self.connect, &self.tasks), environment).await?;
+        // A set may read its list from `/dev/stdin`.
+        if prepared.playbook.nodes.values().all(|set| set.list.is_none()) {
+            refuse_list("the playbook", environment)?;
+        }
         let mut screen = Screen::new(self.yes, self.format, console);
         if let Some(step) = asks_a_person(&prepared.playbook).filter(|_| !screen.can_ask()) {
             return Err(PlaybookError::NobodyToAsk { step });

@@ -214,7 +214,8 @@ fn connect(way: &Way) -> ConnectArgs {
     ConnectArgs {
         config: way.config.clone(),
         lab: way.lab.clone(),
-        region: way.region.clone(),
+        // Runs of 0.4.0 and earlier may have stored a region without a lab.
+        region: way.region.clone().filter(|_| way.lab.is_some()),
         protocol: protocol.unwrap_or_default(),
         federations: way.federations.clone(),
     }

@@ -43,12 +43,17 @@ impl Plan {
 
 impl ReqArgs {
     pub(super) fn plan(&self, config: &Config) -> Result<Plan, CommandError> {
+        self.connect.check_region()?;
         let ddl = find(&self.agent, &config.libraries)?;
         let action = ddl.action(&self.action)?.clone();
+        let wanted = self.filter.wanted_for(&self.agent, &self.action, config)?;
+        if ddl.metadata.service {
+            self.discovery.check_service(&wanted)?;
+        }
         Ok(Plan {
             data: action.inputs(&self.inputs)?,
             action,
-            wanted: self.filter.wanted_for(&self.agent, &self.action, config)?,
+            wanted,
             limit: self.batch.limit()?,
             ddl,
         })

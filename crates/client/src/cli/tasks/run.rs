@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::super::options::seconds;
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    prepare, with_client,
+    prepare_action, with_client,
 };
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
@@ -94,7 +94,8 @@ impl RunArgs {
             Err(error) => return conclude(Err(error), console),
         };
         let filter = self.filter.filter(Some(AGENT));
-        if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
+        if let Err(error) = prepare_action(&mut self.discovery, filter, console, environment).await
+        {
             return conclude(Err(error), console);
         }
         let work = async |client: &mut Client, console: &mut Console| {
@@ -124,6 +125,7 @@ impl RunArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Plan, CommandError> {
+        self.connect.check_region()?;
         let mut source = self.source.look_up(config, environment).await?;
         if let Some(timeout) = self.timeout {
             source = source.with_patience(timeout);

@@ -1,0 +1,84 @@
+//! Finds a client among the earlier commands of a pipeline. `/proc` shows the pipes only for
+//! processes of the same user.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+/// The commands of Antiphon and Choria that ask nodes. Others, such as `events`, may never end.
+const COMMANDS: [&str; 8] = ["req", "rpc", "request", "find", "discover", "facts", "ping", "tasks"];
+
+/// The mode bit of a link in `/proc/PID/fd` whose file is open for reading.
+const READABLE: u32 = 0o400;
+
+/// Returns true if the output of a running client reaches standard input, also through other commands.
+pub(super) fn follows_client() -> bool {
+    let mut writers = processes_by_output();
+    let mut pipes = Vec::from_iter(fs::read_link("/proc/self/fd/0").ok());
+    while let Some(pipe) = pipes.pop() {
+        for writer in writers.remove(&pipe).unwrap_or_default() {
+            let line = fs::read(writer.join("cmdline")).unwrap_or_default();
+            if is_client(String::from_utf8_lossy(&line).split('\0')) {
+                return true;
+            }
+            pipes.extend(inputs(&writer));
+        }
+    }
+    false
+}
+
+/// Returns the other processes, by the pipe that is their standard output.
+fn processes_by_output() -> BTreeMap<PathBuf, Vec<PathBuf>> {
+    let mut writers = BTreeMap::<_, Vec<_>>::new();
+    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
+        let id = entry.file_name().to_string_lossy().parse::<u32>();
+        if id.is_ok_and(|id| id != std::process::id())
+            && let Ok(output) = fs::read_link(entry.path().join("fd/1"))
+            && output.to_string_lossy().starts_with("pipe:")
+        {
+            writers.entry(output).or_default().push(entry.path());
+        }
+    }
+    writers
+}
+
+/// Returns all files that a process reads, because `$(…)` and `<(…)` do not use standard input.
+fn inputs(process: &Path) -> Vec<PathBuf> {
+    let files = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
+    files
+        .filter(|file| file.metadata().is_ok_and(|link| link.mode() & READABLE != 0))
+        .filter_map(|file| fs::read_link(file.path()).ok())
+        .collect()
+}
+
+/// Returns true if a command line runs a client, also behind a program such as `ruby` or `ssh`.
+fn is_client<'a>(line: impl Iterator<Item = &'a str>) -> bool {
+    let words: Vec<_> = line.filter(|word| !word.is_empty() && !word.starts_with('-')).collect();
+    words.iter().zip(words.iter().skip(1)).any(|(program, command)| {
+        let name = program.rsplit('/').next().unwrap_or_default();
+        let has_commands = name.starts_with("antiphon") || name.starts_with("choria");
+        // Each plugin of `mco` adds a command of its own.
+        name == "mco" || (has_commands && COMMANDS.contains(command))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_commands_that_ask_nodes_are_clients() {
+        for (line, expected) in [
+            ("/usr/bin/antiphon req puppet status -j", true),
+            ("choria --debug rpc puppet status", true),
+            ("ruby /opt/puppetlabs/bin/mco puppet status", true),
+            ("ssh shell1 choria find -j", true),
+            ("antiphon events --follow", false),
+            ("choria tool event", false),
+            ("tail -f /var/log/choria.log", false),
+        ] {
+            assert_eq!(is_client(line.split(' ')), expected, "{line}");
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Refuses options that seem to narrow a request, but would have no effect on it.
+
+use std::collections::BTreeMap;
+
+use super::{CommandError, ConnectArgs, DiscoveryArgs};
+use crate::client::is_empty;
+use crate::discovery::Wanted;
+
+impl ConnectArgs {
+    /// Fails for `--region` without a lab. Commands that only read print this error as a warning.
+    pub(super) fn check_region(&self) -> Result<(), CommandError> {
+        let (Some(region), None) = (&self.region, &self.lab) else { return Ok(()) };
+        let problem = format!(
+            "selects no nodes, only the broker of a lab; to ask one region, use --federations {region}"
+        );
+        Err(CommandError::Option { option: "--region", problem })
+    }
+}
+
+impl DiscoveryArgs {
+    /// Checks that a discovery method uses every `--do` option. `effective` contains these options,
+    /// or else the configured ones.
+    pub(super) fn check_options(
+        &self,
+        method: &str,
+        effective: &BTreeMap<String, String>,
+    ) -> Result<(), CommandError> {
+        let is_list = matches!(method, "flatfile" | "file" | "stdin");
+        let used: &[&str] = match method {
+            "external" => return Ok(()),
+            "inventory" => &["file", "novalidate"],
+            "flatfile" | "file" if self.nodes.is_none() => &["file", "format"],
+            // The client detects the format of a list.
+            _ if is_list => &["format"],
+            _ => &[],
+        };
+        let mut given = self.options.iter().map(|(name, _)| name.as_str());
+        // Configured options may be meant for another method. But beside `file`, Choria's `filter`
+        // selects a part of that list.
+        let has_filter = is_list && used.contains(&"file") && effective.contains_key("filter");
+        let unused = given.find(|name| !used.contains(name)).or(has_filter.then_some("filter"));
+        let Some(name) = unused else { return Ok(()) };
+        let problem = format!(
+            "the discovery method {method} would ignore the option {name:?}; remove it, or choose another method"
+        );
+        Err(CommandError::Option { option: "--do", problem })
+    }
+
+    /// Checks that no option selects nodes for a service, because the broker chooses its node.
+    pub(super) fn check_service(&self, wanted: &Wanted) -> Result<(), CommandError> {
+        let has_list = self.nodes.is_some()
+            || self.query.is_some()
+            || !self.options.is_empty()
+            || self.method.as_deref() == Some("stdin");
+        if has_list || !is_empty(&wanted.filter) {
+            return Err(CommandError::SelectionForService { agent: wanted.agent.clone() });
+        }
+        Ok(())
+    }
+}
