@@ -2,7 +2,10 @@ module antiphon/tests/choria
 
 go 1.25.0
 
-require github.com/choria-io/go-choria v0.30.0
+require (
+	github.com/choria-io/fisk v0.8.3
+	github.com/choria-io/go-choria v0.30.0
+)
 
 require (
 	dario.cat/mergo v1.0.2 // indirect
@@ -18,7 +21,6 @@ require (
 	github.com/blang/semver/v4 v4.0.0 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/cheekybits/genny v1.0.0 // indirect
-	github.com/choria-io/fisk v0.8.3 // indirect
 	github.com/choria-io/tokens v0.0.4 // indirect
 	github.com/clipperhouse/uax29/v2 v2.7.0 // indirect
 	github.com/cloudevents/sdk-go/v2 v2.16.2 // indirect

@@ -8,6 +8,7 @@
 //	choria CONFIG server run
 //	choria CONFIG federation run
 //	choria CONFIG kv changed
+//	choria req|discover OPTIONS
 //
 // They call the same functions as the commands of the whole program, which needs more modules.
 package main
@@ -46,6 +47,9 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) > 0 && (args[0] == "req" || args[0] == "discover") {
+		return runCommandLine(ctx, args)
+	}
 	if len(args) < 2 {
 		return errors.New("expected the path of a configuration and a command, such as: client.conf tool event")
 	}

@@ -29,9 +29,14 @@ func metadata(agent string) *agents.Metadata {
 	return &agents.Metadata{Name: agent, Version: "1.0.0", Timeout: 20}
 }
 
-// Adds the agents to a node. Each action answers with the caller that the node has seen.
+// Adds the agents to a node. Each action answers with the caller that the node has seen, and
+// prints its input "mark", if there is one.
 func registerStandIns(ctx context.Context, fw *choria.Framework, node *server.Instance) error {
 	answer := func(_ context.Context, request *mcorpc.Request, reply *mcorpc.Reply, _ *mcorpc.Agent, _ inter.ConnectorInfo) {
+		var inputs struct{ Mark string }
+		if json.Unmarshal(request.Data, &inputs) == nil && inputs.Mark != "" {
+			fmt.Println("acted on", inputs.Mark)
+		}
 		reply.Data = map[string]string{"caller": request.CallerID}
 	}
 	for name, actions := range standIns {

@@ -2,6 +2,7 @@
 //! targets, and agents that read a bucket.
 
 mod federation;
+mod link;
 mod reach;
 mod walk;
 

@@ -31,14 +31,19 @@ pub mod source;
 mod suggest;
 pub mod top;
 
-use std::{ffi::OsString, process::ExitCode};
+use std::{ffi::OsString, path::Path, process::ExitCode};
 
+use antiphon_client::cli::{LINK_NAME, run_link};
 pub use antiphon_errors::Exit;
 use context::Contexts;
 pub use failure::Failure;
 
 /// Runs the command line and returns the exit code. `commit` is that of the build, if it is known.
 pub fn main(args: impl IntoIterator<Item = OsString>, commit: Option<&str>) -> ExitCode {
+    let mut args = args.into_iter().peekable();
+    if args.next_if(|program| Path::new(program).ends_with(LINK_NAME)).is_some() {
+        return run_link(&args.collect::<Vec<_>>());
+    }
     let cli = match args::Cli::read(args, Contexts::chosen()) {
         Ok(cli) => cli,
         Err(error) => return explain_usage(&error).into(),

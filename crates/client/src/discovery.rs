@@ -18,6 +18,7 @@ pub(crate) use antiphon_reach::WINDOW;
 pub(crate) use broadcast::{ANSWERS_MAX, send_ping};
 pub use broadcast::{Continue, Pong, ping, ping_until_quiet};
 pub use external::ExternalError;
+pub(crate) use external::REPLY as EXTERNAL_REPLY;
 pub use inventory::InventoryError;
 pub(crate) use inventory::{GROUP, Validation};
 pub(crate) use list::is_full_name;

@@ -13,6 +13,7 @@ mod findings;
 mod golden;
 mod identity;
 mod large;
+mod link;
 mod lost_region;
 mod machine;
 mod manual;

@@ -6,7 +6,7 @@ use std::{fs, process::Command};
 const CONNECTS: &str = "none.pem";
 const NOTE: &str = "note: standard input does not narrow this request; add --nodes -";
 
-const CONFIG: &str = "
+pub(crate) const CONFIG: &str = "
 plugin.choria.use_srv = false
 plugin.choria.middleware_hosts = 127.0.0.1:1
 plugin.security.provider = file

@@ -15,7 +15,7 @@ use super::Discovered;
 use crate::program::{Program, Variables};
 
 const REQUEST: &str = "io.choria.choria.discovery.v1.external_request";
-const REPLY: &str = "io.choria.choria.discovery.v1.external_reply";
+pub(crate) const REPLY: &str = "io.choria.choria.discovery.v1.external_reply";
 const SCHEMA: &str = "https://choria.io/schemas/choria/discovery/v1/external_request.json";
 
 /// The shortest time that a program gets, as in Choria.
