@@ -176,14 +176,14 @@ impl Context {
     fn set_gateway_defaults(&self, command: Command, has_client: bool) -> Command {
         let file = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let client = file(&self.client).filter(|_| has_client);
-        // Changing an argument moves it behind the others, and a default only takes account of the
-        // defaults of the arguments before it. So the order of these flags matters.
+        // Changing an argument moves it behind the others, and clap treats the default of an earlier
+        // argument as given. So `admin` and `lab`, which turn the other defaults off, come last.
         let flags = [
             ("client", client),
-            ("admin", self.admin.clone()),
             ("admin_certificate", file(&self.admin_certificate)),
             ("admin_key", file(&self.admin_key)),
             ("admin_ca", file(&self.admin_ca)),
+            ("admin", self.admin.clone()),
             ("lab", file(&self.lab)),
         ];
         flags.into_iter().fold(command, |command, (flag, value)| match value {

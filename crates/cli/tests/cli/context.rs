@@ -1,6 +1,7 @@
 //! Tests of `antiphon context`, which selects the fabric if the command line does not.
 
 use std::{
+    collections::BTreeSet,
     ffi::OsString,
     fs,
     os::unix::ffi::OsStringExt as _,
@@ -8,7 +9,7 @@ use std::{
 };
 
 use antiphon_cli::{
-    args::Cli,
+    args::{self, Cli},
     context::{Context, Contexts},
 };
 use tempfile::TempDir;
@@ -78,6 +79,51 @@ fn the_context_in_use_is_asked_unless_a_flag_or_the_environment_says_another() {
     );
     user.does("context remove two");
     assert!(!user.does("context list").contains("two"));
+}
+
+#[test]
+fn each_option_has_the_same_effect_saved_as_typed() {
+    let user = User::new();
+    let [certificate, key, ca, client] =
+        ["alice.pem", "key.pem", "ca.pem", "alice.conf"].map(|name| {
+            let file = user.0.path().join(name);
+            fs::write(&file, "").unwrap();
+            file.display().to_string()
+        });
+    let tcp = format!(
+        "--admin gw.example.net:7441 --admin-certificate {certificate} --admin-key {key} --admin-ca {ca}"
+    );
+    let all = format!("{tcp} --client {client}");
+    user.does(&format!("context add acme {all}"));
+    let contexts = Contexts::read(&user.0.path().join("antiphon/contexts.toml")).unwrap();
+    let saved = contexts.find("acme").unwrap();
+    let lab = Context { lab: Some("/srv/lab".into()), ..Context::default() };
+    let config = format!("--config {client}");
+    let cases = [
+        (saved, "status", tcp.as_str()),
+        (saved, "policy apply", &tcp),
+        (saved, "drain", &tcp),
+        (saved, "check", &all),
+        (saved, "ping", &config),
+        // Another gateway does not get the saved certificate.
+        (saved, "check --admin other.example.net:7441", ""),
+        (&lab, "status", "--lab /srv/lab"),
+        (&lab, "ping", "--lab /srv/lab"),
+    ];
+    let read = |line: String, context: Option<Context>| {
+        format!("{:?}", Cli::read(line.split_whitespace(), Ok(context)).unwrap())
+    };
+
+    for (context, command, options) in cases {
+        let typed = read(format!("antiphon {command} {options}"), None);
+        assert_eq!(read(format!("antiphon {command}"), Some(context.clone())), typed);
+    }
+    let tested: BTreeSet<_> = cases.iter().flat_map(|(.., options)| options.split(' ')).collect();
+    let program = args::command();
+    let add = program.find_subcommand("context").unwrap().find_subcommand("add").unwrap();
+    for option in add.get_arguments().filter_map(clap::Arg::get_long) {
+        assert!(tested.contains(format!("--{option}").as_str()), "--{option} has no case");
+    }
 }
 
 #[test]
