@@ -49,11 +49,50 @@ pub(super) fn of_links(evidence: &Evidence) -> Outcome {
         return Outcome::inapplicable("the list of regions has the CAs");
     }
     let exempt = Exempt::new(evidence, |report| report.core.gateway.as_str(), Use::Link);
-    differing(holders, &exempt, |ca, gateways| {
+    let reports: BTreeMap<_, _> =
+        evidence.reports().map(|report| (report.core.gateway.as_str(), report)).collect();
+    let may_lack = |gateway: &str, ca: &str| {
+        exempt.covers(gateway, ca)
+            || reports.get(gateway).is_some_and(|holder| accepts_all_below(evidence, holder, ca))
+    };
+    differing(holders, may_lack, |ca, gateways| {
         format!(
             "the CA {ca} is missing in [link] tls.ca of {gateways}, but other gateways trust it"
         )
     })
+}
+
+/// Returns true if some gateways have certificates below the CA with this fingerprint, and `holder`
+/// accepts them all through another CA of their chains. For example, Puppet's file has the issuing CA
+/// and its root, but cert-manager's has only one of them.
+fn accepts_all_below(evidence: &Evidence, holder: &Report, fingerprint: &str) -> bool {
+    let is_below = |peer: &&Report| link_chain(peer).iter().any(|ca| ca.fingerprint == fingerprint);
+    let mut below = evidence.reports().filter(is_below).peekable();
+    below.peek().is_some() && below.all(|peer| accepts(holder, peer))
+}
+
+/// Returns true if the CAs of `holder` are known to verify the certificate of `peer`.
+fn accepts(holder: &Report, peer: &Report) -> bool {
+    let is_trusted = |ca: &AuthorityFacts| {
+        holder.daemon.trust.link.iter().any(|trusted| trusted.fingerprint == ca.fingerprint)
+    };
+    let name = &peer.core.gateway;
+    match link_chain(peer).iter().position(is_trusted) {
+        None => false,
+        Some(0) => true,
+        // A higher CA is enough only if the peer presents those below it, which a gateway with the
+        // files of a Puppet agent does not. A link proves that it does.
+        Some(_) => {
+            holder.core.gateway == *name
+                || holder.core.links.iter().any(|link| link.gateway == *name && link.state.is_up())
+        }
+    }
+}
+
+/// Returns the CAs above a gateway's certificate for links, beginning with its issuer.
+fn link_chain(report: &Report) -> &[AuthorityFacts] {
+    let own = report.daemon.certificates.iter().find(|own| own.of == Use::Link);
+    own.map(|own| own.issuers.as_slice()).unwrap_or_default()
 }
 
 /// Compares what the gateways use to verify callers. Gateways without rules about callers verify
@@ -70,7 +109,8 @@ pub(super) fn of_callers(evidence: &Evidence) -> Outcome {
     }
     let holders = verifying.iter().map(|(region, trust)| (*region, trust.authorities.as_slice()));
     let exempt = Exempt::new(evidence, |report| report.core.region.as_str(), Use::Broker);
-    let mut outcome = differing(holders.collect(), &exempt, |ca, regions| {
+    let may_lack = |region: &str, ca: &str| exempt.covers(region, ca);
+    let mut outcome = differing(holders.collect(), may_lack, |ca, regions| {
         format!(
             "the CA {ca} is missing in [policy.callers] of {regions}, but other gateways trust it"
         )
@@ -111,12 +151,17 @@ impl<'a> Exempt<'a> {
         let cas = &issuers(&spokes) - &issuers(&hubs);
         Self { spokes: spokes.into_iter().map(holder).collect(), cas }
     }
+
+    fn covers(&self, holder: &str, fingerprint: &str) -> bool {
+        self.spokes.contains(holder) && self.cas.contains(fingerprint)
+    }
 }
 
-/// Reports each CA that some holders lack. `text` gets its name and the list of these holders.
+/// Reports each CA that some holders lack. `may_lack` gets a holder and the CA's fingerprint, and
+/// `text` the CA's name and the list of these holders.
 fn differing(
     holders: Vec<(&str, &[AuthorityFacts])>,
-    exempt: &Exempt<'_>,
+    may_lack: impl Fn(&str, &str) -> bool,
     text: fn(&str, &str) -> String,
 ) -> Outcome {
     let names: BTreeMap<&str, &str> = holders
@@ -127,15 +172,16 @@ fn differing(
     let findings = names.iter().filter_map(|(fingerprint, name)| {
         let lacks =
             |trusted: &[AuthorityFacts]| !trusted.iter().any(|ca| ca.fingerprint == **fingerprint);
-        let is_of_spokes = exempt.cas.contains(fingerprint);
         let without: BTreeSet<_> = holders
             .iter()
-            .filter(|(name, trusted)| {
-                !(is_of_spokes && exempt.spokes.contains(name)) && lacks(trusted)
-            })
+            .filter(|(name, trusted)| lacks(trusted) && !may_lack(name, fingerprint))
             .map(|(name, _)| name)
             .collect();
         (!without.is_empty()).then(|| Finding::warning(text(name, &human::list(&without))))
     });
-    Outcome::of(findings, format!("{} everywhere", human::count(names.len() as u64, "CA")))
+    let is_everywhere = |fingerprint: &&str| {
+        holders.iter().all(|(_, trusted)| trusted.iter().any(|ca| ca.fingerprint == *fingerprint))
+    };
+    let place = if names.keys().all(is_everywhere) { "everywhere" } else { "wherever needed" };
+    Outcome::of(findings, format!("{} {place}", human::count(names.len() as u64, "CA")))
 }

@@ -44,7 +44,8 @@ pub(super) const CHECKS: &[Check] = &[
         title: "All gateways trust the same CAs",
         meaning: "The CA bundles in [link] tls.ca differ between gateways, so some gateways refuse \
                   others. During a rollover of the CA this is normal: the new CA is added \
-                  everywhere before the first certificate that it signed is used.",
+                  everywhere before the first certificate that it signed is used. A gateway may lack \
+                  one CA of a chain if it accepts all gateways below that CA through another one.",
         next: Advice::hint("give all gateways the same CAs in [link] tls.ca"),
         test: Test::Running(authorities::of_links),
     },

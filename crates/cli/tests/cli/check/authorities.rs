@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use antiphon_admin::{AuthorityFacts, OwnCertificate, Report, Severity, Use};
 use antiphon_cli::{
-    check::{self, State},
+    check::{self, Evidence, State},
     resource::{dependents, finding::findings},
     source::archive::Archive,
 };
@@ -57,6 +57,65 @@ fn a_ca_is_a_problem_on_its_last_day_only_if_it_is_needed() {
         finding.text,
         "the CA CN=Other CA expires in 20s: it is a CA of the certificate for vouching"
     );
+}
+
+fn named_cas(names: &[&str]) -> Vec<AuthorityFacts> {
+    let named = |name: &&str| AuthorityFacts {
+        name: format!("CN={name}"),
+        fingerprint: (*name).to_owned(),
+        ..authority()
+    };
+    names.iter().map(named).collect()
+}
+
+/// Returns a fabric with Puppet's two CAs, except that its first gateway trusts these.
+fn with_bundle(trusted: &[&str]) -> Evidence {
+    let mut evidence = good::evidence();
+    let chain = named_cas(&["issuer", "root"]);
+    for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+        let own = OwnCertificate { issuers: chain.clone(), ..certificate(Use::Link, &chain[0]) };
+        report.daemon.certificates = vec![own];
+        report.daemon.trust.link.clone_from(&chain);
+    }
+    cases::first(&mut evidence).daemon.trust.link = named_cas(trusted);
+    evidence
+}
+
+fn missing_cas(evidence: &Evidence) -> Vec<String> {
+    let answers = check::run(evidence);
+    let findings = &answer_of(&answers, "IDENT-003").outcome.findings;
+    let words = findings.iter().flat_map(|finding| finding.text.split(' '));
+    words.filter_map(|word| word.strip_prefix("CN=")).map(str::to_owned).collect()
+}
+
+#[test]
+fn bundle_with_the_issuer_needs_no_root() {
+    assert!(missing_cas(&with_bundle(&["issuer"])).is_empty());
+}
+
+#[test]
+fn bundle_with_only_the_root_is_enough_if_links_prove_it() {
+    let mut evidence = with_bundle(&["root"]);
+    assert!(missing_cas(&evidence).is_empty());
+    cases::first(&mut evidence).core.links.pop();
+    assert_eq!(missing_cas(&evidence), ["issuer"]);
+}
+
+#[test]
+fn bundle_with_an_unrelated_ca_is_reported() {
+    assert_eq!(missing_cas(&with_bundle(&["issuer", "other"])), ["other"]);
+    assert_eq!(missing_cas(&with_bundle(&["other"])), ["issuer", "other", "root"]);
+}
+
+#[test]
+fn bundle_needs_the_root_if_a_gateway_has_another_issuer_below_it() {
+    let mut evidence = with_bundle(&["issuer"]);
+    for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
+        if report.core.region.as_str() == "us" {
+            report.daemon.certificates[0].issuers = named_cas(&["second", "root"]);
+        }
+    }
+    assert_eq!(missing_cas(&evidence), ["root"]);
 }
 
 #[test]
