@@ -3,13 +3,10 @@
 # to the gateways' chart, in the same namespace:
 #
 #   certManagerIssuer: choria-ca
-#   csrAccess: {enabled: true, create: false}   # Choria's ca chart creates the account choria-csraccess
-#   broker:
-#     servers: ["nats://broker.eu.example.net:4222"]     # publicName, which is in the certificates
-#     monitors:                                          # the statistics port of every broker
-#       - http://broker-0.broker-ss:8080
-#       - http://broker-1.broker-ss:8080
-#       - http://broker-2.broker-ss:8080
+#   broker: {choriaRelease: broker}
+#
+# Gateways then connect to nats://broker-broker-ss:4222, and read the lists of nodes from
+# http://broker-broker-0.broker-broker-ss:8080 and the two other pods.
 #
 # Choria's chart sets neither max_pending nor ping_interval. A region with more than some 60,000
 # nodes needs a broker that sets them. A frozen gateway keeps its share of the queue group for six

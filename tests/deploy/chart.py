@@ -40,10 +40,21 @@ def helm(*arguments):
     return done.stdout
 
 
-def render(values, *more, release="antiphon"):
+def render(values, *more, release="antiphon", source=CHART):
     """Returns the objects that the chart renders from a file of values."""
-    text = helm("template", release, CHART, "-n", NAMESPACE, "-f", values, *more)
+    text = helm("template", release, source, "-n", NAMESPACE, "-f", values, *more)
     return [one for one in yaml.safe_load_all(text) if one]
+
+
+def unpack_previous(folder: Path) -> Path:
+    """Writes the chart as it was before its version last changed. Returns its folder."""
+    git = ["git", "-C", str(ROOT)]
+    path = CHART.relative_to(ROOT)
+    log = [*git, "log", "-1", "--format=%H", "-G^version:", "--", str(path / "Chart.yaml")]
+    commit = subprocess.check_output(log, text=True).strip()
+    archive = subprocess.check_output([*git, "archive", f"{commit}^", "deploy"])
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    return folder / path
 
 
 def of_kind(objects, kind):
@@ -222,7 +233,8 @@ def port_problems(objects):
 
 
 def dialled(config):
-    """Yields the ports to which a gateway with this configuration connects."""
+    """Yields the ports to which a gateway with this configuration connects, if other regions are exposed alike."""
+    yield int(config["link"]["advertise"].rsplit(":", 1)[1])
     yield from (urlsplit(url).port or 4222 for url in config["broker"]["servers"])
     for url in map(urlsplit, config["broker"].get("monitors", [])):
         yield url.port or {"http": 80, "https": 443}[url.scheme]

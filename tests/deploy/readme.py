@@ -44,7 +44,7 @@ def head():
 
 def row(path, value):
     default = json.dumps(value.get("default"), ensure_ascii=False)
-    one_of = f" One of {', '.join(f'`{one}`' for one in value['enum'])}." if "enum" in value else ""
+    one_of = f" One of {', '.join(f'`{one}`' for one in value['enum'] if one)}." if "enum" in value else ""
     cells = [f"`{path}`", f"`{default}`", value["description"] + one_of]
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 

@@ -13,6 +13,7 @@ import address
 import chart
 import dependency
 import fabric
+import peers
 import persistence
 import pod
 import readme
@@ -154,7 +155,9 @@ def region_list_problems(authority: pod.Authority) -> Iterator[str]:
 
         def region(*words: str) -> str:
             command = [ANTIPHON, "region", *words]
-            return subprocess.check_output(command, cwd=folder, text=True, stdin=subprocess.DEVNULL)
+            # The command records the signers in the user's configuration folder.
+            environment = {**os.environ, "XDG_CONFIG_HOME": name}
+            return subprocess.check_output(command, cwd=folder, env=environment, text=True, stdin=subprocess.DEVNULL)
 
         certificate = pod.secrets([], authority, "eu")["gateway-certificates"]["tls.crt"]
         (folder / "ca.pem").write_text(authority.pem)
@@ -194,6 +197,8 @@ def main():
     rendered_sets(authority)
     refused_sets()
     documents()
+    for what, problems in peers.tests():
+        check(what, problems)
     for what, problems in dependency.TESTS.items():
         check(what, problems())
     check("stopping a gateway restarts no other", stopped_problems())

@@ -1,5 +1,5 @@
-# README.md describes all values. It is generated from values.schema.json. fabric and region have no
-# default. A source of certificates and a broker are required too.
+# README.md describes all values. It is generated from values.schema.json. A region, peers or a fabric,
+# a source of certificates and a broker are required. The chart derives the values that are null here.
 nameOverride: ""
 fullnameOverride: ""
 commonLabels: {}
@@ -7,6 +7,7 @@ clusterDomain: cluster.local
 
 fabric: ""
 region: ""
+peers: {}
 replicas: 2
 stopped: 0
 gatewayName: "{region}-{ordinal}"
@@ -19,9 +20,9 @@ image:
   binary: /usr/bin/antiphon
 
 collectives: [mcollective]
-transit: false
+transit: null
 separateTeams: false
-federation: {}
+federation: null
 policy: ""
 drainGrace: 25s
 config: {}
@@ -58,14 +59,14 @@ certificates:
   issuerKind: Issuer
   issuerGroup: cert-manager.io
   perGateway: false
-  uriSans: true
+  uriSans: null
   dnsNames: []
   commonName: ""
   duration: 2160h
-  renewBefore: 720h
+  renewBefore: ""
   privateKey:
-    algorithm: ECDSA
-    size: 256
+    algorithm: null
+    size: null
   trust:
     configMap: ""
     secret: ""
@@ -108,7 +109,7 @@ identity:
     mount: pki
     role: ""
     ttl: ""
-    keyType: ecdsa-p256
+    keyType: null
 
 vouch:
   existingSecret: ""
@@ -121,6 +122,8 @@ csrAccess:
   serviceAccount: choria-csraccess
 
 broker:
+  choriaRelease: ""
+  choriaReplicas: 3
   servers: []
   monitors: []
   replySubject: ""

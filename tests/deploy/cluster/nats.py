@@ -48,7 +48,8 @@ class Region(region.Region):
             "servers": [f"nats://{server}:4222" for server in SERVERS],
             "monitors": [f"http://{server}:8222" for server in SERVERS],
         }
-        return {**super().first_settings(), "broker": brokers}
+        peers = {name: region.hosts(name) for name in ("eu", "us")}
+        return {**super().first_settings(), "broker": brokers, "peers": peers}
 
     def place(self):
         return "nats.nats.svc.cluster.local"

@@ -1,23 +1,24 @@
-"""The upgrade from the chart of the previous release, which comes from Git's history."""
+"""The way from the chart of the previous release, whose certificates have URIs, to `peers`."""
 
-import subprocess
 import tempfile
 from pathlib import Path
 
 import chart
 
-from cluster.region import IMAGE, Region
+from cluster import shown
+from cluster.region import IMAGE, Region, hosts
+from cluster.wait import until
 
 
-def unpack(folder: Path) -> Path:
-    """Writes the chart as it was before its version last changed. Returns its folder."""
-    git = ["git", "-C", str(chart.ROOT)]
-    path = Path(chart.CHART).relative_to(chart.ROOT)
-    log = [*git, "log", "-1", "--format=%H", "-G^version:", "--", str(path / "Chart.yaml")]
-    commit = subprocess.check_output(log, text=True).strip()
-    archive = subprocess.check_output([*git, "archive", f"{commit}^", "deploy"])
-    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    return folder / path
+def use_uris(regions: list[Region]) -> None:
+    """Takes the steps of `convert` backwards, to get values that the previous chart accepts."""
+    for region in regions:
+        region.change(certificates={"uriSans": True})
+    until("all gateways present URIs", lambda: all(presented_uris(regions)))
+    for region in regions:
+        del region.settings["peers"]
+        region.change(fabric="choria", certificates={}, link={"seeds": [f"{hosts(region.other)[0]}:7440"]})
+        region.settle()
 
 
 def upgrade(region: Region) -> None:
@@ -25,7 +26,24 @@ def upgrade(region: Region) -> None:
     today's image, because `make test-upgrade` covers the program."""
     tag = IMAGE.rpartition(":")[2]
     with tempfile.TemporaryDirectory() as folder:
-        region.helm("upgrade", "antiphon", unpack(Path(folder)), "--values", region.values, f"--set=image.tag={tag}")
+        previous = chart.unpack_previous(Path(folder))
+        region.helm("upgrade", "antiphon", previous, "--values", region.values, f"--set=image.tag={tag}")
     region.settle()
     region.upgrade()
     region.settle()
+
+
+def convert(regions: list[Region]) -> None:
+    """Follows "Convert a fabric that uses URIs" in the chart's README.md."""
+    for region in regions:
+        region.change(link={}, peers={region.other: hosts(region.other)}, certificates={"uriSans": True})
+        region.settle()
+    for region in regions:
+        region.change(certificates={})
+    until("no gateway presents a URI", lambda: not any(presented_uris(regions)))
+    for region in regions:
+        region.helm("test", "antiphon")
+
+
+def presented_uris(regions: list[Region]) -> list[list[str]]:
+    return [shown.uris(address, 7440) for region in regions for address in region.addresses("gateway")]

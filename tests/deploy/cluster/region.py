@@ -23,7 +23,7 @@ DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 class Region:
     def __init__(self, name, other, package, values):
-        """`package`: the packed chart. `other`: the region whose first gateway is the seed."""
+        """`package`: the packed chart. `other`: the region in `peers`."""
         self.name, self.package, self.other = name, package, other
         self.nodes = [f"n{number}.{name}.example.net" for number in range(1, NODES + 1)]
         self.broker = self.place()
@@ -40,13 +40,12 @@ class Region:
         and memory for this small machine."""
         small = {"requests": {"cpu": "10m", "memory": "32Mi"}, "limits": {"memory": "512Mi"}}
         return {
-            "fabric": "acme",
             "region": self.name,
             "image": {"repository": REGISTRY},
             "certManagerIssuer": "choria-ca",
             "exposure": {"type": "ClusterIP"},
             "policy": "# Everything may pass.\n",
-            "link": {"seeds": [f"antiphon-0.{self.other}.svc.cluster.local:7440"]},
+            "peers": {self.other: hosts(self.other)},
             "broker": {"enabled": True, "resources": small},
             "test": {"clientSecret": "alice"},
             "csrAccess": {"enabled": True},
@@ -168,6 +167,11 @@ simulated = true
         """Returns the pods of gateways or brokers, by name."""
         asked = f"/api/v1/namespaces/{self.name}/pods?labelSelector=app.kubernetes.io/component%3D{component}"
         return {one["metadata"]["name"]: one for one in ask(asked)["items"]}
+
+
+def hosts(region: str) -> list[str]:
+    """Returns the hosts that the gateways of a region advertise."""
+    return [f"antiphon-{ordinal}.{region}.svc.cluster.local" for ordinal in range(2)]
 
 
 def person(authority, identity):

@@ -9,6 +9,7 @@ from chart import ROOT
 from cryptography.hazmat.primitives import serialization
 
 from cluster.node import create_namespace, kubectl
+from cluster.region import hosts
 from cluster.wait import PATIENCE_SECONDS, until
 
 IMAGE, TOKEN = "registry.example.net/vault:2", "root"
@@ -53,7 +54,10 @@ class Vault:
         bundle = self.authority.pem + self.authority.key.private_bytes(*form).decode()
         self.vault("secrets", "enable", "-max-lease-ttl=24h", "pki")
         self.vault("write", "pki/config/ca", "pem_bundle=-", text=bundle)
-        self.run(ROOT / "deploy/vault/setup", "--fabric", "acme", "--region", region, "--ttl", "1h", "--max-ttl", "12h")
+        named = f"{region}:{','.join(hosts(region))}"
+        self.run(
+            ROOT / "deploy/vault/setup", "--fabric", "choria", "--region", named, "--ttl", "1h", "--max-ttl", "12h"
+        )
         role = f"auth/approle/role/antiphon-gateway-{region}"
         role_id = self.vault("read", "-field=role_id", f"{role}/role-id").stdout
         return role_id, self.vault("write", "-f", "-field=secret_id", f"{role}/secret-id").stdout

@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from cluster import nats, previous, shown, storage, vault
 from cluster.node import is_ready, kubectl
+from cluster.region import hosts
 from cluster.wait import Failed, until
 
 # The codes of checks that pass only if gateways see every server of a region and all its
@@ -34,7 +35,9 @@ class Year:
         yield "nothing happens", self.rest, False
         yield "gateways restarted", self.restart_gateways, False
         yield "brokers restarted", self.restart_brokers, False
-        yield "upgraded from the previous chart", lambda: previous.upgrade(self.eu), False
+        yield "URIs instead of peers", lambda: previous.use_uris([self.eu, self.us]), False
+        yield "URIs: upgraded from the previous chart", lambda: previous.upgrade(self.eu), False
+        yield "URIs: converted to peers", lambda: previous.convert([self.eu, self.us]), False
         yield "gateways evicted", self.evict, False
         yield "invalid value, rolled back", self.bad_value, False
         yield "scaled out and in", self.scale, False
@@ -214,6 +217,9 @@ class Year:
     def join(self):
         """Adds a region on NATS' chart, and runs `helm test` there."""
         nats.install(os.environ["NATS_CHART"])
+        for region in (self.eu, self.us):
+            region.change(peers=region.settings["peers"] | {"ap": hosts("ap")})
+            region.settle()
         ap = nats.Region("ap", "eu", self.eu.package, self.eu.values.parent)
         ap.prepare(self.signer.authority)
         ap.install()

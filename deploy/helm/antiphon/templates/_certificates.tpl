@@ -15,6 +15,12 @@ true
 {{- if or (include "antiphon.certManager" .) (include "antiphon.asksVault" .) -}}true{{- end -}}
 {{- end -}}
 
+{{/* Returns "true" if the gateways' certificates are requested with a URI. */}}
+{{- define "antiphon.hasUri" -}}
+{{- $given := .Values.certificates.uriSans -}}
+{{- if ternary $given (not .Values.peers) (kindIs "bool" $given) -}}true{{- end -}}
+{{- end -}}
+
 {{/* Returns the secret with a gateway's certificate: its own secret, or that of all gateways. */}}
 {{- define "antiphon.secret" -}}
 {{- $values := .root.Values -}}
@@ -83,7 +89,10 @@ group: {{ .Values.certificates.issuerGroup | quote }}
 {{- if and $host (not (regexMatch "^[0-9.]+$|:" $host)) }}
 {{ $host }}
 {{- end }}
+{{- /* Another cluster may have the same name inside, and a role that is limited to a domain refuses it. */}}
+{{- if not .root.Values.peers }}
 {{ include "antiphon.siblingHost" . }}
+{{- end }}
 {{- end -}}
 
 {{/* Returns the DNS names of all gateways' certificates, as a list in JSON. */}}
@@ -95,18 +104,51 @@ group: {{ .Values.certificates.issuerGroup | quote }}
 {{- concat $names .Values.certificates.dnsNames | compact | uniq | toJson -}}
 {{- end -}}
 
-{{/* Returns the common part of all Certificates of the chart. */}}
-{{- define "antiphon.certificateSpec" -}}
+{{/* Returns the Common Name of a gateway's certificate, or nothing. */}}
+{{- define "antiphon.commonName" -}}
+{{- if .root.Values.certificates.commonName -}}
+{{- .root.Values.certificates.commonName -}}
+{{- else if .root.Values.peers -}}
+{{- $host := include "antiphon.host" . -}}
+{{- if gt (len $host) 64 -}}
+{{- fail (printf "%s is too long for a Common Name: set certificates.commonName to a name of up to 64 characters that the issuer signs" $host) -}}
+{{- end -}}
+{{- $host -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Returns the algorithm and the size of keys. If only one of them is given, it determines the other. */}}
+{{- define "antiphon.privateKey" -}}
+{{- $given := .Values.certificates.privateKey -}}
+{{- $algorithm := $given.algorithm | default (ternary "ECDSA" "RSA" (not .Values.peers)) -}}
+{{- $size := $given.size | default (ternary 2048 256 (eq $algorithm "RSA")) | int -}}
+{{- $algorithm = $given.algorithm | default (ternary "RSA" "ECDSA" (gt $size 521)) -}}
+{{- if not (ternary (ge $size 2048) (has $size (list 256 384 521)) (eq $algorithm "RSA")) -}}
+{{- fail (printf "certificates.privateKey: cert-manager makes no %s key of %d bits: remove size, or use 2048 or more for RSA, and 256 or 384 for ECDSA" $algorithm $size) -}}
+{{- end -}}
+algorithm: {{ $algorithm }}
+size: {{ $size }}
+{{- end -}}
+
+{{/* Returns the lifetime of a Certificate. renewBefore has no default, because an issuer may shorten the lifetime to
+     about that time, and cert-manager would then renew each certificate at once. */}}
+{{- define "antiphon.lifetime" -}}
 duration: {{ .Values.certificates.duration }}
-renewBefore: {{ .Values.certificates.renewBefore }}
+{{- with .Values.certificates.renewBefore }}
+renewBefore: {{ . }}
+{{- end }}
+{{- end -}}
+
+{{/* Returns the common part of the Certificates of gateways and brokers: (dict "root" $ "commonName" NAME). */}}
+{{- define "antiphon.certificateSpec" -}}
+{{ include "antiphon.lifetime" .root }}
 privateKey:
-  algorithm: {{ .Values.certificates.privateKey.algorithm }}
-  size: {{ .Values.certificates.privateKey.size }}
+  {{- include "antiphon.privateKey" .root | nindent 2 }}
   encoding: PKCS8
   rotationPolicy: Always
-{{- with .Values.certificates.commonName }}
+{{- with .commonName }}
 commonName: {{ . | quote }}
 {{- end }}
 usages: [server auth, client auth, digital signature]
-issuerRef: {{- include "antiphon.issuerRef" . | nindent 2 }}
+issuerRef: {{- include "antiphon.issuerRef" .root | nindent 2 }}
 {{- end -}}

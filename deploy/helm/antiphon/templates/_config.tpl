@@ -21,26 +21,26 @@
 {{- $_ := set $dial (include "antiphon.gateway" $one) $place -}}
 {{- end -}}
 {{- end -}}
+{{- $seeds := concat $siblings $values.link.seeds -}}
+{{- range include "antiphon.peerSeeds" $root | fromJsonArray -}}
+{{- $seeds = append $seeds . | uniq -}}
+{{- end -}}
 {{- $link := dict
   "listen" (printf "%s:%d" $values.link.listen (int $values.link.port))
   "advertise" (printf "%s:%s" (ternary (printf "[%s]" $host) $host (and (contains ":" $host) (not (hasPrefix "[" $host)))) $port)
   "tls" $tls
-  "seeds" (concat $siblings $values.link.seeds)
+  "seeds" $seeds
   "peers" $values.link.peers
   "dial" (merge (dict) $values.link.dial $dial) -}}
-{{- $names := deepCopy $values.identity.names -}}
-{{- if and (include "antiphon.issued" $root) (not $values.certificates.uriSans) -}}
-{{- $own := include "antiphon.allDnsNames" $root | fromJsonArray -}}
-{{- $_ := set $names $values.region (concat $own (default list (get $names $values.region)) | uniq) -}}
-{{- end -}}
+{{- $names := include "antiphon.identityNames" $root | fromJson -}}
 {{- $config := dict
-  "fabric" $values.fabric
+  "fabric" (include "antiphon.fabric" $root)
   "region" $values.region
   "gateway" (include "antiphon.gateway" .)
   "broker" (include "antiphon.brokerConfig" . | fromYaml)
   "link" $link
   "identity" (dict "names" $names "common_name" $values.identity.commonName)
-  "transit" (dict "allow" $values.transit)
+  "transit" (dict "allow" (eq (include "antiphon.transit" $root) "true"))
   "export" (dict "collectives" $values.collectives)
   "drain" (dict "grace" $values.drainGrace)
   "http" (dict "listen" (printf "%s:%d" $values.http.listen (int $values.http.port)))
@@ -48,7 +48,10 @@
 {{- if $values.separateTeams -}}
 {{- $_ := set $config "separate_teams" true -}}
 {{- end -}}
-{{- with $values.federation -}}
+{{- if $values.peers -}}
+{{- $_ := set $config.identity "unnamed" "refuse" -}}
+{{- end -}}
+{{- with include "antiphon.federation" $root | fromJson -}}
 {{- $_ := set $config "federation" (dict "names" .) -}}
 {{- end -}}
 {{- with include "antiphon.vaultConfig" . -}}
@@ -75,8 +78,8 @@
 {{- $auth := $broker.auth -}}
 servers:
 {{- if $broker.enabled }}
-{{- if or $broker.servers $broker.monitors }}
-{{- fail "broker.servers and broker.monitors cannot be combined with broker.enabled, which runs another broker" }}
+{{- if or $broker.servers $broker.monitors $broker.choriaRelease }}
+{{- fail "broker.choriaRelease, broker.servers and broker.monitors cannot be combined with broker.enabled, which runs another broker" }}
 {{- end }}
 {{- range splitList "\n" (include "antiphon.brokerHosts" .root | trim) }}
   - nats://{{ . }}:4222
@@ -86,8 +89,9 @@ monitors:
   - http://{{ . }}:8222
 {{- end }}
 {{- else }}
-{{ toYaml $broker.servers | indent 2 }}
-{{- with $broker.monitors }}
+{{- $choria := include "antiphon.choriaBroker" .root | fromYaml }}
+{{ $broker.servers | default $choria.servers | toYaml | indent 2 }}
+{{- with $broker.monitors | default $choria.monitors }}
 monitors: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
@@ -119,6 +123,20 @@ choria:
   token: ../broker-auth/{{ . }}
   seed: ../broker-auth/{{ $auth.choria.seedKey }}
 {{- end }}
+{{- end -}}
+
+{{/* Returns the servers and monitors of broker.choriaRelease, as YAML. The only server is the headless Service, because
+     the brokers' certificates lack the names of their pods. */}}
+{{- define "antiphon.choriaBroker" -}}
+{{- with .Values.broker.choriaRelease -}}
+{{- $name := printf "%s-broker" . -}}
+servers: ["nats://{{ $name }}-ss:4222"]
+monitors:
+{{- /* `helm upgrade --reuse-values` from a chart without this value brings no default. */}}
+{{- range until ($.Values.broker.choriaReplicas | default 3 | int) }}
+  - http://{{ $name }}-{{ . }}.{{ $name }}-ss:8080
+{{- end }}
+{{- end -}}
 {{- end -}}
 
 {{/* Returns a map as TOML: plain values first, then a table for each map. Deeper maps are inline tables. */}}

@@ -44,18 +44,19 @@ role_id: {{ .roleId | quote }}
 secret_id_file: ../vault/secret-id
 mount: {{ .mount | quote }}
 role: {{ .role | quote }}
-key_type: {{ .keyType }}
+key_type: {{ .keyType | default (ternary "ecdsa-p256" "rsa-2048" (not $root.Values.peers)) }}
 {{- with .ttl }}
 ttl: {{ . | quote }}
 {{- end }}
 {{- end }}
-uri: {{ $certificates.uriSans }}
-{{- with $certificates.commonName }}
+{{- $hasUri := eq (include "antiphon.hasUri" $root) "true" }}
+uri: {{ $hasUri }}
+{{- with include "antiphon.commonName" . }}
 common_name: {{ . | quote }}
 {{- end }}
 {{- /* A role signs only the names that it lists, so names are requested only if they are needed or given. */}}
 {{- $names := $certificates.dnsNames -}}
-{{- if not $certificates.uriSans -}}
+{{- if or $root.Values.peers (not $hasUri) -}}
 {{- $names = concat (include "antiphon.dnsNames" . | splitList "\n") $names | compact | uniq -}}
 {{- end }}
 dns_names: {{ toJson $names }}

@@ -34,7 +34,7 @@ data:
       timeout: 5
     }
     cluster {
-      name: {{ printf "%s-%s" .Values.fabric .Values.region }}
+      name: {{ printf "%s-%s" (include "antiphon.fabric" .) .Values.region }}
       port: 6222
       routes: [
         {{- range splitList "\n" (include "antiphon.brokerHosts" . | trim) }}
@@ -233,7 +233,7 @@ metadata:
   labels: {{- include "antiphon.brokerLabels" . | nindent 4 }}
 spec:
   secretName: {{ $secret }}
-  {{- include "antiphon.certificateSpec" . | nindent 2 }}
+  {{- include "antiphon.certificateSpec" (dict "root" . "commonName" .Values.certificates.commonName) | nindent 2 }}
   dnsNames:
     {{- range include "antiphon.brokerDnsNames" . | fromJsonArray }}
     - {{ . | quote }}

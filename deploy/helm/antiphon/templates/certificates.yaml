@@ -12,10 +12,10 @@ metadata:
   labels: {{- include "antiphon.labels" $ | nindent 4 }}
 spec:
   secretName: {{ include "antiphon.secret" $one }}
-  {{- include "antiphon.certificateSpec" $ | nindent 2 }}
-  {{- if $values.certificates.uriSans }}
+  {{- include "antiphon.certificateSpec" (dict "root" $ "commonName" (include "antiphon.commonName" $one)) | nindent 2 }}
+  {{- if include "antiphon.hasUri" $ }}
   uris:
-    - antiphon://{{ $values.fabric }}/{{ $values.region }}/{{ include "antiphon.gateway" $one }}
+    - antiphon://{{ include "antiphon.fabric" $ }}/{{ $values.region }}/{{ include "antiphon.gateway" $one }}
   {{- end }}
   dnsNames:
     {{- range splitList "\n" (include "antiphon.dnsNames" $one | trim) }}
@@ -35,10 +35,11 @@ metadata:
   labels: {{- include "antiphon.labels" . | nindent 4 }}
 spec:
   secretName: {{ $name }}-tls
-  {{- include "antiphon.certificateSpec" . | nindent 2 }}
-  {{- if $values.certificates.uriSans }}
+  {{- $commonName := include "antiphon.commonName" (dict "root" . "ordinal" 0) }}
+  {{- include "antiphon.certificateSpec" (dict "root" . "commonName" $commonName) | nindent 2 }}
+  {{- if include "antiphon.hasUri" $ }}
   uris:
-    - antiphon://{{ $values.fabric }}/{{ $values.region }}
+    - antiphon://{{ include "antiphon.fabric" $ }}/{{ $values.region }}
   {{- end }}
   dnsNames:
     {{- range include "antiphon.allDnsNames" . | fromJsonArray }}
@@ -59,8 +60,7 @@ spec:
   secretName: {{ include "antiphon.vouchSecret" . }}
   commonName: {{ $name | quote }}
   dnsNames: [{{ $name | quote }}]
-  duration: {{ .Values.certificates.duration }}
-  renewBefore: {{ .Values.certificates.renewBefore }}
+  {{- include "antiphon.lifetime" . | nindent 2 }}
   # Protocol v1 supports only RSA.
   privateKey: {algorithm: RSA, size: 2048, encoding: PKCS8, rotationPolicy: Always}
   usages: [client auth, digital signature]

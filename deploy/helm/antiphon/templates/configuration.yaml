@@ -1,5 +1,6 @@
 {{- /* One file for each gateway, named like its pod. So the image needs no shell, and the files can be checked before
        anything runs. Cost: a change of `replicas` restarts all pods. Paths are relative to the file's folder. */ -}}
+{{- include "antiphon.validate" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

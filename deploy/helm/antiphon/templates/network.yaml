@@ -14,7 +14,9 @@
 {{- range concat $settings.link.seeds (values $settings.link.dial) -}}
 {{- $linkPorts = append $linkPorts (regexFind "[0-9]+$" .) -}}
 {{- end -}}
-{{- range $policy.linkPorts -}}
+{{- /* Gossip names more gateways than the seeds do, and regions usually choose the same node ports. */ -}}
+{{- $nodePorts := ternary .Values.exposure.nodePorts list (eq .Values.exposure.type "NodePort") -}}
+{{- range concat $nodePorts ($policy.linkPorts | default list) -}}
 {{- $linkPorts = append $linkPorts (toString .) -}}
 {{- end -}}
 apiVersion: networking.k8s.io/v1

@@ -110,6 +110,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            # The advice of `antiphon check` then names the chart's values.
+            - {name: ANTIPHON_MANAGED_BY, value: helm}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

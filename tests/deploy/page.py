@@ -1,0 +1,19 @@
+"""The marked code blocks of the manual, so that tests run what a reader would type."""
+
+import re
+import textwrap
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def block(mark: str, page: str = "deploy/helm/antiphon/README.md") -> str:
+    """Returns the block that has this mark after its language."""
+    [text] = re.findall(rf"```\w+ {re.escape(mark)}\n(.*?) *```", (ROOT / page).read_text(), re.DOTALL)
+    return textwrap.dedent(text)
+
+
+def values(region: str) -> str:
+    """Returns the values with which the chart's page begins, for eu or us."""
+    names = {"eu": region, "us": "us" if region == "eu" else "eu"}
+    return re.sub(r"\b(eu|us)\b", lambda found: names[found[0]], block("eu.yaml"))
