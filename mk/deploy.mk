@@ -13,6 +13,13 @@ test-deploy: program ## package: Test the Helm chart: render it, validate the ob
 	$(WITH_NATS) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS \
 	  && "$$DEPLOY_TOOLS/bin/python" -B tests/deploy/run.py
 
+test-chart-site: program ## package: Follow the chart's page without a cluster, with Vault and Choria's own programs (root)
+	@[ "$$(id -u)" = 0 ] || { echo "skipped: test machines need root"; exit 77; }
+	.ci/debian-packages ip openssl puppet && $(WITH_CHORIA) && DEPLOY_TOOLS="$$(.ci/deploy-tools)" && VAULT="$$(.ci/vault)" \
+	  && export DEPLOY_TOOLS VAULT DEB_COMPRESS=-Znone \
+	  && package="$$(deploy/debian/build "$(PROGRAM)" target/deb/chart-site)" \
+	  && tests/deploy/chart_site/run "$(PROGRAM)" "$$package"
+
 # The first run downloads a Kubernetes of 100 MB (.ci/cluster-tools).
 test-kubernetes: ## package: Validate the rendered charts with a real Kubernetes API server
 	DEPLOY_TOOLS="$$(.ci/deploy-tools)" && export DEPLOY_TOOLS && CLUSTER_TOOLS="$$(.ci/cluster-tools)" && export CLUSTER_TOOLS \

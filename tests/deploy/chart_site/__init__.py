@@ -1,0 +1,1 @@
+"""The site with which the chart's page begins, as processes: `make test-chart-site`."""
