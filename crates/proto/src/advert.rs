@@ -34,6 +34,7 @@ impl From<&AdvertDraft> for v1::Advert {
                     v1::advert::Content::SpokeLinks(v1::SpokeLinks {
                         adjacencies: entries(&report.links),
                         absent: report.absent.iter().map(Into::into).collect(),
+                        quiet: report.quiet.iter().map(ToString::to_string).collect(),
                     })
                 }
             }),
@@ -75,7 +76,8 @@ impl TryFrom<v1::Advert> for AdvertDraft {
                     )?;
                     let links = adjacencies(report.adjacencies, SPOKE_LINKS_MAX);
                     let links = links.map_err(|error| error.within("spoke_links"))?;
-                    AdvertContent::SpokeLinks(Arc::new(SpokeReport { links, absent }))
+                    let quiet = names("spoke_links.quiet", &report.quiet, SPOKE_LINKS_MAX)?;
+                    AdvertContent::SpokeLinks(Arc::new(SpokeReport { links, absent, quiet }))
                 }
             },
         })

@@ -20,6 +20,7 @@ pub(crate) mod members;
 pub(crate) mod names;
 pub(crate) mod peer;
 pub(crate) mod peers;
+pub(crate) mod quiet_sites;
 
 pub(crate) mod relay;
 mod return_paths;
@@ -47,6 +48,7 @@ pub(crate) struct Fabric {
     pub(crate) routes: Routes,
     pub(crate) damping: Damping,
     pub(crate) clocks: clocks::Clocks,
+    pub(crate) quiet_sites: quiet_sites::QuietSites,
     /// Changes that the routes do not include yet.
     pub(crate) stale: StaleTopology,
 }
@@ -61,6 +63,7 @@ impl Fabric {
             routes: Routes::default(),
             damping: Damping::new(&config.limits, &config.periods),
             clocks: clocks::Clocks::default(),
+            quiet_sites: quiet_sites::QuietSites::default(),
             stale: StaleTopology::at_start(),
         }
     }

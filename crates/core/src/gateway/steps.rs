@@ -87,6 +87,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_queue_groups, When::Task(|it| &it.local.joining)),
     step(Gateway::update_siblings, When::Task(|it| &it.local.siblings.task)),
     step(Gateway::update_connections, When::Task(|it| &it.local.connections.task)),
+    step(Gateway::review_quiet_sites, Due(|it| it.fabric.quiet_sites.next_deadline())),
     step(Gateway::advertise, When::Task(|it| it.adverts.task())),
     step(Gateway::update_hints, Due(|it| it.hints.next_deadline(it.adverts.hints()))),
     step(Gateway::update_duplicates, Event),

@@ -49,6 +49,9 @@ pub struct SpokeReport {
     /// field.
     #[serde(rename = "/absent", default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<ExpectedRegion>,
+    /// The spokes that may be away and have stopped answering, although their links are still open.
+    #[serde(rename = "/quiet", default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub quiet: BTreeSet<RegionId>,
 }
 
 impl Spokes {

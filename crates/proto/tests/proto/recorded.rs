@@ -387,7 +387,8 @@ fn statements() -> Vec<(&'static str, Statement)> {
     let unrouted = ["ap-1".parse().unwrap()].into();
     let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted, gossips: false });
     let hub = Topology { hub: true, ..topology.clone() };
-    let report = SpokeReport { links: topology.adjacencies.clone(), absent: [].into() };
+    let report =
+        SpokeReport { links: topology.adjacencies.clone(), absent: [].into(), quiet: [].into() };
     let absent = SpokeReport { absent: vec![expected_region()], ..report.clone() };
     let [spoke_links, absent] = [report, absent].map(|it| AdvertContent::SpokeLinks(it.into()));
     let present = Topology { presence, ..topology.clone() };

@@ -48,7 +48,9 @@ fn content_bytes(event: &Event) -> u64 {
 fn advert_bytes(advert: &Advert) -> usize {
     let lists = match &advert.draft.content {
         AdvertContent::Topology(topology) => list_bytes(topology.adjacencies.keys()),
-        AdvertContent::SpokeLinks(it) => list_bytes(it.links.keys()) + 48 * it.absent.len(),
+        AdvertContent::SpokeLinks(it) => {
+            list_bytes(it.links.keys()) + 48 * it.absent.len() + 12 * it.quiet.len()
+        }
         AdvertContent::Offer(_)
         | AdvertContent::Hints(_)
         | AdvertContent::HintsPart(_)

@@ -173,6 +173,7 @@ impl Gateway {
 
     /// Notes that a link with a gateway of a region was refused. The region then runs, and is not away.
     pub(crate) fn on_region_refused(&mut self, region: &RegionId) {
+        self.note_running_site(region);
         if self.adverts.roster().get(region).is_some() || self.is_listed(region) {
             self.adverts.roster_mut().on_refused(region, self.now.mono);
         }

@@ -14,6 +14,9 @@ impl Gateway {
     pub(crate) fn on_heard(&mut self, link: LinkId, connection: Connection) {
         let Some(peer) = self.peers.at_mut(link) else { return };
         peer.on_heard(connection, self.now.mono);
+        if self.fabric.quiet_sites.on_heard(peer.region()) {
+            self.adverts.wake();
+        }
         if peer.is_silent() {
             let gateway = peer.hello().gateway.clone();
             self.review_health(&gateway, None);

@@ -32,7 +32,8 @@ impl Gateway {
         }
         topology.adjacencies.retain(|gateway, _| !is_spoke(gateway));
         topology.silent.retain(|gateway| !is_spoke(gateway));
-        let report = SpokeReport { links, absent: self.report_absent_spokes() };
+        let quiet = self.fabric.quiet_sites.quiet();
+        let report = SpokeReport { links, absent: self.report_absent_spokes(), quiet };
         vec![AdvertContent::SpokeLinks(Arc::new(report)), AdvertContent::Topology(topology.into())]
     }
 

@@ -79,7 +79,10 @@ impl Gateway {
                 self.review_health(&draft.gateway, Some(unheard));
             }
         }
-        if draft.gateway != self.me.gateway && draft.content.kind() == AdvertKind::SpokeLinks {
+        if draft.gateway != self.me.gateway
+            && let AdvertContent::SpokeLinks(report) = &draft.content
+        {
+            self.test_quiet_sites(report);
             self.fabric.stale.others.insert(draft.gateway.clone());
         }
         if matches!(draft.content.kind(), AdvertKind::Topology | AdvertKind::Offer) {

@@ -60,6 +60,7 @@ impl Gateway {
             let Some(peer) = self.peers.get_mut(gateway) else { return };
             let sequenced = peer.send(frame, weight, now);
             self.actions.push(Action::Link(LinkOrder::Send { link, sequenced }));
+            self.expect_answer_of(gateway);
         }
     }
 
