@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use antiphon_broker::SubscriptionId;
-use antiphon_reach::Origin;
+use antiphon_reach::{Origin, RequestKind};
 use antiphon_wire::{
     Agent, Cluster, Collective, Federation, Filter, IdError, Identity, RequestId, Subject,
     Transport,
@@ -272,7 +272,15 @@ impl Exchange<'_> {
         let begin = Instant::now();
         let earlier = self.client.last_sent.as_ref().map_or(0, |sent| sent.messages);
         let messages = groups.iter().map(|group| group.len().max(1) as u64).sum::<u64>();
+        let kind = if ask.agent.as_str() == "discovery" {
+            RequestKind::Discovery
+        } else if earlier > 0 && self.subscription.is_some() {
+            RequestKind::Batches
+        } else {
+            RequestKind::Action
+        };
         self.client.last_sent = Some(Sent {
+            kind,
             id: self.id.clone(),
             collective: ask.collective.clone(),
             messages: earlier + messages,

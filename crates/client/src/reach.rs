@@ -7,6 +7,7 @@ mod inquiry;
 mod memory;
 mod search;
 
+use antiphon_reach::RequestKind;
 use antiphon_wire::{Collective, RequestId};
 use tokio::time::Instant;
 
@@ -27,4 +28,5 @@ pub(crate) struct Sent {
     pub(crate) messages: u64,
     /// The time of its last batch.
     pub(crate) at: Instant,
+    pub(crate) kind: RequestKind,
 }

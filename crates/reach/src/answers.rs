@@ -118,6 +118,7 @@ impl Answers {
                     Region { name, report, unix: received.unix }
                 };
                 let merged = &mut regions.entry(name).or_insert_with(first).report;
+                merged.has_agent |= report.has_agent;
                 if merged.nodes == Nodes::Unknown {
                     merged.nodes = report.nodes;
                 }

@@ -8,10 +8,13 @@ use crate::Wanted;
 const COMMON_AGENTS: [&str; 2] = ["discovery", "rpcutil"];
 
 /// The nodes for which a request is meant.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Audience {
     /// All nodes, so every region with nodes must answer.
+    #[default]
     All,
+    /// All nodes with this agent, so every region that is known to have it must answer.
+    WithAgent(String),
     /// The nodes of a filter or a list, which may be in any region or in none.
     Selected,
     /// Nodes that are known to be in these regions.
@@ -23,7 +26,24 @@ pub enum Audience {
 impl Audience {
     pub(crate) fn of_search(wanted: &Wanted<'_>) -> Self {
         let mut rest = wanted.filter.clone();
-        rest.agent.retain(|agent| !COMMON_AGENTS.contains(&agent.as_str()));
-        if rest.is_empty() { Self::All } else { Self::Selected }
+        let mut agents: BTreeSet<_> = rest.agent.drain(..).collect();
+        agents.retain(|agent| !COMMON_AGENTS.contains(&agent.as_str()));
+        if !rest.is_empty() {
+            return Self::Selected;
+        }
+        let Some(agent) = agents.pop_first() else { return Self::All };
+        // A region may have each of two agents, but no node with both.
+        if agents.is_empty() && !agent.starts_with('/') && wanted.listed.is_none() {
+            Self::WithAgent(agent)
+        } else {
+            Self::Selected
+        }
+    }
+
+    pub(crate) fn agent(&self) -> Option<&str> {
+        match self {
+            Self::WithAgent(agent) => Some(agent),
+            Self::All | Self::Selected | Self::InRegions(_) | Self::Service => None,
+        }
     }
 }

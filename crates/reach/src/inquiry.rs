@@ -153,6 +153,8 @@ impl Inquiry {
         Self {
             observed: Observed {
                 audience,
+                kind: sent.kind,
+                allow_missing: asker.allow_missing.clone(),
                 ttl: asker.ttl,
                 is_federated: !asker.federations.is_empty(),
                 answered: BTreeSet::new(),
@@ -227,6 +229,7 @@ impl Inquiry {
             request: attempt.sent.id.clone(),
             collective: attempt.sent.collective.clone(),
             intent: self.asker.intent.clone(),
+            wanted_agent: self.observed.audience.agent().map(str::to_owned),
             federations: self.asker.federations.clone(),
         }
     }

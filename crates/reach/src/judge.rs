@@ -3,6 +3,7 @@
 //! A region is reached if one of its nodes has answered, or its broker has confirmed the request. A
 //! reported loss wins over both.
 
+mod reasons;
 mod replies;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,23 +11,24 @@ use std::time::Duration;
 
 use antiphon_text::human;
 use antiphon_text::printable::clean_line;
-use antiphon_wire::reach::{Delivery, Nodes, Obstacle, ObstacleKind, RegionReport};
+use antiphon_wire::reach::{Delivery, Nodes, ObstacleKind, RegionReport};
 
+use self::reasons::{describe, dropped};
 use self::replies::doubt_about_answers;
 use crate::answers::{Answers, Region};
-use crate::{Audience, Missing, MissingRegion};
+use crate::{Audience, Missing, MissingRegion, RequestKind, allows};
 
 /// The reason for a region that got a request for all nodes, and stayed silent.
 pub const NO_NODE_ANSWERED: &str = "none of its nodes answered";
 /// The time after a region's loss in which the client waits for it, because its gateway may restart.
 const RETURN_SECONDS: u64 = 5;
-/// The last second of the year 9999. Later dates cannot be printed.
-const DATE_SECONDS_MAX: u64 = 253_402_300_799;
 
 /// The client's own knowledge of a request.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Observed {
     pub(crate) audience: Audience,
+    pub(crate) kind: RequestKind,
+    pub(crate) allow_missing: Vec<String>,
     pub(crate) ttl: Duration,
     pub(crate) is_federated: bool,
     /// The regions from which gateways have delivered replies.
@@ -77,10 +79,22 @@ enum Verdict {
     Predicted,
     /// The region got a request for all nodes, but may have none.
     MayBeEmpty,
+    /// The site is away, unless it is heard during the wait for receipts.
+    Quiet,
     Missing(String),
     /// The region is missing, unless a route returns or replies arrive in the next seconds.
     Late(String),
     InDoubt(String, Remedy),
+}
+
+impl Verdict {
+    fn remedy(&self) -> Option<Remedy> {
+        match self {
+            Self::Reached | Self::Predicted | Self::MayBeEmpty | Self::Missing(_) => None,
+            Self::Quiet | Self::Late(_) => Some(Remedy::AwaitReceipt),
+            Self::InDoubt(_, remedy) => Some(*remedy),
+        }
+    }
 }
 
 /// Judges a request that consists of this number of messages.
@@ -97,14 +111,14 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
             judgement.disconnected.insert(region.name.to_owned(), region.report.disconnected);
         }
         let verdict = judge.verdict(&region);
+        let remedy = verdict.remedy().filter(|_| !judge.is_given_up(&region));
         if region.report.nodes != Nodes::Absent || judge.has_answered(&region) {
+            judgement.remedies.extend(remedy);
             judgement.add(&region, verdict);
-        } else if let Verdict::InDoubt(_, remedy @ (Remedy::AwaitReceipt | Remedy::Repeat)) =
-            verdict
-        {
+        } else if let Verdict::InDoubt(_, Remedy::AwaitReceipt | Remedy::Repeat) = verdict {
             // A region without nodes is never missing. But nodes reconnect without notice, so the
             // request should still get there.
-            judgement.remedies.insert(remedy);
+            judgement.remedies.extend(remedy);
         }
     }
     judge.add_unknown_federations(&mut judgement);
@@ -148,15 +162,14 @@ impl Judgement {
             (Verdict::MayBeEmpty, None) => self.notes.push(format!(
                 "no node of region {name} answered, and no monitor shows whether it has any"
             )),
-            (Verdict::Missing(reason), None) => {
+            (Verdict::Quiet, None) => {
+                let reason = "away: the links to it do not answer";
+                self.missing.away.push(MissingRegion::new(name, reason));
+            }
+            (Verdict::Missing(reason) | Verdict::Late(reason), None) => {
                 self.missing.regions.push(MissingRegion::new(name, &reason));
             }
-            (Verdict::Late(reason), None) => {
-                self.remedies.insert(Remedy::AwaitReceipt);
-                self.missing.regions.push(MissingRegion::new(name, &reason));
-            }
-            (Verdict::InDoubt(reason, remedy), None) => {
-                self.remedies.insert(remedy);
+            (Verdict::InDoubt(reason, _), None) => {
                 self.missing.regions.push(MissingRegion::in_doubt(name, &reason));
             }
         }
@@ -186,10 +199,20 @@ impl Judge<'_> {
         let is_addressed =
             report.delivery != Some(Delivery::NotNeeded) || self.lacks_messages(name);
         match &self.observed.audience {
-            Audience::All | Audience::Selected => is_addressed,
+            Audience::All | Audience::WithAgent(_) | Audience::Selected => is_addressed,
             Audience::InRegions(regions) => is_addressed && regions.contains(*name),
             // Gateways choose among the regions that they reach, so a lost one may have it.
             Audience::Service => is_addressed || report.obstacle.is_some(),
+        }
+    }
+
+    /// Returns true if a region is known to be absent, and the result is accepted without it. One that
+    /// is only slow is still awaited.
+    fn is_given_up(&self, Region { name, report, .. }: &Region<'_>) -> bool {
+        let is_allowed = self.observed.allow_missing.iter().any(|pattern| allows(pattern, name));
+        match &report.obstacle {
+            Some(obstacle) => is_allowed || obstacle.kind == ObstacleKind::Away,
+            None => is_allowed && report.is_quiet,
         }
     }
 
@@ -202,7 +225,7 @@ impl Judge<'_> {
         let report = &region.report;
         if let Some(Delivery::Dropped(reason)) = &report.delivery {
             return Verdict::Missing(
-                report.obstacle.as_ref().map_or_else(|| dropped(reason), describe),
+                report.obstacle.as_ref().map_or_else(|| dropped(region.name, reason), describe),
             );
         }
         let has_answered = self.has_answered(region);
@@ -218,11 +241,12 @@ impl Judge<'_> {
     }
 
     /// Judges a region of which there is no sign that the request has arrived.
-    fn without_receipt(&self, Region { report, unix, .. }: &Region<'_>) -> Verdict {
+    fn without_receipt(&self, Region { name, report, unix, .. }: &Region<'_>) -> Verdict {
         let is_pending = report.delivery == Some(Delivery::Pending);
+        let is_action = self.observed.kind != RequestKind::Discovery;
         if let Some(obstacle) = &report.obstacle {
             let mut reason = describe(obstacle);
-            if is_pending || report.delivery == Some(Delivery::InDoubt) {
+            if is_action && (is_pending || report.delivery == Some(Delivery::InDoubt)) {
                 reason.push_str("; the request may still run there");
             }
             let is_recent =
@@ -240,13 +264,14 @@ impl Judge<'_> {
             }
             return Verdict::Missing(reason);
         }
-        let unconfirmed =
-            || "its broker has not confirmed the request, which may still run".to_owned();
+        let request = if is_action { "request, which may still run" } else { "discovery" };
+        let unconfirmed = || format!("its broker has not confirmed the {request}");
         match &report.delivery {
+            Some(Delivery::Pending) if report.is_quiet && !is_action => Verdict::Quiet,
             Some(Delivery::Pending) => Verdict::InDoubt(unconfirmed(), Remedy::AwaitReceipt),
             Some(Delivery::InDoubt) => Verdict::InDoubt(unconfirmed(), Remedy::Repeat),
             Some(Delivery::Refused(reason) | Delivery::Dropped(reason)) => {
-                Verdict::Missing(dropped(reason))
+                Verdict::Missing(dropped(name, reason))
             }
             Some(Delivery::Confirmed | Delivery::NotNeeded) | None => self.without_carrier(report),
         }
@@ -265,6 +290,9 @@ impl Judge<'_> {
                 )
             }
             None if self.has_federation_broker() => return Verdict::Predicted,
+            // Gateways forget the earlier batches of a long job, for example when they restart. The
+            // command names the nodes that have not replied in any case.
+            None if self.observed.kind == RequestKind::Batches => return Verdict::Reached,
             None => "no gateway has a record of the request".to_owned(),
         };
         Verdict::InDoubt(reason, Remedy::Repeat)
@@ -295,7 +323,7 @@ impl Judge<'_> {
                 return Verdict::InDoubt(reason, Remedy::None);
             }
         }
-        if self.observed.audience != Audience::All {
+        if self.observed.audience != Audience::All && !report.has_agent {
             Verdict::Reached
         } else if report.nodes == Nodes::Unknown {
             Verdict::MayBeEmpty
@@ -330,22 +358,9 @@ impl Judge<'_> {
     }
 }
 
-fn dropped(reason: &str) -> String {
-    format!("the request was dropped ({reason})")
-}
-
-fn describe(Obstacle { kind, since, cause }: &Obstacle) -> String {
-    let Some(since) = since.filter(|since| *since <= DATE_SECONDS_MAX) else {
-        return cause.clone();
-    };
-    let state = if *kind == ObstacleKind::Away { "away" } else { "lost" };
-    let since = human::moment(Duration::from_secs(since)).replace(".000Z", "Z");
-    format!("{state} since {since}: {cause}")
-}
-
 #[cfg(test)]
 mod tests {
-    use antiphon_wire::reach::{ReachAnswer, Sibling};
+    use antiphon_wire::reach::{Obstacle, ReachAnswer, Sibling};
 
     use super::*;
     use crate::answers::Received;
@@ -358,7 +373,7 @@ mod tests {
             is_federated: false,
             answered: BTreeSet::new(),
             has_local_reply: true,
-            mute_gateway: None,
+            ..Observed::default()
         };
         let lost = Obstacle { kind: ObstacleKind::Blocked, since: Some(0), cause: String::new() };
         for is_ready in [false, true] {
@@ -382,7 +397,7 @@ mod tests {
             is_federated: true,
             answered: BTreeSet::new(),
             has_local_reply: true,
-            mute_gateway: None,
+            ..Observed::default()
         };
         let dead = Sibling { gateway: "eu-2".to_owned(), is_older: false, heard_ms: None };
         for (siblings, missing) in [(Vec::new(), 0), (vec![dead], 1)] {

@@ -19,6 +19,6 @@ pub use audience::Audience;
 pub use finding::{Finding, Silence};
 pub use inquiry::{Inquiry, Step};
 pub use judge::{Judgement, NO_NODE_ANSWERED};
-pub use missing::{Missing, MissingRegion};
-pub use request::{Asker, Gateways, Origin, Reply, Sent, Wanted};
+pub use missing::{ALL_REGIONS, Missing, MissingRegion, allows};
+pub use request::{Asker, Gateways, Origin, Reply, RequestKind, Sent, Wanted};
 pub use search::{Heard, Outcome, Search, WINDOW};

@@ -101,3 +101,13 @@ impl Missing {
         format!("\nRegions {state}: {}\n", self.region_names(", "))
     }
 }
+
+/// The name that allows every region to be missing, and a gateway that does not answer.
+pub const ALL_REGIONS: &str = "all";
+
+/// Returns true if a name or a pattern allows a region to be missing, in any case. `*` matches any
+/// characters.
+pub fn allows(pattern: &str, region: &str) -> bool {
+    pattern.eq_ignore_ascii_case(ALL_REGIONS)
+        || antiphon_wire::wildcard::matches_ignoring_case(pattern, region)
+}

@@ -16,6 +16,8 @@ pub struct Asker {
     pub federations: Vec<Cluster>,
     /// Its expectation of gateways on its broker.
     pub gateways: Gateways,
+    /// The patterns for the regions that its user [allows](crate::allows) to be missing.
+    pub allow_missing: Vec<String>,
 }
 
 /// A client's expectation of gateways on its broker.
@@ -54,6 +56,20 @@ pub struct Sent {
     pub messages: u64,
     /// The time of its last batch.
     pub at: Duration,
+    /// Its effect on nodes, and the way in which it was sent.
+    pub kind: RequestKind,
+}
+
+/// The properties of a request that change the meaning of missing evidence.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum RequestKind {
+    /// A ping, which does nothing if it arrives late.
+    #[default]
+    Discovery,
+    /// An action.
+    Action,
+    /// An action in several batches, whose replies the client has read.
+    Batches,
 }
 
 /// A message on the reply subject of a discovery.

@@ -46,6 +46,9 @@ pub struct ReachQuestion {
     /// The names to which a federated client has sent the request.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub federations: Vec<Cluster>,
+    /// The agent, if the request is a discovery of all nodes that have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted_agent: Option<String>,
 }
 
 /// The work that a command has for nodes. Nothing in it is verified.
@@ -115,6 +118,12 @@ pub struct RegionReport {
     /// The reason why requests do not get there at present.
     #[serde(skip_serializing_if = "is_default")]
     pub obstacle: Option<Obstacle>,
+    /// True if it is a site that may be away, and its hub hears other sites, but not this one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_quiet: bool,
+    /// True if a complete reading of its broker lists the wanted agent.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_agent: bool,
     /// The outcome of the request; `None` if this gateway has made no decision about the region.
     #[serde(skip_serializing_if = "is_default")]
     pub delivery: Option<Delivery>,

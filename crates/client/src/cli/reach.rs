@@ -4,6 +4,7 @@ mod fallback;
 
 use std::time::Duration;
 
+use antiphon_reach::{ALL_REGIONS, allows};
 use antiphon_wire::Collective;
 use antiphon_wire::reach::Intent;
 
@@ -14,9 +15,6 @@ use crate::error::one_line;
 use crate::fabric::{Missing, away_line};
 use crate::reach::{Audience, Finding, Judgement, about_last_request};
 use crate::text::clean_line;
-
-/// The name that accepts every missing region, and a gateway that does not answer.
-const ALL: &str = "all";
 
 /// The request whose way to other regions is examined.
 #[derive(Clone, Copy, Debug)]
@@ -95,7 +93,7 @@ impl Reach {
         let Judgement { missing, notes, known_regions, is_predicted, .. } = judgement;
         if self.allowed.is_empty() && !known_regions.is_empty() {
             for pattern in &client.allow_missing_regions {
-                if !known_regions.iter().any(|region| matches(pattern, region)) {
+                if !known_regions.iter().any(|region| allows(pattern, region)) {
                     console.warn(&format!("allow_missing_regions: {pattern:?} matches no region"));
                 }
             }
@@ -121,19 +119,24 @@ impl Reach {
 
     /// Returns true if the user accepts that this region is missing.
     pub(super) fn allows(&self, region: &str) -> bool {
-        self.allowed.iter().any(|name| matches(name, region))
+        self.allowed.iter().any(|name| allows(name, region))
     }
 
     /// Returns true if something is missing that the user does not accept.
     pub(super) fn is_partial(&self) -> bool {
         let away = self.missing.away.iter().filter(|_| self.needs_away);
         self.missing.regions.iter().chain(away).any(|missing| !self.allows(&missing.region))
-            || !(self.missing.sources.is_empty() || self.allowed.iter().any(|name| name == ALL))
+            || !(self.missing.sources.is_empty()
+                || self.allowed.iter().any(|name| name == ALL_REGIONS))
     }
 
     /// Returns the value of the option that accepts what is missing.
     pub(super) fn option_to_accept(&self) -> String {
-        if self.missing.sources.is_empty() { self.missing.region_names(",") } else { ALL.into() }
+        if self.missing.sources.is_empty() {
+            self.missing.region_names(",")
+        } else {
+            ALL_REGIONS.into()
+        }
     }
 
     /// Returns the verdict of a command. "No node answered" is a partial result too, because nodes
@@ -172,10 +175,4 @@ async fn judgement_of(
         client.memory.remember().ok();
     }
     judgement
-}
-
-/// Returns true if a name or a pattern accepts a region, in any case. `*` matches any characters.
-fn matches(pattern: &str, region: &str) -> bool {
-    pattern.eq_ignore_ascii_case(ALL)
-        || antiphon_wire::wildcard::matches_ignoring_case(pattern, region)
 }

@@ -45,6 +45,7 @@ pub(super) fn asker(client: &Client, intent: Intent) -> Asker {
         ttl: client.config.ttl,
         federations: client.config.federations.clone(),
         gateways,
+        allow_missing: client.allow_missing_regions.clone(),
     }
 }
 
@@ -76,8 +77,9 @@ impl Driver {
     }
 
     /// Converts a request to the inquiry's clock.
-    pub(super) fn sent(&self, Sent { id, collective, messages, at }: Sent) -> antiphon_reach::Sent {
-        antiphon_reach::Sent { id, collective, messages, at: self.time(at) }
+    pub(super) fn sent(&self, sent: Sent) -> antiphon_reach::Sent {
+        let Sent { id, collective, messages, at, kind } = sent;
+        antiphon_reach::Sent { id, collective, messages, at: self.time(at), kind }
     }
 
     /// Asks the gateways until another event arrives, and returns that. Returns `None` when there is

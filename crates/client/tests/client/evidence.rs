@@ -19,6 +19,8 @@ use tokio_util::sync::CancellationToken;
 use crate::nodes::{on, silent};
 use crate::support::{Ended, client, config, good, memory, run, until};
 
+mod false_alarms;
+
 const PINGS: &str = "mcollective.broadcast.agent.discovery";
 
 /// The request that a question is about.
@@ -28,6 +30,8 @@ struct Asked {
     number: usize,
     /// The time since the first question about it.
     age: Duration,
+    /// True if the client looks for all nodes with the agent `puppet`.
+    wants_puppet: bool,
 }
 
 /// Starts a gateway whose script changes a healthy answer: `us` and `ap` have confirmed the request.
@@ -60,7 +64,8 @@ async fn gateway(
                 regions: ["ap", "us"].map(|name| (name.to_owned(), confirmed.clone())).into(),
                 ..ReachAnswer::default()
             };
-            script(&mut answer, Asked { number, age: first.elapsed() });
+            let wants_puppet = question.wanted_agent.as_deref() == Some("puppet");
+            script(&mut answer, Asked { number, age: first.elapsed(), wants_puppet });
             if !answer.gateway.is_empty() {
                 let payload = serde_json::to_vec(&answer).unwrap().into();
                 let publication =
@@ -122,6 +127,23 @@ async fn silent_region_is_missing_only_if_all_its_nodes_were_asked() {
     ] {
         let (mut client, _) = beside(move |answer, _| region(answer, "ap").nodes = nodes).await;
         assert_ends(&run(&mut client, line).await, code, text);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_region_is_missing_if_it_has_the_only_wanted_agent() {
+    for (line, code) in [
+        ("find -A puppet", 2),
+        ("find -A puppet -A rpcutil -A puppet", 2),
+        ("req rpcutil ping -A puppet", 2),
+        ("find -A shell", 0),
+        ("find -A /puppet/", 0),
+        ("find -A puppet -A shell", 0),
+        ("find -A puppet -C web", 0),
+    ] {
+        let (mut client, _) =
+            beside(|answer, asked| region(answer, "ap").has_agent = asked.wants_puppet).await;
+        assert_eq!(run(&mut client, line).await.code(), code, "{line}");
     }
 }
 

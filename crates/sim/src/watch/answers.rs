@@ -28,6 +28,7 @@ impl World {
                 action: None,
             },
             federations: Vec::new(),
+            wanted_agent: None,
         };
         let hosts = self
             .slots()

@@ -95,6 +95,11 @@ impl Answering<'_> {
             };
             answer.is_cut_off = expects_others && views.iter().all(|view| view.ours);
         }
+        for site in gateway.quiet_sites() {
+            if let Some(report) = answer.regions.get_mut(site.as_str()) {
+                report.is_quiet = true;
+            }
+        }
         let known = views.iter().map(|view| &view.region).chain(&never_joined);
         let others = known.filter(|region| !answer.regions.contains_key(region.as_str()));
         answer.other_regions = others.map(ToString::to_string).collect();
@@ -171,6 +176,7 @@ impl Answering<'_> {
             is_local: (view.ours || view.native) && !self.is_federated(),
             nodes: self.nodes(&view.region),
             clock: self.clock(view),
+            has_agent: self.has_agent(&view.region),
             ..RegionReport::default()
         };
         if !report.is_local {
@@ -251,6 +257,16 @@ impl Answering<'_> {
         } else {
             Nodes::Unknown
         }
+    }
+
+    fn has_agent(&self, region: &RegionId) -> bool {
+        let Gateway { adverts, fabric, me, .. } = self.gateway;
+        let Some(agent) = &self.question.wanted_agent else { return false };
+        adverts.hints().of_region(region).any(|(gateway, hints)| {
+            let index = hints.get(&self.question.collective);
+            index.is_some_and(|index| index.hints.complete && index.hints.agents.contains(agent))
+                && (*gateway == me.gateway || adverts.is_live(gateway, &fabric.routes))
+        })
     }
 
     fn clock(&self, view: &RegionView) -> Option<ClockRange> {

@@ -19,6 +19,7 @@ pub(super) fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> 
         request: head.id,
         collective: head.collective,
         intent: Intent::default(),
+        wanted_agent: None,
         federations: federations.iter().map(|name| name.parse().unwrap()).collect(),
     };
     bench.gateway.reach(&question, bench.now())
