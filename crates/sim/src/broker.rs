@@ -38,6 +38,8 @@ pub(crate) struct Broker {
     pub(crate) max_payload: u64,
     /// The nodes. All of them run every agent in every collective.
     pub(crate) nodes: Nodes,
+    /// The agents that the monitoring port lists.
+    pub(crate) agents: Vec<&'static str>,
     /// The service agents that all nodes run, as one queue group for each agent.
     pub(crate) services: BTreeSet<Agent>,
     /// When a connection with each service last closed.
@@ -118,6 +120,7 @@ impl Broker {
             answer_bytes: 4,
             max_payload: 1 << 20,
             nodes: Nodes::new(nodes),
+            agents: vec!["discovery", "rpcutil"],
             services: BTreeSet::new(),
             services_left: BTreeMap::new(),
             apart: Apart::default(),
@@ -245,10 +248,8 @@ impl Broker {
         let here = self.nodes.iter().filter(|node| self.side_of_node(node) == side);
         let named = here.map(|node| node.as_str());
         let named = named.filter(|name| names.contains(&IdentityHash::of(name)));
-        let agents: Vec<Agent> = ["discovery", "rpcutil"]
-            .iter()
-            .filter_map(|name| Agent::try_from(*name).ok())
-            .collect();
+        let agents: Vec<Agent> =
+            self.agents.iter().filter_map(|name| Agent::try_from(*name).ok()).collect();
         let services: Vec<Agent> = self.services.iter().cloned().collect();
         // Without nodes, there are no subscriptions for agents or services either.
         let held = collectives.iter().filter(|_| !identities.is_empty());

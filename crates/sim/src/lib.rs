@@ -33,6 +33,7 @@ pub use scenario::{
     SplitSpec, StepSpec, TrafficSpec, WhatIfError,
 };
 pub use watch::{
-    Invariant, Question, Recipients, SentEvent, SentRequest, Settled, Violation, Watch,
+    FinishedSearch, Invariant, Question, Recipients, SearchFilter, SentEvent, SentRequest, Settled,
+    Violation, Watch,
 };
 pub use world::{Ending, NodeResponses, OPERATOR, Slot, Startup, World};

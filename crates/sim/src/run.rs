@@ -137,6 +137,9 @@ pub fn build(plan: &Plan, seed: u64, make: Make) -> World {
     for (region, nodes, responses) in &plan.regions {
         world.add_region(region, *nodes, *responses);
     }
+    if plan.traffic.iter().any(|traffic| traffic.search.is_some()) {
+        world.add_searched_agent();
+    }
     for (region, path) in &plan.brokers {
         world.set_broker_path(region, (path.min, path.max));
     }

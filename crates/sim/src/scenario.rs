@@ -17,7 +17,7 @@ use std::{
 };
 
 use antiphon_core::{Reach, policy::Pattern};
-use antiphon_wire::EventKind;
+use antiphon_wire::{Collective, EventKind};
 use serde::{Deserialize, Serialize};
 use toml::Spanned;
 
@@ -33,6 +33,7 @@ pub use self::{
     time::{Between, Offset, Span},
     what_if::WhatIfError,
 };
+use crate::watch::SearchFilter;
 
 /// A scenario, as written in its file. [`Scenario::plan`] checks it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -90,6 +91,14 @@ pub struct RegionSpec {
     /// Patterns for the regions that are not meant to reach each other. They make this region a hub.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub spokes: BTreeSet<Pattern>,
+    /// The time for which its spokes may be off without being lost. Default: none.
+    pub away: Option<Span>,
+    /// True if its gateways have the other data centres in `[identity] names`. A spoke names its hubs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub named: bool,
+    /// The collectives that it exports besides `mcollective`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub collectives: BTreeSet<Collective>,
     /// The time between the pings of its gateways. Their timeout is three times as long. Default:
     /// `1s`.
     pub ping: Option<Span>,
@@ -206,6 +215,10 @@ pub struct TrafficSpec {
     /// True if the nodes of `from` publish lifecycle events, instead of requests of its clients.
     #[serde(default, skip_serializing_if = "is_default")]
     pub events: bool,
+    /// The filter with which Antiphon's client searches, and then judges whether regions are missing.
+    pub search: Option<SearchFilter>,
+    /// The collective of the requests. Default: `mcollective`.
+    pub collective: Option<Collective>,
     /// The interval between requests.
     pub every: Span,
     /// The number of requests that are sent at the same time. Default: 1.
@@ -447,6 +460,9 @@ pub struct ExpectSpec {
     /// A period in which every request is answered by all addressed nodes. It must contain at least
     /// one request.
     pub complete: Option<[Span; 2]>,
+    /// A period whose searches name the regions that refuse them, and no other. It must contain at
+    /// least one search.
+    pub calm: Option<[Span; 2]>,
     /// A period. Each event of its nodes arrives in every region that wants it.
     pub events: Option<[Span; 2]>,
     /// The region of the clients whose requests `complete` covers. Default: all.

@@ -17,7 +17,7 @@ use crate::{
     scenario::{Plan, Scenario},
 };
 
-use self::features::Features;
+use self::features::{Features, Searches};
 pub use self::minimise::{minimise, reductions};
 
 /// The properties of random scenarios.
@@ -46,6 +46,12 @@ pub fn scenario_with_halts(seed: u64, shape: &Shape) -> Scenario {
 /// Returns the scenario for a seed with a signed list of regions, which changes during the faults.
 pub fn scenario_with_list(seed: u64, shape: &Shape) -> Scenario {
     draw::scenario(seed, shape, Features { list: true, ..Features::of(seed) })
+}
+
+/// Returns the scenario for a seed with regions that name each other, and clients that search.
+pub fn scenario_with_searches(seed: u64, shape: &Shape) -> Scenario {
+    let features = Features { list: false, searches: Searches::Named, ..Features::of(seed) };
+    draw::scenario(seed, shape, features)
 }
 
 /// Runs the scenario for a seed.

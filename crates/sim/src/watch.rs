@@ -12,6 +12,7 @@ mod policies;
 mod requests;
 mod routes;
 mod settled;
+mod verdicts;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,14 +24,16 @@ use antiphon_core::{
 };
 use antiphon_wire::Identity;
 
+pub(crate) use self::verdicts::SEARCH_TIMEOUT;
 use self::{
     deliveries::Deliveries, halts::Halts, locations::Locations, membership::Membership,
-    policies::Policies, routes::Routes,
+    policies::Policies, routes::Routes, verdicts::Verdicts,
 };
 pub use self::{
     node_events::SentEvent,
     requests::{Question, Recipients, SentRequest},
     settled::Settled,
+    verdicts::{FinishedSearch, SearchFilter},
 };
 use crate::{trust::Trust, world::Slot};
 
@@ -51,6 +54,9 @@ pub enum Invariant {
     /// A connected node gets each request for it, or the request's record has a reason. Hints are
     /// no reason, except for a node that has just moved from another region.
     Delivery,
+    /// A search that ends with exit code 0 has found every connected node that would answer in time,
+    /// except in regions that it names or that a rule excludes.
+    Verdict,
     /// The number of created units is the sum of those delivered, dropped, in doubt and pending. At
     /// the end, none is pending.
     Conservation,
@@ -90,11 +96,12 @@ pub enum Invariant {
 
 impl Invariant {
     /// All invariants.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::NoLoop,
         Self::AtMostOnce,
         Self::Truthful,
         Self::Delivery,
+        Self::Verdict,
         Self::Conservation,
         Self::LiveRoutes,
         Self::SlowIsNotDead,
@@ -120,6 +127,7 @@ impl Invariant {
             Self::AtMostOnce => "at-most-once",
             Self::Truthful => "truthful",
             Self::Delivery => "delivery",
+            Self::Verdict => "verdict",
             Self::Conservation => "conservation",
             Self::LiveRoutes => "live-routes",
             Self::SlowIsNotDead => "slow-is-not-dead",
@@ -172,14 +180,15 @@ pub struct Watch {
     events: Vec<SentEvent>,
     locations: Locations,
     deliveries: Deliveries,
+    verdicts: Verdicts,
     policies: Policies,
     pub(crate) membership: Membership,
     pub(crate) halts: Halts,
     pub(crate) routes: Routes,
     /// The regions that must not reach each other.
     pub(crate) spokes: antiphon_core::Spokes,
-    /// The last time when a spoke without `[link] peers` had not heard all its seeds, and so did not act
-    /// as a spoke.
+    /// The last time when a spoke without `[link] peers` could not know the other spokes, because it
+    /// had not heard its seeds since its first start.
     pub(crate) unsure_spokes: BTreeMap<RegionId, Duration>,
     /// The regions that the spokes depend on.
     pub(crate) hubs: BTreeSet<RegionId>,

@@ -14,6 +14,7 @@ mod list;
 mod nodes;
 mod processes;
 mod rolling;
+mod searches;
 mod server_moves;
 mod small_filters;
 
@@ -42,6 +43,7 @@ use self::{
     dials::{SetupId, Setups},
     links::Sent,
     rolling::Rolling,
+    searches::{ClientQuestion, Searches},
     server_moves::MoveStep,
 };
 
@@ -72,6 +74,7 @@ pub struct World {
     /// Host names that resolve to other hosts.
     aliases: BTreeMap<String, Vec<String>>,
     rolling: Rolling,
+    searches: Searches,
     watch: Watch,
     trace: Trace,
     next_request: u64,
@@ -128,6 +131,10 @@ pub(crate) enum QueuedEvent {
     RollOn,
     /// The exchange of gossip between a gateway and its partners.
     Gossip(Slot),
+    /// The time at which the search with this ping may have work to do.
+    SearchDue(u64),
+    /// A client's question that arrives at a gateway.
+    ClientAsks(Box<ClientQuestion>),
 }
 
 impl World {
@@ -154,6 +161,7 @@ impl World {
             },
             aliases: BTreeMap::new(),
             rolling: Rolling::default(),
+            searches: Searches::new(),
             watch: Watch::default(),
             trace: Trace::default(),
             next_request: 0,
@@ -192,7 +200,7 @@ impl World {
     /// Adds a host for a gateway. The gateway is not started.
     pub fn add_gateway(&mut self, name: &str, config: Config) -> Slot {
         let slot = Slot(self.processes.len());
-        self.watch.add_place(slot, &config.region);
+        self.watch.add_place(slot, &config);
         if !config.spokes.is_empty() {
             self.watch.spokes = config.spokes.clone();
             self.watch.hubs.insert(config.region.clone());
@@ -292,6 +300,8 @@ impl World {
             QueuedEvent::RollBack { slot } => self.start(slot),
             QueuedEvent::RollOn => self.roll_on(),
             QueuedEvent::Gossip(slot) => self.gossip(slot),
+            QueuedEvent::SearchDue(request) => self.continue_search(request),
+            QueuedEvent::ClientAsks(asked) => self.on_client_question(asked),
         }
     }
 

@@ -28,6 +28,7 @@ impl Probes {
             | Expectation::Unreachable(at, _)
             | Expectation::Ready(at, ..) => Some(*at),
             Expectation::Complete(_)
+            | Expectation::Calm(..)
             | Expectation::Events(..)
             | Expectation::Alarm(..)
             | Expectation::Drops(..)
@@ -74,6 +75,7 @@ impl Probes {
                 }
                 Some(
                     Expectation::Complete(_)
+                    | Expectation::Calm(..)
                     | Expectation::Events(..)
                     | Expectation::Alarm(..)
                     | Expectation::Drops(..)
@@ -103,6 +105,7 @@ pub(super) fn judge(plan: &Plan, probes: &Probes, world: &mut World) {
                 found.extend(asked.iter().flat_map(|request| answered(world, request, regions)));
             }
             Expectation::Complete(complete) => found.extend(incomplete(world, complete)),
+            Expectation::Calm(since, until) => found.extend(wrong_verdicts(world, *since..*until)),
             Expectation::Events(since, until) => {
                 found.extend(lost_events(plan, world, *since..*until));
             }
@@ -218,6 +221,19 @@ fn incomplete(world: &World, complete: &Complete) -> Vec<Found> {
         }
     }
     found
+}
+
+/// Returns the wrong verdicts of the searches that began in a calm period.
+fn wrong_verdicts(world: &World, period: Range<Duration>) -> Vec<Found> {
+    let searches = world.watch().searches().iter();
+    let mut meant = searches.filter(|search| period.contains(&search.period.start)).peekable();
+    if meant.peek().is_none() {
+        let what =
+            format!("no client searched from {} to {}", Span(period.start), Span(period.end));
+        return vec![(period.start, Invariant::Expected, what)];
+    }
+    let wrong = meant.filter_map(|search| Some((search.period.end, world.wrong_in_calm(search)?)));
+    wrong.map(|(at, what)| (at, Invariant::Verdict, what)).collect()
 }
 
 /// Returns the events of a period that did not arrive in a region that wants them.

@@ -62,8 +62,12 @@ impl Clients {
                         continue;
                     }
                     let question = stream.question();
-                    let Traffic { from, ca, .. } = &stream.traffic;
-                    world.ask_certified(from, ca, &question);
+                    let Traffic { from, ca, search, .. } = &stream.traffic;
+                    if let Some(filter) = search {
+                        world.search(from, question, *filter);
+                    } else {
+                        world.ask_certified(from, ca, &question);
+                    }
                 }
             }
         }
@@ -93,7 +97,9 @@ impl Stream {
                 Recipients::Node(node(self.turn, region))
             }
         };
-        Question { answer_bytes: self.traffic.answer_bytes, ..question(whom, *bytes, *ttl) }
+        let usual = question(whom, *bytes, *ttl);
+        let collective = self.traffic.collective.clone().unwrap_or(usual.collective);
+        Question { collective, answer_bytes: self.traffic.answer_bytes, ..usual }
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
 use antiphon_core::{Config, DropReason, RegionId};
-use antiphon_wire::{Agent, EventKind};
+use antiphon_wire::{Agent, Collective, EventKind};
 use toml::Spanned;
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
     topology::{Topology, fault},
 };
 use crate::{
-    watch::Invariant,
+    watch::{Invariant, SearchFilter},
     world::{NodeResponses, Slot},
 };
 
@@ -77,6 +77,8 @@ pub(crate) struct Traffic {
     pub(crate) list: bool,
     pub(crate) service: Option<Agent>,
     pub(crate) events: bool,
+    pub(crate) search: Option<SearchFilter>,
+    pub(crate) collective: Option<Collective>,
     pub(crate) every: Duration,
     pub(crate) count: u32,
     pub(crate) start: Duration,
@@ -99,6 +101,8 @@ pub(crate) enum Expectation {
     Unreachable(Duration, Vec<RegionId>),
     /// Requests in a period are answered by all nodes.
     Complete(Complete),
+    /// Searches in a period name only the regions that refuse them.
+    Calm(Duration, Duration),
     /// Events in a period arrive in every region that wants them.
     Events(Duration, Duration),
     /// An alarm of this kind is raised by this time.
@@ -277,6 +281,8 @@ fn traffic(scenario: &Scenario, names: &Topology) -> Result<Vec<Traffic>, Fault>
             list: false,
             service: None,
             events: false,
+            search: None,
+            collective: None,
             every: Duration::from_secs(2),
             count: 1,
             start: TRAFFIC_START,
@@ -316,6 +322,11 @@ fn one_traffic(
     if spec.events && (to.is_some() || spec.service.is_some()) {
         return Err(fault(&span, "traffic.events: cannot be used with `to` or `service`".into()));
     }
+    let is_plain = to.is_none() && spec.service.is_none() && spec.ca.is_none() && !spec.events;
+    if spec.search.is_some() && !is_plain {
+        let what = "traffic.search: cannot be used with `to`, `service`, `ca` or `events`";
+        return Err(fault(&span, what.into()));
+    }
     let from = names.region(&spec.from, "traffic.from", &span)?;
     let ca = spec.ca.as_ref().map(|ca| names.region(ca, "traffic.ca", &span)).transpose()?;
     Ok(Traffic {
@@ -326,6 +337,8 @@ fn one_traffic(
         list: spec.list,
         service: spec.service.as_ref().map(|service| agent(service, &span)).transpose()?,
         events: spec.events,
+        search: spec.search,
+        collective: spec.collective.clone(),
         every: spec.every.0,
         count: spec.count.unwrap_or(1),
         start: spec.start.map_or(TRAFFIC_START, |span| span.0),
@@ -351,6 +364,7 @@ fn expectation(
         reader.reach("reachable", spec.reachable.as_ref(), reachable)?,
         reader.reach("unreachable", spec.unreachable.as_ref(), Expectation::Unreachable)?,
         reader.complete()?,
+        reader.calm()?,
         reader.events()?,
         reader.alarm()?,
         reader.ready("ready", spec.ready.as_ref(), true)?,
@@ -409,6 +423,12 @@ impl Reader<'_> {
         let within = self.spec.within.map(|span| span.0);
         let complete = Complete { since: since.0, until: until.0, from, of, within };
         Ok(Some(Some(Expectation::Complete(complete))))
+    }
+
+    fn calm(&self) -> Read {
+        let Some([since, until]) = self.spec.calm else { return Ok(None) };
+        in_time("expect.calm", since, self.end, self.span)?;
+        Ok(Some(Some(Expectation::Calm(since.0, until.0))))
     }
 
     fn events(&self) -> Read {

@@ -139,13 +139,16 @@ impl Topology {
         let endpoint = format!("{gateway}:7440").parse();
         let endpoint = endpoint.map_err(|error| fault(span, format!("{gateway:?}: {error}")));
         let gateway = gateway.parse().map_err(name)?;
-        let export = BTreeSet::from(["mcollective".parse().expect("a plain token")]);
+        let mut export = spec.collectives;
+        export.insert("mcollective".parse().expect("a plain token"));
         Ok(Config {
             observe: spec.observe.unwrap_or(false).then(|| export.clone()),
             export,
             federation,
             transit: spec.transit.unwrap_or(!is_spoke),
             spokes: if spec.spokes.is_empty() { Spokes::default() } else { self.spokes.clone() },
+            away: spec.away.map(|span| span.0),
+            named_regions: if spec.named { self.named_by(scenario, &id) } else { BTreeSet::new() },
             seeds,
             peers: peers.transpose()?,
             reach: spec.reach,
@@ -161,6 +164,15 @@ impl Topology {
             events,
             ..Config::new(fabric, id, gateway, Incarnation(0))
         })
+    }
+
+    /// Returns the regions that a region names: the hubs for a spoke, and else the other data centres.
+    fn named_by(&self, scenario: &Scenario, region: &RegionId) -> BTreeSet<RegionId> {
+        let is_spoke = self.spokes.contains(region);
+        let specs = scenario.regions.iter();
+        let peers = specs.filter(|(_, spec)| !is_spoke || !spec.get_ref().spokes.is_empty());
+        let ids = peers.filter_map(|(name, _)| self.regions.get(name));
+        ids.filter(|other| *other != region && !self.spokes.contains(other)).cloned().collect()
     }
 
     /// Returns the addresses that gateways dial first: the first gateway of each region that others

@@ -6,6 +6,7 @@ mod hints;
 mod lines;
 mod list;
 mod rules;
+mod searches;
 mod spokes;
 mod traffic;
 
@@ -13,7 +14,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use toml::Spanned;
 
-use super::{Features, Shape};
+use super::{Features, Searches, Shape};
 use crate::{
     chance::{Chance, Concern},
     scenario::{
@@ -126,6 +127,15 @@ pub(super) fn scenario(seed: u64, shape: &Shape, features: Features) -> Scenario
         let specs = scenario.regions.values_mut().map(toml::Spanned::get_mut);
         for spec in specs.filter(|spec| spec.services.is_empty() && spec.release.is_none()) {
             spec.remote.extend(SERVICE.parse());
+        }
+    }
+    if features.searches == Searches::Named {
+        draw.named_fabric(&mut scenario);
+    }
+    if features.searches != Searches::None {
+        draw.searches(&mut scenario);
+        if !is_faultless && draw.chance.happens(0.5) {
+            draw.absent_region(&mut scenario);
         }
     }
     scenario

@@ -2,8 +2,8 @@
 
 use crate::chance::{Chance, Concern};
 
-/// The last of the seeds that are known to reveal the planted defects. They have neither a list nor
-/// halts, and every tenth has spokes.
+/// The last of the seeds that are known to reveal the planted defects. They have no list, halts or
+/// searches, and every tenth has spokes.
 const PLAIN_UNTIL: u64 = 200;
 
 /// The features of one scenario.
@@ -15,15 +15,37 @@ pub(super) struct Features {
     pub(super) halts: bool,
     /// True if there is a hub with spokes.
     pub(super) spokes: bool,
+    pub(super) searches: Searches,
+}
+
+/// The use of Antiphon's client, which judges whether regions are missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Searches {
+    None,
+    /// Clients search in the fabric as it was drawn.
+    Plain,
+    /// Clients search in a fabric whose regions name each other, as in the README.
+    Named,
 }
 
 impl Features {
-    /// Draws each feature independently, so that one scenario in twenty has all three.
+    /// Draws list, halts and spokes independently, so that one scenario in twenty has all three.
     pub(super) fn of(seed: u64) -> Self {
         if seed <= PLAIN_UNTIL {
-            return Self { list: false, halts: false, spokes: seed % 10 == 9 };
+            return Self {
+                list: false,
+                halts: false,
+                spokes: seed % 10 == 9,
+                searches: Searches::None,
+            };
         }
         let mut chance = Chance::new(seed, Concern::Features);
-        Self { list: chance.happens(0.3), halts: chance.happens(0.55), spokes: chance.happens(0.3) }
+        let list = chance.happens(0.3);
+        Self {
+            list,
+            halts: chance.happens(0.55),
+            spokes: chance.happens(0.3),
+            searches: if !list && chance.happens(0.6) { Searches::Named } else { Searches::Plain },
+        }
     }
 }

@@ -64,6 +64,9 @@ fn smaller_than(scenario: &Scenario) -> Vec<Scenario> {
 fn without_region(scenario: &Scenario, name: &str) -> Scenario {
     let mut candidate = scenario.clone();
     candidate.regions.remove(name);
+    for vouches in candidate.regions.values_mut().flat_map(|spec| &mut spec.get_mut().vouches) {
+        vouches.retain(|region| region != name);
+    }
     candidate.links.retain(|link| !link.get_ref().between.iter().any(|end| is_of(end, name)));
     if let Some(traffic) = &mut candidate.traffic {
         traffic.retain(|stream| {

@@ -1,8 +1,11 @@
 //! The check that a connected node gets each request for it, or the request's record has a reason.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use antiphon_core::{Incarnation, RegionId, RegionUnits, RequestView, RequestsQuery, Snapshot};
+use antiphon_core::{RegionId, RegionUnits, RequestView, RequestsQuery, Snapshot};
 use antiphon_wire::Identity;
 
 use super::{Invariant, Recipients, SentRequest, Watch};
@@ -30,9 +33,19 @@ pub(crate) struct Deliveries {
     connected: BTreeMap<Identity, Duration>,
     /// The time from which the cluster of a region has been whole.
     clusters: BTreeMap<RegionId, Duration>,
-    /// Since when each process has known that a region has nodes for it. Before that, its records
-    /// cannot name the region.
-    known: BTreeMap<(Slot, RegionId), (Incarnation, Duration)>,
+    /// Since when the gateways of a host have known that a region has nodes for them. Before that,
+    /// their records cannot name the region. A restart does not end this knowledge.
+    known: BTreeMap<(Slot, RegionId), Duration>,
+    /// The hosts of spokes whose gateways have learned the other spokes from their seeds.
+    informed: BTreeSet<Slot>,
+}
+
+impl Deliveries {
+    /// Treats the next start of a host as its first one.
+    pub(super) fn forget(&mut self, slot: Slot) {
+        self.known.retain(|(host, _), _| *host != slot);
+        self.informed.remove(&slot);
+    }
 }
 
 impl Watch {
@@ -51,18 +64,18 @@ impl Watch {
         self.deliveries.clusters.insert(region.clone(), from);
     }
 
-    /// Notes which regions a gateway knows.
-    fn note_view(&mut self, at: Duration, slot: Slot, view: &Snapshot) {
-        let known = &mut self.deliveries.known;
-        known.retain(|(of, _), (incarnation, _)| *of != slot || *incarnation == view.incarnation);
-        for region in &view.regions {
-            let key = (slot, region.region.clone());
-            if region.gateways == 0 || !region.observed.is_empty() {
-                known.remove(&key);
-            } else if !region.collectives.is_empty() {
-                known.entry(key).or_insert((view.incarnation, at));
-            }
-        }
+    /// Returns true if a node has been connected since a request was sent, in a region that the request
+    /// is meant to reach.
+    pub(super) fn is_meant(&self, asked: &SentRequest, node: &Identity, region: &RegionId) -> bool {
+        let in_time = |from: Option<&Duration>| from.is_none_or(|from| *from < asked.at);
+        in_time(self.deliveries.moved.get(node))
+            && in_time(self.deliveries.connected.get(node))
+            && in_time(self.deliveries.clusters.get(region))
+            && !self.locations.has_duplicate(node)
+            && !self.is_malicious(region)
+            && !self.separates(asked, region)
+            && !self.membership.changed.contains(region)
+            && !self.membership.changed.contains(&asked.region)
     }
 
     /// Returns the nodes of other regions that were connected and have not received a request, with
@@ -78,17 +91,10 @@ impl Watch {
             // Neither follows a node wherever it is.
             Recipients::Federated(..) | Recipients::Service(_) => Vec::new(),
         };
-        let in_time = |from: Option<&Duration>| from.is_none_or(|from| *from < asked.at);
         let must_get = |(node, region): &(&Identity, &RegionId)| {
             **region != asked.region
-                && in_time(self.deliveries.moved.get(*node))
-                && in_time(self.deliveries.connected.get(*node))
-                && in_time(self.deliveries.clusters.get(*region))
-                && !self.locations.has_duplicate(node)
-                && !self.is_malicious(region)
-                && !self.spokes.separates(&asked.region, region)
-                && !self.membership.changed.contains(*region)
-                && !self.membership.changed.contains(&asked.region)
+                && self.is_meant(asked, node, region)
+                && self.trust.seen_as(asked.client(), region).is_some()
         };
         let unheard = addressed.into_iter().filter(|node| !asked.heard.contains_key(*node));
         unheard.filter_map(|node| Some((node, self.region_of(node)?))).filter(must_get).collect()
@@ -96,30 +102,50 @@ impl Watch {
 }
 
 impl World {
-    /// Notes a gateway of a spoke that may dial any region, and has not heard all its seeds.
+    /// Notes a gateway of a spoke that may dial any region, and has never learned the other spokes.
     pub(crate) fn note_unsure_spoke(&mut self, slot: Slot) {
         let region = &self.config(slot).region;
-        if self.watch().spokes.contains(region)
-            && self.config(slot).peers.is_none()
-            && self.gateway(slot).is_some_and(|(gateway, _)| !gateway.has_heard_all_seeds())
+        if !self.watch().spokes.contains(region)
+            || self.config(slot).peers.is_some()
+            || self.watch().deliveries.informed.contains(&slot)
         {
+            return;
+        }
+        if self.gateway(slot).is_none_or(|(gateway, _)| gateway.has_heard_all_seeds()) {
+            self.watch_mut().deliveries.informed.insert(slot);
+        } else {
             let region = region.clone();
             let now = self.now().mono;
             self.watch_mut().unsure_spokes.insert(region, now);
         }
     }
 
-    /// Checks the requests that are old enough. Joined brokers and regions with their own CA are
-    /// left out, because gateways cannot see what their nodes receive and accept.
+    /// Notes which regions a gateway knows. It may forget only those that are not in its configuration.
+    fn note_view(&mut self, slot: Slot, view: &Snapshot) {
+        let now = self.now().mono;
+        for region in &view.regions {
+            let key = (slot, region.region.clone());
+            let has_left = region.gateways == 0 && !self.is_configured(slot, &region.region);
+            let known = &mut self.watch_mut().deliveries.known;
+            if has_left || !region.observed.is_empty() {
+                known.remove(&key);
+            } else if !region.collectives.is_empty() {
+                known.entry(key).or_insert(now);
+            }
+        }
+    }
+
+    /// Checks the requests that are old enough. Joined brokers are left out, because gateways cannot
+    /// see what their nodes receive.
     pub(super) fn inspect_deliveries(&mut self, living: &[(Slot, Snapshot)]) {
         let now = self.now().mono;
-        let watch = self.watch_mut();
-        if !watch.native.is_empty() || !watch.trust.is_common() {
+        if !self.watch().native.is_empty() {
             return;
         }
         for (slot, view) in living {
-            watch.note_view(now, *slot, view);
+            self.note_view(*slot, view);
         }
+        let watch = self.watch_mut();
         let due = watch.asked.partition_point(|asked| asked.at + AGE <= now) as u64;
         let checked = std::mem::replace(&mut watch.deliveries.checked, due);
         let suspects = std::mem::take(&mut watch.deliveries.suspects);
@@ -148,7 +174,7 @@ impl World {
         let is_unexplained = |(_, region): &&(&Identity, &RegionId)| {
             records.iter().all(|(slot, record)| {
                 let known = watch.deliveries.known.get(&(*slot, (*region).clone()));
-                known.is_some_and(|(_, since)| *since <= asked.at)
+                known.is_some_and(|since| *since <= asked.at)
                     && !has_reason(record, region, &asked.whom)
             })
         };

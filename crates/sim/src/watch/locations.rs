@@ -5,8 +5,8 @@ use std::{
     time::Duration,
 };
 
-use antiphon_core::{RegionId, UnitKind, policy::Policy};
-use antiphon_wire::{Agent, Identity};
+use antiphon_core::{Config, RegionId, UnitKind, policy::Policy};
+use antiphon_wire::{Agent, Collective, Identity};
 
 use super::{Recipients, SentRequest, Watch, policies::Judged};
 use crate::{message::CALLER, world::Slot};
@@ -28,9 +28,21 @@ pub(crate) struct Locations {
     unsettled: BTreeMap<RegionId, Duration>,
     /// The regions that cannot always report their nodes.
     blind: BTreeSet<RegionId>,
+    /// The collectives that the gateways of each region export.
+    exports: BTreeMap<RegionId, BTreeSet<Collective>>,
 }
 
 impl Locations {
+    /// Returns true if the gateways of a region can always read its subscription lists.
+    pub(super) fn is_monitored(&self, region: &RegionId) -> bool {
+        !self.blind.contains(region)
+    }
+
+    /// Returns true if a region has gateways, and these do not export a collective.
+    pub(super) fn lacks(&self, region: &RegionId, collective: &Collective) -> bool {
+        self.exports.get(region).is_some_and(|exports| !exports.contains(collective))
+    }
+
     /// Returns true if a node may receive a request in two regions, because its name is used twice.
     pub(super) fn has_duplicate(&self, node: &Identity) -> bool {
         self.duplicates.contains(node)
@@ -43,8 +55,10 @@ impl Locations {
 }
 
 impl Watch {
-    pub(crate) fn add_place(&mut self, slot: Slot, region: &RegionId) {
-        self.policies.add(slot, region.clone());
+    pub(crate) fn add_place(&mut self, slot: Slot, config: &Config) {
+        self.policies.add(slot, config.region.clone());
+        let exports = self.locations.exports.entry(config.region.clone()).or_default();
+        exports.extend(config.export.iter().cloned());
     }
 
     /// Returns true if the region of a gateway is malicious.
@@ -149,7 +163,8 @@ impl Watch {
         let unsettled =
             |id: &RegionId| self.locations.unsettled.get(id).is_some_and(|until| asked.at < *until);
         let fails = |id: &RegionId| {
-            unsettled(id) || (serves(id) && (blind(id) || !self.is_allowed(asked, id)))
+            let refuses = self.trust.seen_as(asked.client(), id).is_none();
+            unsettled(id) || (serves(id) && (blind(id) || refuses || !self.is_allowed(asked, id)))
         };
         // The client's own region always handles the request if it has the service. Otherwise, any
         // other region with the service may do so. The answer is then expected from the first one,

@@ -111,6 +111,13 @@ impl Policies {
             })
     }
 
+    /// Returns true if no export rule of the period keeps a request from its destination.
+    pub(crate) fn always_exported(&self, judged: &Judged<'_>) -> bool {
+        let histories = self.places.values().filter(|(region, _)| region == judged.from);
+        let mut seen = histories.flat_map(|(_, history)| in_force(history, judged));
+        judged.from == judged.to || seen.all(|policy| allows(policy, Direction::Export, judged))
+    }
+
     /// Returns true if any gateway of the deciding region had a policy that allows the request.
     fn ever_allowed(&self, judged: &Judged<'_>, direction: Direction) -> bool {
         let decides = if direction == Direction::Export { judged.from } else { judged.to };

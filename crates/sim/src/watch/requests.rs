@@ -130,7 +130,7 @@ impl Watch {
     /// Returns the number of nodes that should answer a request.
     pub fn expected(&self, asked: &SentRequest) -> u64 {
         let nodes = match &asked.whom {
-            Recipients::AllNodes if self.spokes.contains(&asked.region) => {
+            Recipients::AllNodes if self.regions.iter().any(|to| self.separates(asked, to)) => {
                 self.nodes.keys().filter(|node| !self.is_apart(asked, node)).count()
             }
             Recipients::AllNodes => self.nodes.len(),
@@ -140,10 +140,16 @@ impl Watch {
         nodes as u64
     }
 
-    /// Returns true if a node is in another spoke than the client of a request.
     fn is_apart(&self, asked: &SentRequest, node: &Identity) -> bool {
-        self.spokes.contains(&asked.region)
-            && self.region_of(node).is_some_and(|its| self.spokes.separates(&asked.region, its))
+        self.region_of(node).is_some_and(|region| self.separates(asked, region))
+    }
+
+    /// Returns true if a request is not meant to reach a region: that and the client's are two spokes,
+    /// or one of them lacks the collective.
+    pub(super) fn separates(&self, asked: &SentRequest, to: &RegionId) -> bool {
+        let lacks = |region: &RegionId| self.locations.lacks(region, &asked.collective);
+        self.spokes.separates(&asked.region, to)
+            || (asked.region != *to && (lacks(&asked.region) || lacks(to)))
     }
 
     /// Returns true if all addressed nodes have answered.

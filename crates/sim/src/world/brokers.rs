@@ -6,7 +6,7 @@ use antiphon_core::{
     BarrierId, Beacon, BrokerInfo, DropReason, Event, IdentityHash, InterestAnswer, MARK,
     QuestionId, RegionId, SubscriptionId,
 };
-use antiphon_wire::{Collective, Identity};
+use antiphon_wire::{Collective, Identity, reach::ReachAnswer};
 use bytes::Bytes;
 
 use super::{QueuedEvent, Slot, World, deliveries::Message};
@@ -31,6 +31,7 @@ pub(crate) enum BrokerCommand {
     Beacon { subject: String, beacon: Box<Beacon> },
     ReadInterest { collectives: BTreeSet<Collective>, names: BTreeSet<IdentityHash> },
     AskInterest { question: QuestionId, subject: String },
+    AnswerClient { request: u64, answer: Box<ReachAnswer> },
 }
 
 /// The response time of a region's nodes, and the size of their answers.
@@ -57,6 +58,11 @@ impl World {
         self.brokers.insert(region.clone(), broker);
     }
 
+    /// Returns the longest time that a node of this region needs to answer.
+    pub(crate) fn response_time(&self, region: &RegionId) -> Duration {
+        self.brokers.get(region).map(|broker| broker.answer.1).unwrap_or_default()
+    }
+
     /// Stops the broker of a region. Its gateways, clients and nodes can no longer communicate.
     pub fn stop_broker(&mut self, region: &RegionId) {
         let Some(broker) = self.brokers.get_mut(region) else { return };
@@ -64,12 +70,15 @@ impl World {
         for slot in broker.connected() {
             self.lose_broker(slot);
         }
+        self.watch.broker_runs(region, Duration::MAX);
+        self.interrupt_searches(region);
     }
 
     /// Starts the broker of a region again.
     pub fn start_broker(&mut self, region: &RegionId) {
         if let Some(broker) = self.brokers.get_mut(region) {
             broker.up = true;
+            self.watch.broker_runs(region, self.now);
         }
     }
 
@@ -247,6 +256,9 @@ impl World {
                 let interest = broker.interest_in(side, &subject, self.now);
                 let answer = InterestAnswer { question, interest };
                 self.answer(slot, connection, Event::InterestAnswered(answer));
+            }
+            BrokerCommand::AnswerClient { request, answer } => {
+                self.on_gateway_answer(request, *answer)
             }
             BrokerCommand::Publish { subject, mark, payload } => {
                 let size = payload.len() + MARK.len() + mark.len() + 16;

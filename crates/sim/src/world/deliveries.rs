@@ -89,6 +89,7 @@ impl World {
         let read = self.brokers.get(region).is_some_and(|broker| !broker.deaf);
         if subject.contains(".reply.") && side == Side::Main && read {
             self.watch.client_got(self.now, region, subject, payload);
+            self.hand_to_search(region, message);
         }
         let Some(broker) = self.brokers.get(region) else { return served };
         let mut nodes = broker.nodes_for(side, subject);

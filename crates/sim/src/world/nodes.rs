@@ -110,6 +110,7 @@ impl World {
         if let Some(broker) = self.brokers.get_mut(region) {
             broker.deaf = deaf;
         }
+        self.interrupt_searches(region);
     }
 
     /// Returns the time after which a new node must be found in a region. If the node does not

@@ -84,6 +84,11 @@ impl World {
         self.schedule(slot, Duration::ZERO, Event::Tick);
     }
 
+    /// Returns true if the process of a host is healthy, and has started before this time.
+    pub(crate) fn has_run_since(&self, slot: Slot, time: Duration) -> bool {
+        self.is_healthy(slot) && self.process(slot).started < time
+    }
+
     /// Applies a policy to the gateway of a host. It also applies after a restart.
     pub fn apply_policy(&mut self, slot: Slot, policy: &Policy) {
         self.process_mut(slot).policy = Some(policy.clone());
@@ -152,6 +157,7 @@ impl World {
     /// Ends a process, and replaces its files with the last copy, or with none.
     pub fn restore(&mut self, slot: Slot) {
         self.expect_old_files(slot);
+        self.watch.files_lost(slot);
         self.kill(slot, Ending::Reset);
         let process = self.process_mut(slot);
         process.files = process.backup.clone();
@@ -161,6 +167,7 @@ impl World {
     pub fn drain(&mut self, slot: Slot, grace: Duration) {
         self.watch.routes.host_disturbed(self.now, slot);
         self.process_mut(slot).leaving = Leaving::ForGood;
+        self.note_orderly_stop(&self.region_of(slot));
         self.schedule(slot, Duration::ZERO, Event::Drain { grace });
     }
 

@@ -9,6 +9,7 @@ mod hostile;
 mod losses;
 mod registrations;
 mod scenarios;
+mod searches;
 mod slow_region;
 mod spokes;
 mod swarm;

@@ -1,0 +1,216 @@
+//! Clients that search for nodes as Antiphon's own client does, with its state machine.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use antiphon_core::RegionId;
+use antiphon_reach::{
+    Asker, Finding, Origin, Outcome, Reply, RequestKind, Search, Sent, Silence, Step, Wanted,
+};
+use antiphon_wire::{
+    Filter, RequestId, Transport,
+    reach::{Intent, ReachAnswer, ReachQuestion},
+};
+
+use super::{QueuedEvent, Slot, World, brokers::BrokerCommand, deliveries::Message};
+use crate::{
+    broker::{ConnectionId, Side},
+    message::{CALLER, id_of, number_of},
+    watch::{FinishedSearch, Question, SEARCH_TIMEOUT, SearchFilter},
+};
+
+/// The agent that [`SearchFilter::Agent`] looks for.
+const AGENT: &str = "puppet";
+/// The interval at which a question is offered again to a process that is paused.
+const PAUSED_RETRY: Duration = Duration::from_millis(100);
+
+/// The searches in progress, by the number of their current ping.
+pub(super) type Searches = BTreeMap<u64, RunningSearch>;
+
+/// A client that has not reached its verdict yet.
+#[derive(Debug)]
+pub(super) struct RunningSearch {
+    state: Search,
+    region: RegionId,
+    ping: Question,
+    filter: SearchFilter,
+    /// The numbers of all its pings.
+    requests: Vec<u64>,
+    began: Duration,
+    found: BTreeSet<String>,
+    /// The time of the last wake-up that was scheduled.
+    wake: Duration,
+}
+
+/// A client's question on its way to a gateway.
+#[derive(Debug)]
+pub(crate) struct ClientQuestion {
+    request: u64,
+    slot: Slot,
+    connection: ConnectionId,
+    question: ReachQuestion,
+}
+
+impl World {
+    /// Makes the monitors of all brokers list the agent that searches look for.
+    pub(crate) fn add_searched_agent(&mut self) {
+        for broker in self.brokers.values_mut() {
+            broker.agents.push(AGENT);
+        }
+    }
+
+    /// Begins a search of a client in this region, unless its broker is down. All nodes match it.
+    pub(crate) fn search(&mut self, region: &RegionId, ping: Question, filter: SearchFilter) {
+        if !self.serves_clients(region) {
+            return;
+        }
+        let request = self.ask(region, &ping);
+        let agent = ping.whom.agent().to_owned();
+        let intent = Intent { caller: CALLER.to_owned(), agent, action: None };
+        let asker = Asker { intent, ttl: ping.ttl, ..Asker::default() };
+        let wanted = Wanted {
+            filter: &choria_filter(filter),
+            listed: None,
+            timeout: SEARCH_TIMEOUT,
+            window: false,
+        };
+        let search = RunningSearch {
+            state: Search::new(asker, &wanted, self.sent(request, &ping), self.now),
+            region: region.clone(),
+            ping,
+            filter,
+            requests: vec![request],
+            began: self.now,
+            found: BTreeSet::new(),
+            wake: Duration::ZERO,
+        };
+        self.searches.insert(request, search);
+        self.continue_search(request);
+    }
+
+    /// Follows the steps of a search until it waits or ends.
+    pub(super) fn continue_search(&mut self, mut request: u64) {
+        let Some(mut search) = self.searches.remove(&request) else { return };
+        loop {
+            match search.state.inquiry().step(self.now) {
+                Step::Ask => self.ask_gateways(request, &mut search),
+                Step::TestForWildcard => search.state.inquiry().on_no_wildcard(),
+                Step::WaitUntil(time) => {
+                    if std::mem::replace(&mut search.wake, time) != time {
+                        self.queue.add(time, QueuedEvent::SearchDue(request));
+                    }
+                    self.searches.insert(request, search);
+                    return;
+                }
+                Step::End => match search.state.finish() {
+                    Outcome::Done(finding) => return self.end_search(search, finding),
+                    Outcome::Repeat => {
+                        request = self.ask(&search.region, &search.ping);
+                        search.requests.push(request);
+                        search.wake = Duration::ZERO;
+                        search.state.repeat(self.sent(request, &search.ping), self.now);
+                    }
+                },
+            }
+        }
+    }
+
+    /// Ends the searches whose clients have lost their broker.
+    pub(super) fn interrupt_searches(&mut self, region: &RegionId) {
+        self.searches.retain(|_, search| search.region != *region);
+    }
+
+    /// Passes a message on a reply subject to the search that listens there.
+    pub(super) fn hand_to_search(&mut self, region: &RegionId, message: Message<'_>) {
+        let Some(request) = number_of(message.subject) else { return };
+        let search = self.searches.get_mut(&request);
+        let Some(search) = search.filter(|search| search.region == *region) else { return };
+        let transport = Transport::decode(message.payload.clone()).ok();
+        let sender = transport.as_ref().and_then(Transport::sender);
+        let origin = message.mark.and_then(|mark| mark.split_once('.')).map(|(region, gateway)| {
+            Origin { region: region.to_owned(), gateway: gateway.to_owned() }
+        });
+        search.state.on_reply(Reply { sender, origin: origin.as_ref(), at: self.now });
+        search.found.extend(sender.map(str::to_owned));
+        self.continue_search(request);
+    }
+
+    pub(super) fn on_client_question(&mut self, asked: Box<ClientQuestion>) {
+        let ClientQuestion { request, slot, connection, .. } = *asked;
+        let process = self.process(slot);
+        if process.connection != Some(connection) || !self.searches.contains_key(&request) {
+            return;
+        }
+        if process.paused.is_some() {
+            return self.after(PAUSED_RETRY, QueuedEvent::ClientAsks(asked));
+        }
+        self.catch_up(slot);
+        let process = self.process(slot);
+        let Some(machine) = &process.machine else { return };
+        if let Some(answer) = machine.reach(&asked.question, process.clocks(self.now)) {
+            let answer = Box::new(answer);
+            self.send_to_broker(slot, BrokerCommand::AnswerClient { request, answer });
+        }
+    }
+
+    pub(super) fn on_gateway_answer(&mut self, request: u64, answer: ReachAnswer) {
+        let now = self.now();
+        if let Some(search) = self.searches.get_mut(&request) {
+            search.state.inquiry().on_answer(answer, now.mono, now.unix.as_secs());
+            self.continue_search(request);
+        }
+    }
+
+    fn serves_clients(&self, region: &RegionId) -> bool {
+        self.brokers.get(region).is_some_and(|broker| broker.up && !broker.deaf)
+    }
+
+    fn sent(&self, request: u64, ping: &Question) -> Sent {
+        Sent {
+            id: RequestId::try_from(id_of(request)).expect("32 hexadecimal characters"),
+            collective: ping.collective.clone(),
+            messages: 1,
+            at: self.now,
+            kind: RequestKind::Discovery,
+        }
+    }
+
+    fn ask_gateways(&mut self, request: u64, search: &mut RunningSearch) {
+        let question = search.state.inquiry().question(self.now);
+        let Some(broker) = self.brokers.get(&search.region) else { return };
+        let mut listeners = broker.connected();
+        listeners.retain(|slot| broker.side(*slot) == Side::Main);
+        if listeners.is_empty() && broker.dead().is_empty() {
+            search.state.inquiry().on_silence(Silence::NoSubscriber, self.now);
+        }
+        for slot in listeners {
+            let Some(connection) = self.process(slot).connection else { continue };
+            let asked = ClientQuestion { request, slot, connection, question: question.clone() };
+            let at = self.broker_arrival(slot, 1);
+            self.queue.add(at, QueuedEvent::ClientAsks(Box::new(asked)));
+        }
+    }
+
+    fn end_search(&mut self, search: RunningSearch, finding: Finding) {
+        let RunningSearch { region, filter, requests, began, found, .. } = search;
+        let mut judgement = antiphon_reach::Judgement::default();
+        match finding {
+            Finding::Judged(judged) => judgement = judged,
+            // These clients have had answers of gateways before.
+            Finding::Unanswered(_) => judgement.missing.add_unknown("no gateway answers"),
+            Finding::Unneeded => {}
+        }
+        let period = began..self.now;
+        self.inspect_search(FinishedSearch { region, filter, requests, period, found, judgement });
+    }
+}
+
+fn choria_filter(filter: SearchFilter) -> Filter {
+    match filter {
+        SearchFilter::All => Filter::default(),
+        SearchFilter::Agent => Filter { agent: vec![AGENT.to_owned()], ..Filter::default() },
+        SearchFilter::Pattern => Filter { identity: vec!["/./".to_owned()], ..Filter::default() },
+    }
+}
