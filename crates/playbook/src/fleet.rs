@@ -1,6 +1,9 @@
 //! The nodes of a run.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -29,6 +32,15 @@ impl Fleet {
         let node: Name = node.into();
         self.regions.insert(node.clone(), region.into());
         self.sets.entry(set.to_owned()).or_default().push(node);
+    }
+
+    /// Removes these nodes from all sets.
+    pub fn remove(&mut self, nodes: &BTreeSet<Name>) {
+        self.regions.retain(|node, _| !nodes.contains(node));
+        self.sets.values_mut().for_each(|set| set.retain(|node| !nodes.contains(node)));
+        for values in self.facts.values_mut() {
+            values.retain(|node, _| !nodes.contains(node));
+        }
     }
 
     /// Stores the value of a fact as a text. An empty text, a list or a map is no name for a group

@@ -41,4 +41,4 @@ pub use run::{
 };
 pub use simulate::{ANSWER, Reach, Simulated, Trial, Trouble};
 pub use template::{Values, as_text};
-pub use waves::{Group, Wave, place, waves};
+pub use waves::{Group, Wave, place, remaining_waves, waves};

@@ -105,11 +105,18 @@ pub fn waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Result<Vec<Wav
 }
 
 /// Returns the waves for the remaining nodes. Regions without remaining nodes are left out.
-pub(crate) fn remaining_waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Vec<Wave> {
+pub fn remaining_waves(rollout: &Rollout, fleet: &Fleet, nodes: &[Name]) -> Vec<Wave> {
     let waves = by_wanted(rollout, by_region(fleet, nodes));
     match &rollout.by {
         Some(by) => waves.iter().flat_map(|wave| by_group(by, fleet, wave)).collect(),
         None => waves,
+    }
+}
+
+impl Rollout {
+    /// Returns true if a wave has this region by name.
+    pub fn names_region(&self, region: &str) -> bool {
+        named(self).any(|name| &**name == region)
     }
 }
 
