@@ -320,6 +320,7 @@ fn hints(region: usize, shape: &Shape) -> Vec<AdvertContent> {
     let said = |_| CollectiveHints {
         complete: true,
         identities: each as u64,
+        disconnected: 0,
         read: Duration::from_secs(7),
         agents: NameList::default(),
         services: NameList::default(),

@@ -173,6 +173,7 @@ impl Gateway {
             }
             Event::InterestAnswered(answer) => self.on_interest(answer),
             Event::ServicesFound(services) => self.hints.on_services_found(services, self.now),
+            Event::DisconnectedCounted(counts) => self.hints.on_disconnected(&counts, self.now),
             Event::BeaconHeard(beacon) => self.on_beacon(beacon),
             Event::BrokerPing(ping) => {
                 self.local.connections.on_ping(&ping, &self.me.gateway, self.now.mono);

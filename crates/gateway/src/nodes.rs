@@ -14,6 +14,7 @@ mod list;
 mod node;
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -23,6 +24,7 @@ use antiphon_admin::nodes::{NodeCounts, NodesQuery, NodesView};
 use antiphon_core::RegionId;
 use antiphon_errors::with_sources;
 use antiphon_host::disk;
+use antiphon_wire::Collective;
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -161,6 +163,11 @@ impl Nodes {
     /// Returns the number of nodes, or `None` if no gateway of the region has read them yet.
     pub(crate) fn counts(&self) -> Option<NodeCounts> {
         self.list().counts()
+    }
+
+    /// Returns the numbers of nodes that were connected recently and are not now, by collective.
+    pub(crate) fn disconnected(&self) -> BTreeMap<Collective, u64> {
+        self.list().disconnected()
     }
 
     /// Has the file brought up to date, without waiting for the disk.

@@ -20,6 +20,7 @@ impl From<&Hints> for v1::Hints {
             collective: name.to_string(),
             complete: hints.complete,
             identities: hints.identities,
+            disconnected: hints.disconnected,
             read: hints.read.as_secs(),
             agents: hints.agents.iter().map(str::to_owned).collect(),
             services: hints.services.iter().map(str::to_owned).collect(),
@@ -43,6 +44,7 @@ impl TryFrom<v1::Hints> for Hints {
             let converted = CollectiveHints {
                 complete: message.complete,
                 identities: message.identities,
+                disconnected: message.disconnected,
                 read: Duration::from_secs(message.read),
                 agents: agents("collectives.agents", &message.agents)?,
                 services: agents("collectives.services", &message.services)?,

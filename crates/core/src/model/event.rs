@@ -1,6 +1,10 @@
 //! Events: the input of the gateway state machine.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_wire::{Agent, Collective};
 use bytes::Bytes;
@@ -78,6 +82,9 @@ pub enum Event {
     /// The latest connections of our brokers offer these services. The driver looks at them when a
     /// host has announced its start.
     ServicesFound(Vec<(Collective, Agent)>),
+    /// The numbers of our region's known nodes that the latest reading of the brokers did not show.
+    /// Collectives without such nodes are left out.
+    DisconnectedCounted(BTreeMap<Collective, u64>),
     /// A beacon with a valid signature arrived on our broker.
     BeaconHeard(Beacon),
     /// A report about pings on our broker.

@@ -21,6 +21,9 @@ use super::{
 pub(super) const NODES_MAX: usize = 250_000;
 /// Time for which a node that has left is remembered.
 pub(super) const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
+/// Time for which clients learn of a node that is not connected. `antiphon nodes` lists it for as long
+/// by default.
+const REPORTED_FOR: Duration = Duration::from_secs(86_400);
 /// Limit for the nodes in one answer, which are less than a megabyte after compression.
 const PAGE_LEN_MAX: usize = 10_000;
 /// The time by which the clock of another gateway of the region may be ahead of ours.
@@ -262,6 +265,19 @@ impl NodeList {
     /// Returns the number of nodes, or `None` if no gateway has read them yet.
     pub(super) fn counts(&self) -> Option<NodeCounts> {
         (self.read_secs > 0).then_some(self.counts)
+    }
+
+    /// Returns the numbers of nodes that were connected recently and are not now, by collective.
+    pub(super) fn disconnected(&self) -> BTreeMap<Collective, u64> {
+        let oldest = self.begun.unix.saturating_sub(REPORTED_FOR).as_secs();
+        let is_recent = |node: &&Node| node.disconnected_at_secs().is_some_and(|at| at >= oldest);
+        let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+        for node in self.nodes.values().filter(is_recent) {
+            for collective in node.collectives.split(BETWEEN) {
+                *counts.entry(collective).or_default() += 1;
+            }
+        }
+        counts.into_iter().filter_map(|(name, count)| Some((name.parse().ok()?, count))).collect()
     }
 
     /// Takes over the nodes whose state another gateway has noticed later than this one.

@@ -149,6 +149,15 @@ impl Node {
         }
     }
 
+    /// Returns when the node was last seen, if the last complete reading did not show it. Unlike for
+    /// [`Self::absence`], a node that may be changing servers counts, because it misses requests too.
+    pub(super) fn disconnected_at_secs(&self) -> Option<u64> {
+        match self.state {
+            State::Missed { absence, .. } | State::Absent(absence) => Some(absence.seen_secs),
+            State::Connected | State::Stopping { .. } => None,
+        }
+    }
+
     pub(super) fn view(&self, name: &str, read_secs: u64) -> NodeView {
         let (state, seen_secs) = match self.state {
             State::Connected | State::Stopping { .. } => {

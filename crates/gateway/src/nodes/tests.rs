@@ -66,6 +66,19 @@ fn a_node_has_left_when_it_has_not_returned_in_time() {
 }
 
 #[test]
+fn disconnected_nodes_are_counted_at_once_and_for_a_day() {
+    let counts = |list: &NodeList| list.disconnected().into_values().collect::<Vec<_>>();
+    let mut list = NodeList::new(now(0));
+    read(&mut list, 2, &["a", "b", "c"]);
+    read(&mut list, 4, &["a"]);
+    assert_eq!(counts(&list), [2, 2], "in each of their collectives");
+    read(&mut list, 24 * 60, &["a", "b"]);
+    assert_eq!(counts(&list), [1, 1]);
+    read(&mut list, 25 * 60, &["a", "b"]);
+    assert!(counts(&list).is_empty());
+}
+
+#[test]
 fn a_node_whose_server_closed_the_connection_is_silent() {
     let mut list = NodeList::new(now(0));
     read(&mut list, 2, &["a", "b", "c", "d"]);

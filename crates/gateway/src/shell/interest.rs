@@ -184,12 +184,18 @@ impl Reader {
             loop {
                 let begun = Instant::now();
                 let reading = read(&monitors, &nodes, &wanted).await;
+                // If no monitor answers, the nodes may have returned long ago.
+                let counts =
+                    if reading.servers > 0 { nodes.disconnected() } else { BTreeMap::new() };
                 if is_for_core {
                     confirmations.on_duty(wanted.poll);
                     on_duty.send_replace(wanted.poll);
                     if facts.send(Event::InterestRead(reading)).await.is_err() {
                         return;
                     }
+                }
+                if facts.send(Event::DisconnectedCounted(counts)).await.is_err() {
+                    return;
                 }
                 if nodes.has_unexplained() {
                     explain_missing(&monitors, &nodes, &wanted).await;

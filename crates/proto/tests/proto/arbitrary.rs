@@ -347,10 +347,11 @@ fn order() -> impl Strategy<Value = Order> {
 fn hints() -> impl Strategy<Value = Hints> {
     let name = "[a-z]{1,20}".prop_map(|text| Agent::try_from(text).unwrap());
     let names = || vec(name.clone(), 0..5).prop_map(|names| NameList::new(&names));
-    let said = (any::<bool>(), any::<u64>(), any::<u32>(), names(), names()).prop_map(
-        |(complete, identities, read, agents, services)| CollectiveHints {
+    let said = (any::<bool>(), any::<[u64; 2]>(), any::<u32>(), names(), names()).prop_map(
+        |(complete, [identities, disconnected], read, agents, services)| CollectiveHints {
             complete,
             identities,
+            disconnected,
             read: Duration::from_secs(read.into()),
             agents,
             services,

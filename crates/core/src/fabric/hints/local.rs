@@ -44,6 +44,8 @@ pub(crate) struct Known {
     /// The identities that were seen since, or are configured, with their times. None of them is in
     /// `read`.
     fresh: BTreeMap<IdentityHash, Duration>,
+    /// The number of known nodes that are not connected.
+    pub(crate) disconnected: u64,
     pub(crate) agents: NameList,
     pub(crate) services: NameList,
     /// The services that were found since the last reading began, with their times. Limit:
@@ -225,6 +227,17 @@ impl Local {
         is_new
     }
 
+    /// Records the numbers of known nodes that are not connected. Returns true if one has changed.
+    pub(crate) fn set_disconnected(&mut self, counts: &BTreeMap<Collective, u64>) -> bool {
+        let mut has_changed = false;
+        for (collective, known) in &mut self.collectives {
+            let count = counts.get(collective).copied().unwrap_or(0);
+            has_changed |= known.disconnected != count;
+            known.disconnected = count;
+        }
+        has_changed
+    }
+
     /// Forgets identities that are too old. These include the last reading, if a sibling reads the
     /// brokers now. Returns true if anything changed.
     pub(crate) fn expire(&mut self, now: Duration, siblings_read: bool) -> bool {
@@ -242,6 +255,7 @@ impl Local {
             known.fresh.retain(|_, seen| *seen > horizon);
             if self.read.is_none() {
                 known.read = Vec::new();
+                known.disconnected = 0;
             }
         }
         self.count_fresh();

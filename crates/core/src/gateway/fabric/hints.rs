@@ -1,7 +1,11 @@
 //! Hints about our own region: which nodes, agents and services it has. They are read from the
 //! brokers, completed by what passing messages show, and advertised to other regions.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use antiphon_wire::{Agent, Collective, Identity, lifecycle_identity};
 
@@ -246,6 +250,12 @@ impl Hinting {
         }
     }
 
+    pub(crate) fn on_disconnected(&mut self, counts: &BTreeMap<Collective, u64>, now: Now) {
+        if self.local.set_disconnected(counts) {
+            self.touch(now);
+        }
+    }
+
     /// Notes that a node was seen on our broker, in this collective or in an unknown one.
     pub(crate) fn on_node_seen(
         &mut self,
@@ -354,10 +364,11 @@ impl Hinting {
             let identities = advertised.count(collective, known) as u64;
             // A host that only offers services has no identity.
             let has_services = self.reads && known.services.iter().next().is_some();
-            if identities > 0 || complete || has_services {
+            if identities > 0 || complete || has_services || known.disconnected > 0 {
                 let hints_of_collective = CollectiveHints {
                     complete,
                     identities,
+                    disconnected: known.disconnected,
                     read: local.read_at(),
                     agents: known.agents.clone(),
                     services: known.services.clone(),

@@ -70,6 +70,7 @@ impl Answering<'_> {
         let mut answer = ReachAnswer {
             sequence: question.sequence,
             gateway: gateway.me.gateway.to_string(),
+            region: Some(gateway.region().to_string()),
             is_ready: gateway.is_ready(),
             carried: self.evidence.carried,
             receipt_wait_ms: millis(self.receipt_wait()),
@@ -177,6 +178,7 @@ impl Answering<'_> {
             nodes: self.nodes(&view.region),
             clock: self.clock(view),
             has_agent: self.has_agent(&view.region),
+            disconnected: self.disconnected(&view.region),
             ..RegionReport::default()
         };
         if !report.is_local {
@@ -267,6 +269,17 @@ impl Answering<'_> {
             index.is_some_and(|index| index.hints.complete && index.hints.agents.contains(agent))
                 && (*gateway == me.gateway || adverts.is_live(gateway, &fabric.routes))
         })
+    }
+
+    /// Returns the number of a region's known nodes that are not connected. The latest reading counts,
+    /// because a gateway keeps advertising its own for a while after a sibling has taken over.
+    fn disconnected(&self, region: &RegionId) -> u64 {
+        let Gateway { adverts, fabric, me, .. } = self.gateway;
+        let live = adverts.hints().of_region(region).filter(|(gateway, _)| {
+            **gateway == me.gateway || adverts.is_live(gateway, &fabric.routes)
+        });
+        let readings = live.filter_map(|(_, hints)| hints.get(&self.question.collective));
+        readings.max_by_key(|index| index.hints.read).map_or(0, |index| index.hints.disconnected)
     }
 
     fn clock(&self, view: &RegionView) -> Option<ClockRange> {

@@ -49,6 +49,7 @@ pub(super) fn hints_of(
     let summary = CollectiveHints {
         complete,
         identities: nodes.len() as u64,
+        disconnected: 0,
         read: Duration::from_secs(7),
         agents: NameList::default(),
         services: NameList::new(&services),

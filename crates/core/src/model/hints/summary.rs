@@ -43,6 +43,9 @@ pub struct CollectiveHints {
     pub complete: bool,
     /// The number of identities.
     pub identities: u64,
+    /// The number of nodes that were connected within the last day, and are not now.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub disconnected: u64,
     /// The time of the reading, in whole seconds since 1970-01-01 UTC. Zero if the servers were
     /// never read. Later readings that find no change are not advertised.
     pub read: Duration,
@@ -74,4 +77,8 @@ pub struct Slice {
     pub shards: u16,
     /// The identities in this shard.
     pub filter: Filter,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
