@@ -1,10 +1,11 @@
 //! The command line.
 
 mod examples;
+mod except;
 mod groups;
 mod missing;
 
-use std::ffi::OsString;
+use std::{ffi::OsString, path::PathBuf};
 
 use antiphon_client::cli::{FactsArgs, FindArgs, PingArgs, PlaybookCommand, ReqArgs, TasksCommand};
 use antiphon_core::RegionId;
@@ -37,7 +38,7 @@ use crate::{
     The manual begins at docs/README.md, in /usr/share/doc/antiphon or in the source tree."
 )]
 #[command(subcommand_required = true, arg_required_else_help = true)]
-#[command(mut_subcommands = missing::add)]
+#[command(mut_subcommands = missing::add, mut_subcommands = except::add)]
 pub struct Cli {
     /// The command to run.
     #[command(subcommand)]
@@ -45,6 +46,9 @@ pub struct Cli {
     /// The regions that may be missing from the result of a command that asks nodes.
     #[arg(skip)]
     pub allow_missing_regions: Vec<String>,
+    /// The files with the nodes that such a command leaves out.
+    #[arg(skip)]
+    pub except: Vec<PathBuf>,
 }
 
 impl Cli {
@@ -68,9 +72,10 @@ impl Cli {
             return Err(clap::Error::raw(ErrorKind::InvalidValue, text + "\n"));
         }
         let allow_missing_regions = missing::read(&matches);
+        let except = except::read(&matches);
         let cli =
             Self::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))?;
-        Ok(Self { allow_missing_regions, ..cli })
+        Ok(Self { allow_missing_regions, except, ..cli })
     }
 }
 

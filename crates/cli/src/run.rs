@@ -22,7 +22,7 @@ use crate::{
 /// Runs a command and returns its exit code.
 pub(crate) fn run(cli: Cli, commit: Option<&str>) -> Result<ExitCode, Failure> {
     let read = |resource, args| block_on(read::run(&resource, &args));
-    let ask = |ask| choria::run(ask, &cli.allow_missing_regions);
+    let ask = |ask| choria::run(ask, &cli.allow_missing_regions, &cli.except);
     match cli.command {
         Command::Gateway(command) => gateway::run(command),
         Command::Config(command) => config::run(command).map(Into::into),

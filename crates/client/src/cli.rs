@@ -9,6 +9,7 @@ mod discovery;
 mod error;
 mod facts;
 mod find;
+mod job;
 mod link;
 mod missing;
 mod names;
@@ -127,6 +128,7 @@ async fn connected(
         client.memory = Memory::of(&client.config, environment);
     }
     client.allow_missing_regions(&environment.allow_missing_regions);
+    client.keep_jobs(environment);
     Ok(client)
 }
 

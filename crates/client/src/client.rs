@@ -19,8 +19,10 @@ use tokio_util::sync::CancellationToken;
 use crate::config::sources::SourceSettings;
 use crate::config::{AskGateways, Config, Profile};
 use crate::connection::{Connection, ConnectionError, ConnectionEvent};
+use crate::environment::Environment;
 use crate::fabric::Fabric;
 use crate::groups::{groups, only_for};
+use crate::job::{Job, JobError, JobSettings};
 use crate::reach::{Memory, Sent};
 use crate::regions::Regions;
 use crate::request::{Ask, RequestError, Route, SignedRequest, new_request_id, reply_subject};
@@ -38,6 +40,14 @@ pub struct Client {
     pub(crate) fabric: Option<Arc<dyn Fabric>>,
     /// The client's own region, if it has a fabric and its configuration names the region.
     pub(crate) own_region: Option<String>,
+    /// The region of the gateways on the client's broker, once they have reported it.
+    pub(crate) gateway_region: Option<String>,
+    /// True if the gateways were asked about a request, even if none has answered.
+    pub(crate) has_asked_gateways: bool,
+    /// `None` if commands neither leave out nodes nor store those that they have asked.
+    pub(crate) job_settings: Option<JobSettings>,
+    /// The job to which the current requests belong.
+    pub(crate) job: Job,
     pub(crate) allow_missing_regions: Vec<String>,
     pub(crate) ask_gateways: AskGateways,
     pub(crate) memory: Memory,
@@ -78,6 +88,9 @@ pub enum ExchangeError {
     /// A name is not valid in a subject.
     #[error(transparent)]
     Id(#[from] IdError),
+    /// The request was not sent, because its nodes could not be added to the stored file of its job.
+    #[error("no further node was asked")]
+    Job(#[from] JobError),
     /// The request would go to all nodes, which the configuration forbids.
     #[error(
         "{} forbids requests to all nodes (require_client_filter); add a filter with -F, -C, -I, -W or -S",
@@ -133,6 +146,10 @@ impl Client {
             sources,
             fabric: None,
             own_region: None,
+            gateway_region: None,
+            has_asked_gateways: false,
+            job_settings: None,
+            job: Job::default(),
             allow_missing_regions,
             ask_gateways,
             memory: Memory::default(),
@@ -154,6 +171,12 @@ impl Client {
     /// Lets commands accept that these regions are missing, besides the configured ones.
     pub fn allow_missing_regions(&mut self, regions: &[String]) {
         self.allow_missing_regions.extend_from_slice(regions);
+    }
+
+    /// Lets commands leave out the nodes of [`Environment::except`], and store those that they have asked
+    /// if they miss others.
+    pub fn keep_jobs(&mut self, environment: &Environment) {
+        self.job_settings = Some(JobSettings::of(environment));
     }
 
     /// Checks that requests to the nodes of this filter are allowed.
@@ -269,6 +292,9 @@ impl Exchange<'_> {
             () = client.stop.cancelled() => return Ok(Instant::now()),
             requests = self.sign(ask, &groups) => requests?,
         };
+        if let Targets::Nodes(nodes) = targets {
+            self.client.job.on_send(&self.id, nodes)?;
+        }
         let begin = Instant::now();
         let earlier = self.client.last_sent.as_ref().map_or(0, |sent| sent.messages);
         let messages = groups.iter().map(|group| group.len().max(1) as u64).sum::<u64>();
@@ -365,11 +391,22 @@ impl Exchange<'_> {
                 ConnectionEvent::Message { at, .. } if at > deadline => return Ok(Next::TimedOut),
                 ConnectionEvent::Message { at, subscription, payload, origin } => {
                     if Some(subscription) == self.subscription {
-                        return Ok(self.client.read_reply(at, payload, origin.as_ref()));
+                        let next = self.client.read_reply(at, payload, origin.as_ref());
+                        if let Next::Answer { transport, .. } = &next {
+                            self.client
+                                .job
+                                .on_reply(&self.id, transport.sender().unwrap_or_default());
+                        }
+                        return Ok(next);
                     }
                 }
             }
         }
+    }
+
+    /// Adds the answers so far to the stored file of the job, if there is one.
+    pub(crate) fn save_answers(&mut self) -> Result<(), ExchangeError> {
+        Ok(self.client.job.save()?)
     }
 
     /// Waits for `pause`. Returns false if the user interrupts the command in the meantime.

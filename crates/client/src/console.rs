@@ -70,10 +70,14 @@ impl Console {
     /// Reads the whole input, in any supported encoding.
     ///
     /// # Errors
-    /// Returns an error if the stream cannot be read.
+    /// Returns an error if the stream cannot be read, or is too long.
     pub fn read_input(&mut self) -> io::Result<String> {
         let mut bytes = Vec::new();
-        (&mut self.input).take(INPUT_BYTES_MAX).read_to_end(&mut bytes)?;
+        (&mut self.input).take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes)?;
+        if bytes.len() as u64 > INPUT_BYTES_MAX {
+            let problem = format!("it has more than {} MiB; use a file", INPUT_BYTES_MAX >> 20);
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, problem));
+        }
         Ok(Text::decode(&bytes).content)
     }
 }

@@ -21,7 +21,7 @@ pub use external::ExternalError;
 pub(crate) use external::REPLY as EXTERNAL_REPLY;
 pub use inventory::InventoryError;
 pub(crate) use inventory::{GROUP, Validation};
-pub(crate) use list::is_full_name;
+pub(crate) use list::{Excluded, is_full_name};
 pub use list::{ListError, ListFormat, parse_list};
 pub use puppetdb::{FilterProblem, PuppetDbError};
 pub(crate) use source::{Source, Wanted};

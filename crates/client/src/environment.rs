@@ -6,6 +6,9 @@ use std::sync::Arc;
 
 use crate::fabric::Fabric;
 
+/// The names of files that stand for standard input.
+const INPUT_NAMES: [&str; 3] = ["-", "/dev/stdin", "/dev/fd/0"];
+
 /// Environment variables, the working folder, and whether the user is root. They are read once, so
 /// that tests can set them.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +24,9 @@ pub struct Environment {
     pub fabric: Option<Arc<dyn Fabric>>,
     /// The regions that may be missing, besides the configured ones. `all` means every region.
     pub allow_missing_regions: Vec<String>,
+    /// The files with nodes that `req`, `find`, `tasks run` and playbooks leave out. `-` is standard
+    /// input.
+    pub except: Vec<PathBuf>,
 }
 
 impl Environment {
@@ -38,9 +44,10 @@ impl Environment {
         Self { root, own_input: true, ..Self::new(variables, folder) }
     }
 
-    /// Returns true if the standard input of the process may contain a list of nodes.
+    /// Returns true if the standard input of the process may contain a list of nodes to ask.
     pub(crate) fn has_own_input(&self) -> bool {
-        self.own_input
+        let is_input = |path: &PathBuf| INPUT_NAMES.iter().any(|name| path.as_os_str() == *name);
+        self.own_input && !self.except.iter().any(is_input)
     }
 
     /// Returns a variable. `None` if it is not set or empty.

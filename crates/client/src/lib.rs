@@ -20,6 +20,7 @@ mod expression;
 mod fabric;
 mod filter;
 mod groups;
+mod job;
 mod limit;
 mod openbolt;
 pub mod playbook;
@@ -47,6 +48,7 @@ pub use fabric::{Fabric, MissingRegion, ReachFuture, ReachQuery, away_line};
 pub use filter::{
     FactFilterError, FilterError, FilterWords, RegexError, literal_identities, parse_fact,
 };
+pub use job::JobError;
 pub use limit::{Limit, LimitError, Pick};
 pub use request::{Ask, RequestError, new_request_id};
 pub use results::{Results, RpcReply, Stats, Status};

@@ -26,6 +26,13 @@ pub(crate) struct Groups<'a> {
     pub(crate) left_out: Vec<&'a str>,
 }
 
+/// A second group with the targets of a region. It is left out if another region has its name.
+#[derive(Clone, Copy)]
+pub(crate) struct Alias<'a> {
+    pub(crate) region: &'a str,
+    pub(crate) name: &'a str,
+}
+
 #[derive(Serialize)]
 struct Inventory<'a> {
     groups: Vec<Group<'a>>,
@@ -46,10 +53,14 @@ struct Config<'a> {
 
 impl<'a> Groups<'a> {
     /// Sorts nodes into groups. Each comes with its region.
-    pub(crate) fn new(nodes: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+    pub(crate) fn new(
+        nodes: impl Iterator<Item = (&'a str, &'a str)>,
+        alias: Option<Alias<'_>>,
+    ) -> Self {
         let nodes: Vec<_> = nodes.map(|(region, node)| (group_name(region), node)).collect();
         let mut reserved: BTreeSet<_> = nodes.iter().map(|(group, _)| group.as_str()).collect();
         reserved.extend([ALL, LOCALHOST]);
+        reserved.extend(alias.map(|alias| alias.name));
         let mut groups = Self { targets: BTreeMap::new(), left_out: Vec::new() };
         for (group, node) in &nodes {
             if node.is_ascii() && is_plain_name(node) && !reserved.contains(node) {
@@ -57,6 +68,11 @@ impl<'a> Groups<'a> {
             } else {
                 groups.left_out.push(node);
             }
+        }
+        if let Some(Alias { region, name }) = alias
+            && let Some(targets) = groups.targets.get(&group_name(region)).cloned()
+        {
+            groups.targets.entry(name.to_owned()).or_insert(targets);
         }
         groups
     }

@@ -198,6 +198,8 @@ impl<'a, 'c> Run<'a, 'c> {
             if self.gather(group, progress).await? == Continue::No {
                 break;
             }
+            // Otherwise this batch would count as silent if the command is killed during the pause.
+            self.exchange.save_answers()?;
         }
         Ok(())
     }

@@ -21,11 +21,19 @@ pub(super) fn add(command: Command) -> Command {
 }
 
 /// Returns the values of the option.
-pub(super) fn read(mut matches: &ArgMatches) -> Vec<String> {
+pub(super) fn read(matches: &ArgMatches) -> Vec<String> {
+    values(matches, ID)
+}
+
+/// Returns the values of an option of the innermost subcommand, if that has the option.
+pub(super) fn values<T: Clone + Send + Sync + 'static>(
+    mut matches: &ArgMatches,
+    id: &str,
+) -> Vec<T> {
     while let Some((_, inner)) = matches.subcommand() {
         matches = inner;
     }
-    matches.try_get_many(ID).ok().flatten().into_iter().flatten().cloned().collect()
+    matches.try_get_many(id).ok().flatten().into_iter().flatten().cloned().collect()
 }
 
 fn option() -> Arg {

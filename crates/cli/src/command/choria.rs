@@ -2,7 +2,7 @@
 
 mod gateways;
 
-use std::{process::ExitCode, sync::Arc, time::Duration};
+use std::{path::PathBuf, process::ExitCode, sync::Arc, time::Duration};
 
 use antiphon_admin::{Report, nodes::NodesQuery};
 use antiphon_client::{
@@ -129,7 +129,11 @@ async fn missing_nodes(
 
 /// Runs the command. The client library prints its own errors, in the terms that users of Choria
 /// know.
-pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failure> {
+pub fn run(
+    ask: Ask,
+    allow_missing_regions: &[String],
+    except: &[PathBuf],
+) -> Result<ExitCode, Failure> {
     let mut environment = Environment::of_process();
     let context = Contexts::chosen().ok().flatten();
     let admin = ask.connect().map(|connect| gateway_of(connect, context.as_ref()));
@@ -143,6 +147,7 @@ pub fn run(ask: Ask, allow_missing_regions: &[String]) -> Result<ExitCode, Failu
     };
     environment.fabric = Some(Arc::new(gateways.clone()));
     environment.allow_missing_regions = allow_missing_regions.to_vec();
+    environment.except = except.to_vec();
     let asked = async {
         // A ping asks the gateway for the nodes that should answer. Other commands may not need it.
         if matches!(ask, Ask::Ping(_)) {

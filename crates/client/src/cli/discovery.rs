@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::answering::answering;
 use super::options::seconds;
-use super::reach::{Purpose, Reach};
+use super::reach::{Disconnected, Purpose, Reach};
 use super::{CommandError, Verdict};
 use crate::client::{Client, is_empty};
 use crate::config::Config;
@@ -105,6 +105,11 @@ impl Found {
         let audience =
             if self.have_answered { Audience::InRegions(regions) } else { Audience::Selected };
         self.reach.examine_last_request(audience, purpose, client, console).await;
+    }
+
+    /// Returns true if a later discovery may find further nodes.
+    pub(super) fn has_gap(&self) -> bool {
+        !self.missing.is_empty() || self.reach.has_gap()
     }
 
     /// Returns what the result lacks.
@@ -221,6 +226,7 @@ impl DiscoveryArgs {
         }
         let found = found.unwrap_or_default();
         let copies = way.source.is_none().then(|| found.copies.clone());
+        let is_for_all = way.source.is_none() && Disconnected::applies_to(filter);
         let mut found = way.found(found, start, console);
         if copies.as_ref().is_some_and(|copies| !copies.is_empty()) {
             console.warn("if two machines have one name, both execute the requests for it");
@@ -229,6 +235,9 @@ impl DiscoveryArgs {
         found.have_answered = is_broadcast;
         let heard: Vec<_> = heard.iter().map(Identity::as_str).collect();
         found.reach = Reach::of_search(finding, purpose, &heard, client, console).await;
+        if !is_for_all {
+            found.reach.disconnected = Disconnected::default();
+        }
         // After an interrupt during discovery, the nodes must not be asked.
         if client.stop.is_cancelled() {
             return Err(CommandError::Interrupted);

@@ -10,6 +10,7 @@ use crate::connect::ConnectError;
 use crate::ddl::{DdlError, InputError};
 use crate::discovery::{DiscoveryError, PuppetDbError};
 use crate::filter::{FactFilterError, FilterError};
+use crate::job::JobError;
 use crate::limit::LimitError;
 use crate::results::Stats;
 use crate::rpc::CallError;
@@ -94,6 +95,9 @@ pub enum CommandError {
     /// The limit (`--limit`) is invalid.
     #[error(transparent)]
     Limit(#[from] LimitError),
+    /// The stored file of `--except` cannot be used.
+    #[error(transparent)]
+    Job(#[from] JobError),
     /// Discovery failed.
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
@@ -219,7 +223,9 @@ impl CommandError {
     /// Returns the verdict, which determines the exit code.
     pub fn verdict(&self) -> Verdict {
         match self {
+            Self::Job(JobError::InUse { .. }) => Verdict::Partial,
             Self::Config(_)
+            | Self::Job(_)
             | Self::Ddl(_)
             | Self::Input(_)
             | Self::Filter(_)

@@ -89,6 +89,7 @@ impl FactsArgs {
             let footer = render(&results.stats, console.style);
             console.print(&format!("{report}{footer}{}", found.lacks().footer()))?;
         }
+        found.reach.disconnected.report(console);
         Ok(found.verdict(Verdict::of(&results.stats)))
     }
 

@@ -9,15 +9,16 @@ use clap::{Args, ValueEnum};
 use super::discovery::Found;
 use super::names::{leave_out, plain_names};
 use super::options::Format;
-use super::region::LOCAL;
+use super::region::{self, LOCAL};
 use super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude, connected,
-    prepare, profile, with_client,
+    job, prepare, profile, with_client,
 };
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::openbolt::{Groups, Transport};
+use crate::job::{Access, Job, JobSettings};
+use crate::openbolt::{Alias, Groups, Transport};
 
 /// The agent that discovery asks for, as in Choria. Every node has it.
 const AGENT: &str = "rpcutil";
@@ -42,8 +43,8 @@ pub struct FindArgs {
     #[arg(short = 'v', long)]
     pub verbose: bool,
     /// The region of a gateway near the client. An inventory uses it as the name of the client's own
-    /// region if the configuration does not name that, and if no answer came from this region through a
-    /// gateway.
+    /// region if neither the configuration nor a gateway on its broker names that, and if no answer came
+    /// from this region through a gateway.
     #[arg(skip)]
     pub gateway_region: Option<String>,
 }
@@ -81,6 +82,7 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let profile = profile(&self.connect, console, environment)?;
         let wanted = self.filter.wanted(AGENT, &profile.config)?;
+        let job = job::open(None, Access::Read, Some(&JobSettings::of(environment)), console)?;
         let way = self.discovery.way(&profile.config, &profile.sources, &wanted, console)?;
         if !way.asks_nodes(&wanted) && !self.connect.federations.is_empty() {
             console.warn("no node is asked, so the list may have nodes outside --federations");
@@ -94,7 +96,7 @@ impl FindArgs {
                 found
             }
         };
-        self.print(&found?, console)
+        self.print(found?, job, console)
     }
 
     /// Returns true if the output is an inventory for OpenBolt.
@@ -115,15 +117,25 @@ impl FindArgs {
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
         let configured = self.connect.configured_region(&client.config, environment)?;
-        let (found, silent) = self.discovery.answering_nodes(client, &wanted, console).await?;
+        let mut job = job::open(None, Access::Read, client.job_settings.as_ref(), console)?;
+        let (mut found, mut silent) =
+            self.discovery.answering_nodes(client, &wanted, console).await?;
+        let has_none = found.nodes.is_empty();
+        job.take_excluded(&mut found.nodes);
+        job.take_excluded(&mut silent);
+        let learned = if configured.is_none() { region::of_gateways(client).await } else { None };
         let nodes = &found.nodes;
         let is_other = |region: &String| {
             nodes.iter().any(|node| client.region(node.as_str()) == Some(region.as_str()))
         };
         let near = self.gateway_region.clone().filter(|region| !is_other(region));
-        let own = configured.or(near).unwrap_or_else(|| LOCAL.to_owned());
+        // Commands that were written without a configured name call the region `local`.
+        let alias = learned.as_deref().map(|region| Alias { region, name: LOCAL });
+        let own =
+            configured.or_else(|| learned.clone()).or(near).unwrap_or_else(|| LOCAL.to_owned());
         let names = nodes.iter().map(Identity::as_str);
-        let groups = Groups::new(names.map(|node| (client.region(node).unwrap_or(&own), node)));
+        let groups =
+            Groups::new(names.map(|node| (client.region(node).unwrap_or(&own), node)), alias);
         let transport = Transport::new(client, &wanted.collective, environment);
         console.print(&groups.inventory(&transport, &found.lacks()))?;
         transport.warnings.iter().for_each(|warning| console.warn(warning));
@@ -133,7 +145,8 @@ impl FindArgs {
         let verdict = if silent.is_empty() { Verdict::Good } else { Verdict::Partial };
         let reason = "which OpenBolt would not take for the name of a node";
         let verdict = leave_out(&groups.left_out, reason, found.verdict(verdict), console);
-        if nodes.is_empty() { Err(found.no_nodes()) } else { Ok(verdict) }
+        found.reach.disconnected.report(console);
+        job::settle(&mut job, if has_none { Err(found.no_nodes()) } else { Ok(verdict) }, console)
     }
 
     /// Runs the command with an existing client.
@@ -146,11 +159,19 @@ impl FindArgs {
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
         let wanted = self.filter.wanted(AGENT, &client.config)?;
+        let job = job::open(None, Access::Read, client.job_settings.as_ref(), console)?;
         let found = self.discovery.nodes(client, &wanted, console).await?;
-        self.print(&found, console)
+        self.print(found, job, console)
     }
 
-    fn print(&self, found: &Found, console: &mut Console) -> Result<Verdict, CommandError> {
+    fn print(
+        &self,
+        mut found: Found,
+        mut job: Job,
+        console: &mut Console,
+    ) -> Result<Verdict, CommandError> {
+        let has_none = found.nodes.is_empty();
+        job.take_excluded(&mut found.nodes);
         let nodes = &found.nodes;
         let mut verdict = found.verdict(Verdict::Good);
         if self.format.is_document() {
@@ -167,6 +188,7 @@ impl FindArgs {
                 "Discovered {count} nodes using the {method} method in {seconds:.2} seconds"
             ));
         }
-        if nodes.is_empty() { Err(found.no_nodes()) } else { Ok(verdict) }
+        found.reach.disconnected.report(console);
+        job::settle(&mut job, if has_none { Err(found.no_nodes()) } else { Ok(verdict) }, console)
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::names::plain_names;
 use super::options::seconds;
-use super::reach::{Purpose, Reach};
+use super::reach::{Disconnected, Purpose, Reach};
 use super::{
     CommandError, ConnectArgs, ExpectedRegions, FilterArgs, FormatArgs, PingedNodes, Verdict,
     conclude, with_client,
@@ -154,6 +154,9 @@ impl PingArgs {
             |name: &&String| !name.starts_with('/') && !answered.contains(&name.as_str());
         let lacking: Vec<_> = filter.identity.iter().filter(is_silent).collect();
         let mut reach = Reach::of_search(finding, purpose, &answered, client, console).await;
+        if !Disconnected::applies_to(filter) {
+            reach.disconnected = Disconnected::default();
+        }
         reach.needs_away = !lacking.is_empty();
         for name in lacking.into_iter().filter(|_| !reach.missing.away.is_empty()) {
             console.warn(&format!("{name} did not answer, and may be in a site that is away"));
@@ -215,6 +218,7 @@ impl PingArgs {
         } else {
             console.print(&ping_summary(outcome))?;
         }
+        reach.disconnected.report(console);
         if outcome.answers.is_empty() {
             return Err(reach.empty_result(CommandError::NoResponses));
         }

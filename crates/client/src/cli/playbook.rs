@@ -4,6 +4,7 @@ mod begin;
 mod duplicates;
 mod error;
 mod facts;
+mod finish;
 mod nodes;
 mod picture;
 mod plan;

@@ -1,5 +1,6 @@
 //! Reports the regions that a command did not reach, and decides whether the user accepts that.
 
+mod disconnected;
 mod fallback;
 
 use std::time::Duration;
@@ -7,6 +8,8 @@ use std::time::Duration;
 use antiphon_reach::{ALL_REGIONS, allows};
 use antiphon_wire::Collective;
 use antiphon_wire::reach::Intent;
+
+pub(super) use disconnected::Disconnected;
 
 use super::{CommandError, Verdict};
 use crate::client::Client;
@@ -40,6 +43,8 @@ impl Purpose<'_> {
 #[derive(Debug, Default)]
 pub(super) struct Reach {
     pub(super) missing: Missing,
+    /// The known nodes that a search for all nodes could not find.
+    pub(super) disconnected: Disconnected,
     allowed: Vec<String>,
     /// True if sites that are away count as missing, because a node that the user named may be in one.
     pub(super) needs_away: bool,
@@ -58,6 +63,9 @@ impl Reach {
         console: &mut Console,
     ) -> Self {
         let mut reach = Self::default();
+        if let Finding::Judged(judgement) = &finding {
+            reach.disconnected = Disconnected(judgement.disconnected.clone());
+        }
         if !matches!(finding, Finding::Unneeded) {
             reach.add(judgement_of(finding, purpose, answered, client).await, client, console);
         }
@@ -90,7 +98,9 @@ impl Reach {
 
     /// Adds a judgement, and prints what is new in it.
     fn add(&mut self, judgement: Judgement, client: &mut Client, console: &mut Console) {
-        let Judgement { missing, notes, known_regions, is_predicted, .. } = judgement;
+        let Judgement { missing, notes, known_regions, is_predicted, own_region, .. } = judgement;
+        client.has_asked_gateways = true;
+        client.gateway_region = client.gateway_region.take().or(own_region);
         if self.allowed.is_empty() && !known_regions.is_empty() {
             for pattern in &client.allow_missing_regions {
                 if !known_regions.iter().any(|region| allows(pattern, region)) {
@@ -128,6 +138,11 @@ impl Reach {
         self.missing.regions.iter().chain(away).any(|missing| !self.allows(&missing.region))
             || !(self.missing.sources.is_empty()
                 || self.allowed.iter().any(|name| name == ALL_REGIONS))
+    }
+
+    /// Returns true if a later search may find further nodes, even if the user accepts their absence.
+    pub(super) fn has_gap(&self) -> bool {
+        self.missing != Missing::default() || !self.disconnected.is_empty()
     }
 
     /// Returns the value of the option that accepts what is missing.

@@ -1,6 +1,7 @@
 //! Parses lists of nodes: text, tables, JSON, YAML, inventories of OpenBolt, or the output of
 //! `req -o json`.
 
+mod excluded;
 mod inventory;
 mod structure;
 mod table;
@@ -9,6 +10,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use antiphon_wire::{IdError, Identity};
+
+pub(crate) use excluded::Excluded;
 
 use super::Discovered;
 
@@ -55,8 +58,12 @@ pub enum ListError {
 struct Names {
     /// The names, each with its line if that is known.
     found: Vec<(String, Option<usize>)>,
-    /// Messages about nodes that are in the list but must not be asked.
+    /// Messages about lines that are ignored.
     left_out: Vec<String>,
+    /// The nodes on which the action of a result has failed.
+    failed: Vec<String>,
+    /// The nodes that were asked for a result, and did not answer.
+    silent: Vec<String>,
 }
 
 impl ListFormat {
@@ -77,22 +84,43 @@ impl ListFormat {
 /// # Errors
 /// Returns [`ListError`] if the list is invalid.
 pub fn parse_list(text: &str, format: ListFormat, origin: &Path) -> Result<Discovered, ListError> {
-    let malformed = |detail| ListError::Malformed { path: origin.to_owned(), detail };
-    let text = text.trim_start_matches('\u{feff}');
-    let names = match is_structured(text) || format == ListFormat::Yaml {
-        true => structure::names(text),
-        false => table::names(text, format != ListFormat::Text),
-    };
-    let names = names.map_err(malformed)?;
+    let names = Names::parse(text, format, origin)?;
     let mut discovered = Discovered { troubles: names.left_out, ..Discovered::default() };
-    for (name, line) in names.found {
-        let node = node(&name).map_err(|detail| {
-            let line = line.or_else(|| line_of(text, &name));
-            malformed(line.map_or(detail.clone(), |line| format!("{detail} (line {line})")))
-        })?;
-        discovered.add(node);
+    for name in names.failed {
+        discovered
+            .troubles
+            .push(format!("{name} is not asked, because it failed in these results"));
     }
+    identities(names.found, text, origin)?.into_iter().for_each(|node| discovered.add(node));
     Ok(discovered)
+}
+
+impl Names {
+    fn parse(text: &str, format: ListFormat, origin: &Path) -> Result<Self, ListError> {
+        let text = text.trim_start_matches('\u{feff}');
+        let names = if is_structured(text) || format == ListFormat::Yaml {
+            structure::names(text)
+        } else {
+            table::names(text, format != ListFormat::Text)
+        };
+        names.map_err(|detail| ListError::Malformed { path: origin.to_owned(), detail })
+    }
+}
+
+/// Checks the names that were found in a text.
+fn identities(
+    found: Vec<(String, Option<usize>)>,
+    text: &str,
+    origin: &Path,
+) -> Result<Vec<Identity>, ListError> {
+    let check = |(name, line): (String, Option<usize>)| {
+        node(&name).map_err(|detail| {
+            let line = line.or_else(|| line_of(text, &name));
+            let detail = line.map_or(detail.clone(), |line| format!("{detail} (line {line})"));
+            ListError::Malformed { path: origin.to_owned(), detail }
+        })
+    };
+    found.into_iter().map(check).collect()
 }
 
 /// Returns true if a text is JSON or YAML, and not lines with names.

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::describe::told;
-use super::store::Begun;
+use super::store::{Begun, Omitted};
 
 /// The schema of the JSON document.
 const SCHEMA: &str = "antiphon.playbook.v1";
@@ -193,6 +193,12 @@ impl Report {
             missing_regions: Vec::new(),
             away_regions: Vec::new(),
         })
+    }
+
+    /// Adds the nodes and regions without which the run started.
+    pub(crate) fn with_omitted(self, omitted: Omitted) -> Self {
+        let Omitted { skipped, missing_regions, away_regions, .. } = omitted;
+        Self { skipped: skipped.into_iter().collect(), missing_regions, away_regions, ..self }
     }
 
     /// Returns a short name for the state. A run that skipped nodes is not called good.

@@ -60,6 +60,15 @@ pub(crate) struct Omitted {
     /// The sites that were away.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) away_regions: Vec<MissingRegion>,
+    /// The numbers of known nodes that were not connected, by region.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) disconnected: BTreeMap<String, u64>,
+    /// The stored file of the job, which contains the nodes of this run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) job_file: Option<PathBuf>,
+    /// True if nodes were missed, and another run with that file would finish the same job.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) can_be_finished: bool,
 }
 
 /// The content of `run.json`.

@@ -32,7 +32,7 @@ impl TaskId {
     }
 
     /// Returns the id as it is used in requests.
-    pub(super) fn request_id(&self) -> &RequestId {
+    pub(crate) fn request_id(&self) -> &RequestId {
         &self.0
     }
 

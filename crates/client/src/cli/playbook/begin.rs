@@ -1,5 +1,6 @@
 //! `antiphon playbook run`: starts a run.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -9,19 +10,23 @@ use clap::Args;
 use serde_json::{Map, Value};
 
 use super::facts::add_facts;
+use super::finish::{self, Ended};
 use super::nodes::{Found, SearchContext, find_nodes};
 use super::plan::{outline, warn_of_missing_facts};
+use super::resume::report;
 use super::screen::Screen;
 use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
 use crate::cli::piped::refuse_list;
-use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client};
+use crate::cli::region::LOCAL;
+use crate::cli::{CommandError, ConnectArgs, FormatArgs, Verdict, client, job};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::job::{Access, Job};
 use crate::playbook::{
-    Begun, Driver, Event, Folder, Omitted, Playbook, Secrets, Setup, Store, Way, Work, check,
-    check_tasks, find_inputs, timeouts,
+    Begun, Driver, Event, Folder, Omitted, Playbook, Report, Secrets, Setup, State, Store,
+    StoreError, Way, Work, check, check_tasks, find_inputs, timeouts,
 };
 use crate::request::new_request_id;
 use crate::tasks::Source;
@@ -90,7 +95,7 @@ impl Prepared {
     /// Returns the data with which a run on these nodes starts. It does not contain secret inputs.
     pub(super) fn begun(
         &self,
-        found: Found,
+        found: &Found,
         (connect, tasks): (&ConnectArgs, &TasksFromArgs),
         client: &Client,
         environment: &Environment,
@@ -106,7 +111,7 @@ impl Prepared {
             id: format!("{}-{name}", self.playbook.name),
             caller: client.signer().caller().to_string(),
             inputs: self.inputs.clone(),
-            fleet: found.fleet,
+            fleet: found.fleet.clone(),
             timeouts: timeouts(&self.playbook, &client.config.libraries, listen),
             ..Setup::default()
         };
@@ -116,7 +121,7 @@ impl Prepared {
             way: way(connect, tasks, environment),
             folder: self.folder.clone(),
             setup: setup.without_secrets(&self.playbook),
-            collectives: found.collectives,
+            collectives: found.collectives.clone(),
             task_prefix: prefix.to_owned(),
         })
     }
@@ -141,29 +146,69 @@ impl RunPlaybookArgs {
         let store = Store::of(environment)?;
         let lock = prepared.playbook.lock.as_deref().map(|lock| store.lock(lock)).transpose()?;
         let mut client = client(&self.connect, console, environment).await?;
+        let mut job = finish::open(&prepared.playbook, Access::Append, &client, console)?;
         let context = SearchContext {
             folder: &prepared.folder,
-            own_region: &own_region(&self.connect, &prepared.config, environment)?,
+            own_region: own_region(&self.connect, &prepared, environment)?,
+            job: &job,
             region_fact: self.region_fact.as_deref(),
         };
         let found = find(&prepared, &context, &mut client, console).await?;
-        let omitted = Omitted {
-            skipped: found.skipped.clone(),
-            missing_regions: found.missing.regions.clone(),
-            away_regions: found.missing.away.clone(),
-        };
-        let begun = prepared.begun(found, (&self.connect, &self.tasks), &client, environment)?;
-        warn_of_missing_facts(&outline(&prepared.playbook, &begun.setup)?, console);
-        let folder = store.create_with(&begun, &omitted, &prepared.text)?;
+        let mut begun =
+            prepared.begun(&found, (&self.connect, &self.tasks), &client, environment)?;
+        warn_of_missing_facts(
+            &outline(&prepared.playbook, &begun.setup, &found.excluded)?,
+            console,
+        );
+        begun.setup.fleet.remove(&found.excluded);
+        let mut omitted = finish::omitted(&prepared.playbook, &found);
+        if omitted.can_be_finished {
+            job::store(&mut job, &client, console);
+        }
+        // Programs and webhooks must not run again for a job that has no node left.
+        if begun.setup.fleet.regions.is_empty() && !found.excluded.is_empty() {
+            let report = empty_report(prepared.playbook, &begun, omitted.clone())?;
+            let result = self.print_empty(&report, console);
+            return finish::conclude(
+                job,
+                Ended { report: &report, omitted, result },
+                &client,
+                console,
+            );
+        }
+        omitted.job_file = job.path().map(|path| environment.folder.join(path));
+        finish::reserve(&mut job, &begun.setup.fleet)?;
+        let folder = store.create_with(&begun, &omitted, &prepared.text).inspect_err(|_| {
+            job.release_all_but(&BTreeSet::new()).ok();
+        })?;
         screen.begin(&begun);
         let inputs = prepared.inputs;
         let tasks = prepared.tasks;
-        let run = Running { playbook: prepared.playbook, folder, begun, inputs, tasks };
+        let run = Running { playbook: prepared.playbook, folder, begun, inputs, tasks, job };
         let verdict = run.drive(&mut client, console, &mut screen, |_| vec![Event::Started]).await;
         client.close().await;
         drop(lock);
         verdict
     }
+
+    /// Prints the report of a run that does not start, because no node is left.
+    fn print_empty(
+        &self,
+        report: &Report,
+        console: &mut Console,
+    ) -> Result<Verdict, PlaybookError> {
+        if self.format.is_document() {
+            console.print(&self.format.write(report, 2))?;
+        }
+        Ok(if report.skipped.is_empty() { Verdict::Good } else { Verdict::Partial })
+    }
+}
+
+/// Returns the report of a run without any step.
+fn empty_report(playbook: Playbook, begun: &Begun, omitted: Omitted) -> Result<Report, StoreError> {
+    let report = Report::new(playbook, begun, &[], false)
+        .map_err(|source| StoreError::Journal { run: begun.setup.id.clone(), source })?;
+    Ok(Report { state: State::Good, next: None, ..report.with_omitted(omitted) })
 }
 
 /// Returns the current time in milliseconds since 1970.
@@ -172,13 +217,18 @@ pub(super) fn since_1970_ms() -> u64 {
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Returns the client's own region.
+/// Returns the name of the client's own region: the configured one, or `local` for a playbook that
+/// calls it so. Returns `None` if the gateways are to name it.
 pub(super) fn own_region(
     connect: &ConnectArgs,
-    config: &Config,
+    prepared: &Prepared,
     environment: &Environment,
-) -> Result<String, PlaybookError> {
-    Ok(connect.own_region(config, environment).map_err(CommandError::from)?)
+) -> Result<Option<String>, CommandError> {
+    let names_local = prepared.playbook.all_steps().iter().any(|step| {
+        matches!(&step.work, Work::Steps { rollout: Some(rollout), .. } if rollout.names_region(LOCAL))
+    });
+    let configured = connect.configured_region(&prepared.config, environment)?;
+    Ok(configured.or_else(|| names_local.then(|| LOCAL.to_owned())))
 }
 
 /// Finds the nodes of a playbook, with the facts that its rollouts need.
@@ -206,6 +256,7 @@ pub(super) struct Running {
     /// All inputs, including secret ones.
     pub(super) inputs: Map<String, Value>,
     pub(super) tasks: Option<Source>,
+    pub(super) job: Job,
 }
 
 impl Running {
@@ -217,7 +268,7 @@ impl Running {
         screen: &mut Screen,
         first: impl FnOnce(crate::playbook::Taken) -> Vec<Event>,
     ) -> Result<Verdict, PlaybookError> {
-        let Self { playbook, folder, begun, inputs, tasks } = self;
+        let Self { playbook, folder, begun, inputs, tasks, job } = self;
         let run = folder.id.clone();
         let failed = |source| PlaybookError::Drive { run: run.clone(), source };
         // The first Ctrl-C stops the run in an orderly way, so the client must still receive
@@ -228,11 +279,16 @@ impl Running {
         if let Some(source) = tasks {
             driver.set_tasks(source);
         }
+        client.job = job;
         let driven = driver.drive(client, screen, first(taken)).await;
+        let job = std::mem::take(&mut client.job);
         screen.finish();
         drop(driver);
         let outcome = driven.map_err(failed)?;
-        super::show::conclude(&playbook, &folder, &begun, &outcome, screen.format(), console)
+        let report = report(&folder, &begun, &playbook)?;
+        let result = super::show::conclude(&report, &folder, &outcome, screen.format(), console);
+        let ended = Ended { report: &report, omitted: folder.omitted()?, result };
+        finish::conclude(job, ended, client, console)
     }
 }
 

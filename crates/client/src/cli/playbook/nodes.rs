@@ -11,12 +11,13 @@ use serde_json::Map;
 
 use super::PlaybookError;
 use super::duplicates::answering_twice;
-use crate::cli::reach::Reach;
-use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery};
+use crate::cli::reach::{Disconnected, Reach};
+use crate::cli::{CommandError, DiscoveryArgs, FilterArgs, discovery, job, region};
 use crate::cli::{answering::answering, progress::call_with_bar};
 use crate::client::Client;
 use crate::console::Console;
 use crate::fabric::Missing;
+use crate::job::Job;
 use crate::limit::{Limit, Pick};
 use crate::playbook::{Fleet, Name, Playbook, some_nodes};
 use crate::program::{Program, Variables};
@@ -36,7 +37,13 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 /// The nodes of a playbook.
 #[derive(Default)]
 pub(super) struct Found {
+    /// The nodes, with the excluded ones, because a rollout may name their regions or racks.
     pub(super) fleet: Fleet,
+    /// The nodes of the fleet that `--except` leaves out.
+    pub(super) excluded: BTreeSet<Name>,
+    pub(super) disconnected: Disconnected,
+    /// True if a later search may find further nodes.
+    pub(super) has_gap: bool,
     /// The collectives of nodes that are not asked in the main collective.
     pub(super) collectives: BTreeMap<Name, String>,
     /// The regions that were not reached, which the user accepts.
@@ -61,10 +68,18 @@ struct Members {
 pub(super) struct SearchContext<'a> {
     /// The folder of the playbook.
     pub(super) folder: &'a Path,
-    /// The region of nodes whose answers pass no gateway.
-    pub(super) own_region: &'a str,
+    /// The region of nodes whose answers pass no gateway. `None` if the gateways are to name it.
+    pub(super) own_region: Option<String>,
+    pub(super) job: &'a Job,
     /// The name of a fact that contains the region instead.
     pub(super) region_fact: Option<&'a str>,
+}
+
+/// Returns the node sets that the steps of a playbook use, with their names.
+pub(super) fn used_sets(playbook: &Playbook) -> Vec<(&String, &NodeSet)> {
+    let steps = playbook.all_steps();
+    let used: BTreeSet<_> = steps.iter().filter_map(|step| step.on.as_ref()).collect();
+    playbook.nodes.iter().filter(|(name, _)| used.contains(name)).collect()
 }
 
 /// Finds all nodes that the steps of a playbook use.
@@ -76,9 +91,7 @@ pub(super) async fn find_nodes(
     console: &mut Console,
 ) -> Result<Found, PlaybookError> {
     let mut found = Found::default();
-    let steps = playbook.all_steps();
-    let used: BTreeSet<_> = steps.iter().filter_map(|step| step.on.as_ref()).collect();
-    for (name, set) in playbook.nodes.iter().filter(|(name, _)| used.contains(name)) {
+    for (name, set) in used_sets(playbook) {
         let wrong = |detail: String| PlaybookError::Nodes { set: name.clone(), detail };
         let set = set.expand(values);
         let Members { collective, mut nodes, mut silent, duplicates, reach } =
@@ -89,7 +102,11 @@ pub(super) async fn find_nodes(
                 allow: reach.option_to_accept(),
             });
         }
+        let own_region = region::name(context.own_region.as_deref(), client).await;
+        found.has_gap |= reach.has_gap();
+        found.disconnected.0.extend(reach.disconnected.0);
         found.missing.add(reach.missing);
+        context.job.take_excluded(&mut silent);
         if !silent.is_empty() {
             let names = some_nodes(silent.iter().map(Identity::as_str), NAMED);
             console.warn(&format!("ignored nodes that do not answer: {names}"));
@@ -99,6 +116,9 @@ pub(super) async fn find_nodes(
             return Err(wrong(detail));
         }
         nodes.sort();
+        let excluded = context.job.take_excluded(&mut nodes);
+        job::report_effect(excluded.len(), nodes.len(), client, console);
+        found.excluded.extend(excluded.iter().map(|node| node.as_str().into()));
         if let Some(limit) = set.limit {
             if limit.of_at_least_one(nodes.len() + silent.len()) <= nodes.len() {
                 // Other nodes take the places of the silent ones.
@@ -116,11 +136,12 @@ pub(super) async fn find_nodes(
         };
         check_names(&nodes, &duplicates).map_err(wrong)?;
         needs(&set, &nodes, client, console).await.map_err(wrong)?;
+        nodes.extend(excluded);
         let facts = regions_by_fact(context, &nodes, client, console).await.map_err(wrong)?;
         for node in &nodes {
             let known = client.region(node.as_str()).map(str::to_owned);
             let region = facts.get(node.as_str()).cloned().or(known);
-            let region = region.unwrap_or_else(|| context.own_region.to_owned());
+            let region = region.unwrap_or_else(|| own_region.clone());
             found.fleet.add(name, node.as_str(), &region);
             if let Some(collective) = &set.collective {
                 found.collectives.insert(node.as_str().into(), collective.clone());
@@ -256,7 +277,10 @@ async fn regions_by_fact(
     };
     let regions: BTreeMap<_, _> =
         answers.iter().filter_map(|(node, data)| Some((node.clone(), value(data)?))).collect();
-    match nodes.iter().find(|node| !regions.contains_key(node.as_str())) {
+    match nodes
+        .iter()
+        .find(|node| !regions.contains_key(node.as_str()) && !context.job.excludes(node))
+    {
         Some(node) => Err(format!("{node} has no fact {fact}, which should contain its region")),
         None => Ok(regions),
     }

@@ -1,10 +1,12 @@
 //! `antiphon playbook check` and `plan`: check a playbook, and show what it would do.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use antiphon_output::document::sorted;
-use antiphon_playbook::{Group, Name, Rollout, Step, Steps, Values, Wave, Work, place, waves};
+use antiphon_playbook::{
+    Group, Name, Rollout, Step, Steps, Values, Wave, Work, place, remaining_waves, waves,
+};
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -12,11 +14,12 @@ use serde_json::{Map, Value};
 
 use super::begin::{Prepared, find, own_region};
 use super::nodes::SearchContext;
-use super::{FileArgs, PlaybookError, TasksFromArgs, pairs, read, wrong};
-use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
+use super::{FileArgs, PlaybookError, TasksFromArgs, finish, pairs, read, wrong};
+use crate::cli::{ConnectArgs, FormatArgs, Verdict, client, job};
 use crate::console::Console;
 use crate::environment::Environment;
 use crate::fabric::Missing;
+use crate::job::Access;
 use crate::playbook::{Playbook, Secrets, Setup, check, some_nodes};
 use crate::text::clean;
 
@@ -150,18 +153,18 @@ impl PlanArgs {
     ) -> Result<Verdict, PlaybookError> {
         let prepared = Prepared::new(&self.file, (&self.connect, &self.tasks), environment).await?;
         let mut client = client(&self.connect, console, environment).await?;
+        let mut job = finish::open(&prepared.playbook, Access::Read, &client, console)?;
         let context = SearchContext {
             folder: &prepared.folder,
-            own_region: &own_region(&self.connect, &prepared.config, environment)?,
+            own_region: own_region(&self.connect, &prepared, environment)?,
+            job: &job,
             region_fact: self.region_fact.as_deref(),
         };
-        let found = find(&prepared, &context, &mut client, console).await;
-        let missing = found.as_ref().map(|found| found.missing.clone()).unwrap_or_default();
-        let begun = found.and_then(|found| {
-            prepared.begun(found, (&self.connect, &self.tasks), &client, environment)
-        });
+        let found = find(&prepared, &context, &mut client, console).await?;
+        let begun = prepared.begun(&found, (&self.connect, &self.tasks), &client, environment);
         client.close().await;
-        let planned = outline(&prepared.playbook, &begun?.setup)?;
+        let missing = found.missing;
+        let planned = outline(&prepared.playbook, &begun?.setup, &found.excluded)?;
         warn_of_missing_facts(&planned, console);
         if self.format.is_document() {
             let document =
@@ -171,17 +174,22 @@ impl PlanArgs {
             let named = if self.verbose { usize::MAX } else { NAMED };
             console.print(&clean(&(text(&planned, named) + &missing.footer())))?;
         }
-        Ok(Verdict::Good)
+        found.disconnected.report(console);
+        job::settle(&mut job, Ok(Verdict::Good), console)
     }
 }
 
-/// Returns the plans of all steps.
+/// Returns the plans of all steps, without the excluded nodes of the fleet.
 ///
 /// # Errors
 /// Returns an error if the regions of a rollout do not match the nodes.
-pub(super) fn outline(playbook: &Playbook, setup: &Setup) -> Result<Vec<Planned>, PlaybookError> {
+pub(super) fn outline(
+    playbook: &Playbook,
+    setup: &Setup,
+    excluded: &BTreeSet<Name>,
+) -> Result<Vec<Planned>, PlaybookError> {
     let values = setup.values(playbook, Secrets::Masked);
-    let mut outline = Outline { setup, values, planned: Vec::new() };
+    let mut outline = Outline { setup, excluded, values, planned: Vec::new() };
     outline.steps(&playbook.steps, 0, &[])?;
     for (name, steps) in [
         ("on success", &playbook.on_success),
@@ -198,6 +206,7 @@ pub(super) fn outline(playbook: &Playbook, setup: &Setup) -> Result<Vec<Planned>
 
 struct Outline<'a> {
     setup: &'a Setup,
+    excluded: &'a BTreeSet<Name>,
     values: Values,
     planned: Vec<Planned>,
 }
@@ -218,7 +227,7 @@ impl Outline<'_> {
         let undo = step.undo.as_ref().map(|undo| undo.expand(&self.open_values()).to_string());
         let mut regions: BTreeMap<Name, Vec<Name>> = BTreeMap::new();
         if step.on.is_some() {
-            for node in &nodes {
+            for node in nodes.iter().filter(|node| !self.excluded.contains(*node)) {
                 let region = self.setup.fleet.region(node).cloned();
                 regions.entry(region.unwrap_or_else(|| "".into())).or_default().push(node.clone());
             }
@@ -248,7 +257,13 @@ impl Outline<'_> {
         rollout: &Rollout,
         nodes: &[Name],
     ) -> Result<Vec<PlannedWave>, PlaybookError> {
-        let waves = waves(rollout, &self.setup.fleet, nodes);
+        let fleet = &self.setup.fleet;
+        let left: Vec<_> =
+            nodes.iter().filter(|node| !self.excluded.contains(*node)).cloned().collect();
+        // A region or rack whose nodes are all excluded is not a mistake in the playbook.
+        let waves = waves(rollout, fleet, &left).or_else(|_| {
+            waves(rollout, fleet, nodes).map(|_| remaining_waves(rollout, fleet, &left))
+        });
         let waves =
             waves.map_err(|detail| PlaybookError::Waves { step: step.name.clone(), detail })?;
         let planned = |wave: Wave| PlannedWave {

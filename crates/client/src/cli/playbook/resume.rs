@@ -4,13 +4,13 @@ use clap::{Args, ValueEnum};
 
 use super::begin::Running;
 use super::screen::Screen;
-use super::{PlaybookError, TasksFromArgs, pairs};
+use super::{PlaybookError, TasksFromArgs, finish, pairs};
 use crate::cli::{ConnectArgs, FormatArgs, Verdict, client};
 use crate::console::Console;
 use crate::environment::Environment;
+use crate::job::Job;
 use crate::playbook::{
-    Begun, Decision, Event, Folder, Omitted, Playbook, Report, State, Store, StoreError, Way,
-    find_inputs,
+    Begun, Decision, Event, Folder, Playbook, Report, State, Store, StoreError, Way, find_inputs,
 };
 
 /// Options of `antiphon playbook resume`.
@@ -113,7 +113,13 @@ impl ResumeArgs {
         let tasks =
             TasksFromArgs { server: begun.way.server.clone(), modules: begun.way.modules.clone() };
         let tasks = tasks.source(&playbook, &client.config, environment).await?;
-        let run = Running { playbook, folder, begun, inputs, tasks };
+        // A run that has ended has released its remaining nodes, and later runs may have asked them.
+        let job = if done {
+            Job::default()
+        } else {
+            finish::reopen(&folder.omitted()?, &begun.setup.fleet, console)
+        };
+        let run = Running { playbook, folder, begun, inputs, tasks, job };
         let verdict = run.drive(&mut client, console, &mut screen, |taken| match (done, purpose) {
             (true, _) => vec![Event::Undo],
             (false, _) if taken.is_new => vec![Event::Started],
@@ -190,8 +196,7 @@ pub(super) fn report(
     let records = folder.records()?;
     let report = Report::new(playbook.clone(), begun, &records, is_running)
         .map_err(|source| StoreError::Journal { run: folder.id.clone(), source })?;
-    let Omitted { skipped, missing_regions, away_regions } = folder.omitted()?;
-    Ok(Report { skipped: skipped.into_iter().collect(), missing_regions, away_regions, ..report })
+    Ok(report.with_omitted(folder.omitted()?))
 }
 
 /// Returns all inputs: the stored ones, and the secret ones, which must be supplied again.

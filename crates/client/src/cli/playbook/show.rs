@@ -17,9 +17,7 @@ use super::{PlaybookError, Verdict};
 use crate::cli::{CommandError, FormatArgs};
 use crate::console::Console;
 use crate::environment::Environment;
-use crate::playbook::{
-    Begun, Folder, Outcome, Playbook, Report, State, Store, Verdict as Ended, page, some_nodes,
-};
+use crate::playbook::{Folder, Outcome, Report, State, Store, Verdict as Ended, page, some_nodes};
 
 /// The maximum number of failed nodes to name in a summary. `-o json` contains all.
 const NAMED: usize = 20;
@@ -214,20 +212,18 @@ fn summary(text: &mut String, report: &Report) {
 
 /// Stores and prints the report of a run, and returns the verdict.
 pub(super) fn conclude(
-    playbook: &Playbook,
+    report: &Report,
     folder: &Folder,
-    begun: &Begun,
     outcome: &Outcome,
     format: FormatArgs,
     console: &mut Console,
 ) -> Result<Verdict, PlaybookError> {
-    let report = report(folder, begun, playbook)?;
-    folder.write_report(&json(&report, 2))?;
+    folder.write_report(&json(report, 2))?;
     if format.is_document() {
-        console.print(&format.write(&report, 2))?;
+        console.print(&format.write(report, 2))?;
     } else {
         let mut text = String::new();
-        summary(&mut text, &report);
+        summary(&mut text, report);
         console.print(&crate::text::clean(&text))?;
     }
     Ok(match outcome.verdict {

@@ -1,6 +1,6 @@
 //! `antiphon sim playbook`: runs a playbook on simulated nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -144,7 +144,7 @@ impl SimulatePlaybookArgs {
     ) -> Result<Verdict, PlaybookError> {
         let (_, playbook) = read(&self.file.file)?;
         let setup = self.setup(&playbook, regions, environment)?;
-        let planned = outline(&playbook, &setup)?;
+        let planned = outline(&playbook, &setup, &BTreeSet::new())?;
         let trouble = self.trouble(&playbook, regions)?;
         let trial = Trial::new(&playbook, setup.clone());
         let mut first = None;

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use super::super::discovery::Found;
 use super::super::names::plain_names;
 use super::super::progress::call_with_bar;
-use super::super::{CommandError, Verdict};
+use super::super::{CommandError, Verdict, job};
 use super::ReqArgs;
 use crate::client::Client;
 use crate::config::Config;
@@ -14,10 +14,11 @@ use crate::console::Console;
 use crate::ddl::{Action, AgentDdl, find};
 use crate::discovery::Wanted;
 use crate::fabric::Missing;
+use crate::job::{Access, Acting, Job};
 use crate::limit::Limit;
 use crate::reach::Audience;
 use crate::render::{self, Show, Style};
-use crate::results::Results;
+use crate::results::{Results, Stats};
 use crate::rpc::{Call, send_only};
 
 /// A request, checked as far as possible without a broker.
@@ -66,14 +67,70 @@ impl ReqArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
+        if plan.is_for_any_node() {
+            if job::is_given(client) {
+                let problem = format!("{} is a service, which any node may answer", self.agent);
+                return Err(CommandError::Option { option: job::OPTION, problem });
+            }
+            return self.send(plan, &mut Found::default(), client, console).await;
+        }
+        let action = format!("req {} {}", self.agent, self.action);
+        let mut job =
+            job::open(Some(action), Access::Append, client.job_settings.as_ref(), console)?;
+        let mut found = self.nodes(plan, &job, client, console).await?;
+        // The nodes of a region that is lost from here on have been asked, so no later command helps.
+        let has_gap = found.has_gap();
+        job.begin(&found.nodes, Acting::All);
+        client.job = job;
+        let result = if found.nodes.is_empty() {
+            self.print_empty(plan, &found, console)
+        } else {
+            self.send(plan, &mut found, client, console).await
+        };
+        let mut job = std::mem::take(&mut client.job);
+        let result = job::settle(&mut job, result, console);
+        found.reach.disconnected.report(console);
+        if plan.limit.is_none() && (has_gap || job.has_unasked()) {
+            job::offer(&mut job, client, console);
+        }
+        result
+    }
+
+    /// Prints the result of a command that has no node left to ask, for the program that reads it.
+    fn print_empty(
+        &self,
+        plan: &Plan,
+        found: &Found,
+        console: &mut Console,
+    ) -> Result<Verdict, CommandError> {
+        if self.format.is_document() {
+            let results = Results {
+                agent: self.agent.clone(),
+                action: self.action.clone(),
+                replies: Vec::new(),
+                stats: Stats::new(String::new(), std::iter::empty()),
+            };
+            console.print(&self.text(&results, &plan.action, found.lacks(), console.style))?;
+        }
+        Ok(found.verdict(Verdict::Good))
+    }
+
+    /// Runs the action and prints the replies.
+    async fn send(
+        &self,
+        plan: &Plan,
+        found: &mut Found,
+        client: &mut Client,
+        console: &mut Console,
+    ) -> Result<Verdict, CommandError> {
         let is_service = plan.is_for_any_node();
-        let mut found =
-            if is_service { Found::default() } else { self.nodes(plan, client, console).await? };
         let nodes = std::mem::take(&mut found.nodes);
         let request = self.call(plan, (!is_service).then_some(&nodes), client);
         let purpose = self.discovery.purpose(client, &plan.wanted);
         if let Some(reply_to) = &self.reply_to {
             let id = send_only(client, &request, reply_to).await?;
+            // This command expects no answers, so later ones must not report their absence.
+            nodes.iter().for_each(|node| client.job.mark_answered(node.as_str()));
             console.print(&format!("{id}\n"))?;
             // The replies go elsewhere, so only receipts show that the nodes were reached.
             if is_service {
@@ -108,10 +165,11 @@ impl ReqArgs {
         Ok(found.verdict(verdict))
     }
 
-    /// Returns the nodes to ask.
+    /// Returns the nodes to ask. There are none only if the job leaves out all that were found.
     async fn nodes(
         &self,
         plan: &Plan,
+        job: &Job,
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Found, CommandError> {
@@ -120,10 +178,16 @@ impl ReqArgs {
             let (method, count) = (&found.method, found.nodes.len());
             console.say(&format!("Discovering nodes using the {method} method .... {count}"));
         }
+        let excluded = job.take_excluded(&mut found.nodes).len();
+        job::report_effect(excluded, found.nodes.len(), client, console);
         if let Some(limit) = plan.limit {
             found.nodes = limit.apply(found.nodes, self.batch.pick(client.config.limit_random));
         }
-        if found.nodes.is_empty() { Err(found.no_nodes()) } else { Ok(found) }
+        if found.nodes.is_empty() && excluded == 0 {
+            found.reach.disconnected.report(console);
+            return Err(found.no_nodes());
+        }
+        Ok(found)
     }
 
     fn call<'a>(&self, plan: &'a Plan, nodes: Option<&'a [Identity]>, client: &Client) -> Call<'a> {

@@ -10,17 +10,20 @@ use antiphon_wire::Identity;
 use clap::Args;
 use serde_json::Value;
 
+use super::super::discovery::Found;
 use super::super::options::seconds;
 use super::super::{
     BatchArgs, CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, conclude,
-    prepare_action, with_client,
+    job, prepare_action, region, with_client,
 };
 use super::TaskSourceArgs;
 use super::follow::{Bar, Display, report};
 use crate::client::Client;
 use crate::config::Config;
 use crate::console::Console;
+use crate::discovery::Wanted;
 use crate::environment::Environment;
+use crate::job::{Access, Acting};
 use crate::limit::Limit;
 use crate::tasks::{self, AGENT, Inputs, Noop, Outcome, Run, Task, TaskId, TaskName};
 
@@ -77,8 +80,16 @@ struct Plan {
     task: Task,
     inputs: Inputs,
     limit: Option<Limit>,
-    /// The client's own region.
-    region: String,
+    /// The client's own region, if it is configured.
+    region: Option<String>,
+}
+
+/// The nodes of a task run.
+struct Chosen<'a> {
+    wanted: &'a Wanted,
+    found: Found,
+    /// The nodes that were named, and did not answer a ping. They are not asked to run the task.
+    absent: Vec<Identity>,
 }
 
 impl RunArgs {
@@ -138,7 +149,7 @@ impl RunArgs {
         let noop = if self.noop { Noop::Yes } else { Noop::No };
         let inputs = task.inputs(input::read(&task, &self.inputs)?, noop)?;
         inputs.notes.iter().for_each(|note| console.warn(note));
-        let region = self.connect.own_region(config, environment)?;
+        let region = self.connect.configured_region(config, environment)?;
         Ok(Plan { task, inputs, limit: self.batch.limit()?, region })
     }
 
@@ -148,7 +159,7 @@ impl RunArgs {
         client: &mut Client,
         console: &mut Console,
     ) -> Result<Verdict, CommandError> {
-        let Plan { task, inputs, limit, region } = plan;
+        let Plan { task, inputs, limit, .. } = plan;
         let wanted = self.filter.wanted_for(AGENT, "run_no_wait", &client.config)?;
         let run = Run {
             id: TaskId::random().map_err(tasks::TaskError::from)?,
@@ -160,27 +171,68 @@ impl RunArgs {
             timeout: self.timeout,
         };
         run.check().map_err(tasks::TaskError::from)?;
-        let (mut found, silent) = self.discovery.answering_nodes(client, &wanted, console).await?;
-        let mut nodes = std::mem::take(&mut found.nodes);
-        if let Some(limit) = limit {
-            nodes = limit.apply(nodes, self.batch.pick(client.config.limit_random));
-        }
-        nodes.sort();
-        let count = nodes.len();
-        if count == 0 && silent.is_empty() {
+        let action = format!("task {}{}", task.name, if self.noop { " noop" } else { "" });
+        let mut job =
+            job::open(Some(action), Access::Append, client.job_settings.as_ref(), console)?;
+        let (mut found, mut absent) =
+            self.discovery.answering_nodes(client, &wanted, console).await?;
+        let disconnected = found.reach.disconnected.clone();
+        if found.nodes.is_empty() && absent.is_empty() {
+            disconnected.report(console);
             return Err(found.no_nodes());
         }
-        console.say(&format!("Running {} on {count} nodes, task id {}", task.name, run.id));
-        let mut outcomes = self.all(&run, &nodes, client, console).await?;
-        let unheard = outcomes.iter().filter(|outcome| outcome.state == tasks::State::Silent);
-        let unheard = unheard.map(|outcome| outcome.node.as_str()).collect();
+        let excluded =
+            job.take_excluded(&mut found.nodes).len() + job.take_excluded(&mut absent).len();
+        job::report_effect(excluded, found.nodes.len() + absent.len(), client, console);
+        if let Some(limit) = limit {
+            found.nodes = limit.apply(found.nodes, self.batch.pick(client.config.limit_random));
+        }
+        found.nodes.sort();
+        let has_gap = found.has_gap() || !absent.is_empty();
+        job.begin(&found.nodes, Acting::Request(run.id.request_id().clone()));
+        client.job = job;
+        let chosen = Chosen { wanted: &wanted, found, absent };
+        let result = self.run_and_report(plan, &run, chosen, client, console).await;
+        let mut job = std::mem::take(&mut client.job);
+        let result = job::settle(&mut job, result, console);
+        disconnected.report(console);
+        if limit.is_none() && (has_gap || job.has_unasked()) {
+            job::offer(&mut job, client, console);
+        }
+        result
+    }
+
+    async fn run_and_report(
+        &self,
+        plan: &Plan,
+        run: &Run<'_>,
+        Chosen { wanted, mut found, absent }: Chosen<'_>,
+        client: &mut Client,
+        console: &mut Console,
+    ) -> Result<Verdict, CommandError> {
+        let region = region::name(plan.region.as_deref(), client).await;
+        let count = found.nodes.len();
+        let mut outcomes = Vec::new();
+        if count > 0 {
+            console.say(&format!("Running {} on {count} nodes, task id {}", run.task.name, run.id));
+            outcomes = self.all(run, &found.nodes, client, console).await?;
+        }
+        let mut unheard = Vec::new();
+        for outcome in &outcomes {
+            if outcome.state == tasks::State::Silent {
+                unheard.push(outcome.node.as_str());
+            } else {
+                // The node's answer to the start may have been lost.
+                client.job.mark_answered(outcome.node.as_str());
+            }
+        }
         found
-            .explain_silence(unheard, self.discovery.purpose(client, &wanted), client, console)
+            .explain_silence(unheard, self.discovery.purpose(client, wanted), client, console)
             .await;
-        mask(&mut outcomes, inputs);
-        outcomes.extend(silent.into_iter().map(Outcome::absent));
+        mask(&mut outcomes, run.inputs);
+        outcomes.extend(absent.into_iter().map(Outcome::absent));
         let display = Display { format: self.format, all: self.verbose, missing: found.lacks() };
-        let verdict = report(&run.id, &outcomes, region, display, (client, console))?;
+        let verdict = report(&run.id, &outcomes, &region, display, (client, console))?;
         Ok(found.verdict(verdict))
     }
 

@@ -8,6 +8,7 @@ use super::super::{
     CommandError, ConnectArgs, DiscoveryArgs, FilterArgs, FormatArgs, Verdict, with_client,
 };
 use super::follow::{Bar, Display, report};
+use crate::cli::region;
 use crate::client::Client;
 use crate::console::Console;
 use crate::environment::Environment;
@@ -62,7 +63,7 @@ impl StatusArgs {
         console: &mut Console,
         environment: &Environment,
     ) -> Result<Verdict, CommandError> {
-        let region = self.connect.own_region(&client.config, environment)?;
+        let configured = self.connect.configured_region(&client.config, environment)?;
         let wanted = self.filter.wanted_for(AGENT, "task_status", &client.config)?;
         let mut found = self.discovery.nodes(client, &wanted, console).await?;
         let (collective, nodes) = (&wanted.collective, &found.nodes);
@@ -98,6 +99,7 @@ impl StatusArgs {
             outcomes.extend(followed?);
             outcomes.sort_by(|outcome, other| outcome.node.cmp(&other.node));
         }
+        let region = region::name(configured.as_deref(), client).await;
         let display = Display { format: self.format, all: self.verbose, missing: found.lacks() };
         let verdict = report(&self.id, &outcomes, &region, display, (client, console))?;
         Ok(found.verdict(verdict))

@@ -68,12 +68,13 @@ fn add(value: Value, names: &mut Names) -> Result<(), Mistake> {
 }
 
 fn add_fields(mut fields: Map<String, Value>, names: &mut Names) -> Result<(), Mistake> {
+    names.silent.extend(silent_nodes(&fields).map(str::to_owned));
     if let Some((key, list)) = LISTS.iter().find_map(|key| fields.remove_entry(*key)) {
         return add(list, names).map_err(|mistake| mistake.at(key));
     }
     match NAMES.iter().find_map(|key| fields.get(*key)?.as_str()) {
         Some(name) if fields.get("statuscode").is_some_and(|code| *code != 0) => {
-            names.left_out.push(format!("{name} is not asked, because it failed in these results"))
+            names.failed.push(name.to_owned());
         }
         Some(name) => names.found.push((name.to_owned(), None)),
         None => {
@@ -84,4 +85,15 @@ fn add_fields(mut fields: Map<String, Value>, names: &mut Names) -> Result<(), M
         }
     }
     Ok(())
+}
+
+/// Returns the nodes that did not answer, if an object is the result of a request or of a task.
+fn silent_nodes(fields: &Map<String, Value>) -> impl Iterator<Item = &str> {
+    let stats = fields.get("request_stats");
+    let of_request = stats.and_then(|stats| stats.get("no_responses")?.as_array());
+    let outcomes = fields.get("task_id").and(fields.get("nodes")).and_then(Value::as_array);
+    let is_silent = |outcome: &&Value| outcome.get("state").is_some_and(|state| state == "silent");
+    let of_task =
+        outcomes.into_iter().flatten().filter(is_silent).filter_map(|outcome| outcome.get("node"));
+    of_request.into_iter().flatten().chain(of_task).filter_map(Value::as_str)
 }

@@ -80,7 +80,7 @@ pub(super) fn names(text: &str, columns: bool) -> Result<Names, String> {
             rows.into_iter().flat_map(names).collect()
         }
     };
-    Ok(Names { found, left_out })
+    Ok(Names { found, left_out, ..Names::default() })
 }
 
 fn is_sum(cell: Option<&String>) -> bool {
