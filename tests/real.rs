@@ -12,6 +12,7 @@ mod events;
 mod explained;
 mod export;
 mod federated;
+mod finish;
 mod guide;
 mod hostile;
 mod interest;

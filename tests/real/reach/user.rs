@@ -1,7 +1,8 @@
 //! A user in `eu` who has only a `client.conf`: no context, and no access to a gateway's admin API.
 
 use std::{
-    fs,
+    fs::{self, Permissions},
+    os::unix::fs::{PermissionsExt as _, chown},
     path::{Path, PathBuf},
     process::Stdio,
 };
@@ -12,8 +13,14 @@ use tokio::{process::Command, time::timeout};
 
 use super::PATIENCE;
 
+/// The user and the group `nobody`.
+const NOBODY: u32 = 65_534;
+
 pub(crate) struct User {
     home: PathBuf,
+    program: PathBuf,
+    /// The id of the user and of the group, if they are not those of the test.
+    id: Option<u32>,
 }
 
 #[derive(Debug)]
@@ -47,6 +54,31 @@ impl User {
         Self::with(fabric, &settings)
     }
 
+    /// Returns a user with the lab's certificate who is not root, even if the test is.
+    pub(crate) fn unprivileged(fabric: &Fabric) -> Self {
+        let user = Self::of(fabric);
+        if !rustix::process::geteuid().is_root() {
+            return user;
+        }
+        let Self { home, program, .. } = user;
+        fs::set_permissions(fabric.folder(), Permissions::from_mode(0o711)).unwrap();
+        let copy = |file: &Path| {
+            let copy = home.join(file.file_name().unwrap());
+            fs::copy(file, &copy).unwrap();
+            chown(&copy, Some(NOBODY), None).unwrap();
+            copy
+        };
+        let files = fabric.lab.manifest().client;
+        let mut config = fs::read_to_string(home.join(".choriarc")).unwrap();
+        for file in [files.certificate, files.key, files.ca] {
+            config = config.replace(file.to_str().unwrap(), copy(&file).to_str().unwrap());
+        }
+        fs::write(home.join(".choriarc"), config).unwrap();
+        chown(&home, Some(NOBODY), None).unwrap();
+        // The checkout may be in root's home directory.
+        Self { program: copy(&program), home, id: Some(NOBODY) }
+    }
+
     pub(crate) fn with(fabric: &Fabric, settings: &str) -> Self {
         let home = fabric.folder().join("home");
         fs::create_dir_all(&home).unwrap();
@@ -56,7 +88,7 @@ impl User {
              plugin.choria.federation_middleware_hosts = {brokers}\n{settings}"
         );
         fs::write(home.join(".choriarc"), config).unwrap();
-        Self { home }
+        Self { home, program: program(), id: None }
     }
 
     pub(crate) fn home(&self) -> &Path {
@@ -64,7 +96,10 @@ impl User {
     }
 
     pub(crate) async fn run(&self, line: &str) -> Ended {
-        let mut command = Command::new(program());
+        let mut command = Command::new(&self.program);
+        if let Some(id) = self.id {
+            command.uid(id).gid(id);
+        }
         command.args(line.split(' ')).current_dir(&self.home).stdin(Stdio::null());
         command
             .env_clear()

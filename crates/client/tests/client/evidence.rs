@@ -25,7 +25,7 @@ const PINGS: &str = "mcollective.broadcast.agent.discovery";
 
 /// The request that a question is about.
 #[derive(Clone, Copy)]
-struct Asked {
+pub(crate) struct Asked {
     /// Its position among the client's requests, from 0.
     number: usize,
     /// The time since the first question about it.
@@ -36,7 +36,7 @@ struct Asked {
 
 /// Starts a gateway whose script changes a healthy answer: `us` and `ap` have confirmed the request.
 /// The gateway stays silent if the script clears its name.
-async fn gateway(
+pub(crate) async fn gateway(
     broker: &MemoryBroker,
     name: &'static str,
     script: impl Fn(&mut ReachAnswer, Asked) + Send + 'static,

@@ -13,6 +13,7 @@ mod discovery;
 mod evidence;
 mod filters;
 mod golden;
+mod jobs;
 mod keys;
 mod names;
 mod nodes;

@@ -1,0 +1,200 @@
+//! A command says what it has missed, and `--except` finishes the job.
+
+use std::fs::{self, File};
+use std::time::Duration;
+
+use antiphon_broker::MemoryBroker;
+use antiphon_client::{Client, Environment, one_line};
+use tempfile::TempDir;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use crate::evidence::gateway;
+use crate::nodes::{failing, silent};
+use crate::support::{Ended, Log, Script, client, config, good, memory, node, run, run_with};
+
+const JOB: &str = "req puppet disable message=hush";
+
+/// A broker in `eu`, whose gateway reports that two nodes of `us` are not connected.
+struct Site {
+    broker: MemoryBroker,
+    log: Log,
+    home: TempDir,
+}
+
+impl Site {
+    async fn with(nodes: &[(&'static str, Script)]) -> Self {
+        let site = Self { broker: memory(), log: Log::default(), home: TempDir::new().unwrap() };
+        gateway(&site.broker, "eu-1", |answer, _| {
+            answer.region = Some("eu".to_owned());
+            answer.regions.remove("ap");
+            answer.regions.get_mut("us").unwrap().disconnected = 2;
+        })
+        .await;
+        site.start(&[("a.far.us", good)]).await;
+        site.start(nodes).await;
+        site
+    }
+
+    async fn start(&self, nodes: &[(&'static str, Script)]) {
+        for (name, script) in nodes {
+            node(self.broker.connect(name), name, *script, &self.log).await;
+        }
+    }
+
+    async fn client(&self, except: &[&str]) -> Client {
+        let home = [("HOME".to_owned(), self.home.path().display().to_string())];
+        let mut environment = Environment::new(home, self.home.path().to_owned());
+        environment.except = except.iter().map(Into::into).collect();
+        let mut client =
+            client(config(), self.broker.connect("alice"), &CancellationToken::new()).await;
+        client.config.origin = self.write("client.conf", "").into();
+        client.keep_jobs(&environment);
+        client
+    }
+
+    async fn run(&self, line: &str, except: &[&str]) -> Ended {
+        run(&mut self.client(except).await, line).await
+    }
+
+    fn write(&self, name: &str, text: &str) -> String {
+        let path = self.home.path().join(name);
+        fs::write(&path, text).unwrap();
+        path.display().to_string()
+    }
+
+    /// Returns the nodes that got an action, once for each time.
+    fn acted(&self) -> Vec<String> {
+        let log = self.log.lock().unwrap();
+        let nodes = log.iter().filter_map(|(subject, _)| subject.strip_prefix("mcollective.node."));
+        let mut nodes: Vec<_> = nodes.map(str::to_owned).collect();
+        nodes.sort();
+        nodes
+    }
+}
+
+fn offered(ended: &Ended) -> Option<String> {
+    ended.err.lines().find_map(|line| line.strip_prefix("  --except ")).map(str::to_owned)
+}
+
+#[track_caller]
+fn assert_refused(ended: &Ended, code: u8, text: &str) {
+    let message = one_line(ended.result.as_ref().unwrap_err());
+    assert!(ended.code() == code && message.contains(text), "{message}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn disconnected_nodes_are_reported_only_if_all_nodes_were_meant() {
+    let site = Site::with(&[]).await;
+    for (line, is_reported, is_offered) in [
+        (JOB, true, true),
+        ("req puppet disable --limit 1", true, false),
+        ("req puppet disable -C web", false, false),
+        ("find -A puppet", true, false),
+        ("ping", true, false),
+        ("ping -F os=x", false, false),
+    ] {
+        let ended = site.run(line, &[]).await;
+        assert_eq!(ended.code(), 0, "{ended:?}");
+        assert_eq!(ended.err.contains("not connected: 2 in us"), is_reported, "{line}");
+        assert_eq!(offered(&ended).is_some(), is_offered, "{line}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn stored_file_has_the_asked_nodes_and_those_of_the_users_list() {
+    let site = Site::with(&[("b", failing), ("spared", good)]).await;
+    let text = "\u{feff}name;rack\r\nspared;1\r\nlate;2\r\n";
+    let list = site.write("list.csv", text);
+    let file = offered(&site.run(JOB, &[&list]).await).unwrap();
+    site.start(&[("c", good), ("late", good)]).await;
+
+    let stored = fs::read_to_string(&file).unwrap();
+    assert_eq!(site.run("find", &[&file]).await.out, "c\n");
+    assert_eq!(fs::read_to_string(&file).unwrap(), stored);
+    assert_eq!(site.run(JOB, &[&file]).await.code(), 0);
+    let last = site.run(&format!("{JOB} -j"), &[&file, &list, &file]).await;
+
+    assert_eq!((last.code(), last.json()["replies"].to_string()), (0, "[]".to_owned()));
+    assert_eq!(site.acted(), ["a.far.us", "b", "c"]);
+    assert_eq!(fs::read_to_string(&list).unwrap(), text);
+    assert!(!stored.contains("hush") && !stored.contains("no luck"), "{stored}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_node_is_named_but_not_asked_again() {
+    let site = Site::with(&[("b", failing), ("mute", silent)]).await;
+    let first = site.run(&format!("{JOB} -j"), &[]).await;
+    for file in [offered(&first).unwrap(), site.write("result.json", &first.out)] {
+        let ended = site.run(JOB, &[&file]).await;
+        assert!(ended.code() == 2 && ended.err.contains("may have acted: mute\n"), "{ended:?}");
+    }
+    let piped = run_with(&mut site.client(&["-"]).await, JOB, &first.out).await;
+    assert!(piped.err.contains("may have acted: mute\n"), "{piped:?}");
+    assert_eq!(site.acted(), ["a.far.us", "b", "mute"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn killed_command_has_stored_exactly_the_batches_that_it_sent() {
+    let site = Site::with(&[]).await;
+    let file = offered(&site.run(JOB, &[]).await).unwrap();
+    site.start(&[("b", good), ("c", good), ("d", good)]).await;
+
+    let slow = format!("{JOB} --batch 1 --batch-sleep 60");
+    assert!(timeout(Duration::from_secs(90), site.run(&slow, &[&file])).await.is_err());
+    assert_eq!(site.acted().len(), 3);
+
+    assert_eq!(site.run(JOB, &[&file]).await.code(), 0);
+    assert_eq!(site.acted(), ["a.far.us", "b", "c", "d"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn second_terminal_is_refused() {
+    let site = Site::with(&[]).await;
+    let file = offered(&site.run(JOB, &[]).await).unwrap();
+    site.start(&[("b", good)]).await;
+    let mut first = site.client(&[&file]).await;
+    let mut second = site.client(&[&file]).await;
+
+    let (first, second) = tokio::join!(run(&mut first, JOB), run(&mut second, JOB));
+
+    assert_eq!(first.code(), 0);
+    assert_refused(&second, 2, "another command is using it");
+    assert_eq!(site.acted(), ["a.far.us", "b"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unusable_file_stops_the_command() {
+    let site = Site::with(&[]).await;
+    let file = offered(&site.run(JOB, &[]).await).unwrap();
+    site.start(&[("b", good)]).await;
+    let copy = site.write("copy", &fs::read_to_string(&file).unwrap());
+
+    assert_refused(&site.run("req puppet enable", &[&copy]).await, 64, "req puppet disable");
+    assert_refused(&site.run(JOB, &[&file, &copy]).await, 64, "name only one");
+    assert_refused(&site.run(JOB, &["absent.txt"]).await, 64, "cannot read --except absent.txt");
+    assert_refused(&site.run(JOB, &[&site.write("bad", "b\nweb[1-3]\n")]).await, 64, "line 2");
+    assert_refused(&site.run(JOB, &["-"]).await, 64, "nothing was read");
+    File::create(&file).unwrap();
+    assert_refused(&site.run(JOB, &[&file]).await, 64, "damaged");
+    assert_eq!(site.acted(), ["a.far.us"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unwritable_home_fails_no_first_run() {
+    let site = Site::with(&[]).await;
+    site.write(".local", "not a directory");
+    let ended = site.run(JOB, &[]).await;
+    assert_eq!((ended.code(), offered(&ended)), (0, None));
+    assert!(ended.err.contains("the asked nodes are not stored"), "{ended:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn inventory_has_the_own_region_by_its_name_and_as_local() {
+    let site = Site::with(&[("b", good)]).await;
+    let groups = "groups:\n- name: eu\n  targets:\n  - b\n- name: local\n  targets:\n  - b\n";
+    for line in ["find -o bolt", "find -o bolt -I b"] {
+        let ended = site.run(line, &[]).await;
+        assert!(ended.out.starts_with(groups), "{ended:?}");
+    }
+}
