@@ -1,8 +1,10 @@
 //! Lists in JSON and YAML: strings, objects that contain a node name, or an object around them.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use antiphon_text::{YamlNode, yaml_documents};
+use serde::de::{Deserializer as _, Error as _, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
 use super::{Names, inventory};
@@ -21,6 +23,9 @@ const NAMES: [&str; 8] =
 /// # Errors
 /// Returns a description of the mistake, on one line.
 pub(super) fn names(text: &str) -> Result<Names, String> {
+    if let Some(names) = of_json_array(text) {
+        return Ok(names);
+    }
     let mut names = Names::default();
     for (index, value) in documents(text)?.into_iter().enumerate() {
         let located = |mistake: Mistake| mistake.located(text, index);
@@ -36,6 +41,29 @@ pub(super) fn names(text: &str) -> Result<Names, String> {
         }
     }
     Ok(names)
+}
+
+/// Reads a JSON array one element at a time, because each object takes most of a kilobyte in memory.
+/// Returns `None` for any other text, and for an array with a mistake.
+fn of_json_array(text: &str) -> Option<Names> {
+    let mut json = serde_json::Deserializer::from_str(text);
+    let names = json.deserialize_seq(Names::default()).ok()?;
+    json.end().is_ok().then_some(names)
+}
+
+impl<'de> Visitor<'de> for Names {
+    type Value = Self;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a list of nodes")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut elements: A) -> Result<Self, A::Error> {
+        while let Some(element) = elements.next_element()? {
+            add(element, &mut self).map_err(|_| A::Error::custom("not a node"))?;
+        }
+        Ok(self)
+    }
 }
 
 /// Parses one or more JSON values, or YAML. A list in brackets can be either of them.
