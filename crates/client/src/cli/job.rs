@@ -61,9 +61,10 @@ fn read(path: &Path, console: &mut Console) -> Result<Excluded, CommandError> {
     } else {
         (read_text(path).map_err(unreadable)?.content, ListFormat::of_file(path))
     };
-    // A failed command leaves nothing in its pipe, and all nodes would be asked.
-    if text.trim().is_empty() && !path.is_file() && path != Path::new("/dev/null") {
-        let problem = format!("nothing was read from the pipe {}", path.display());
+    // A failed command leaves nothing in its pipe or its JSON file, and all nodes would be asked.
+    let is_pipe = !path.is_file() && path != Path::new("/dev/null");
+    if text.trim().is_empty() && (is_pipe || format == ListFormat::Json) {
+        let problem = format!("nothing was read from {}; an empty list is []", path.display());
         return Err(CommandError::Option { option: OPTION, problem });
     }
     Ok(Excluded::parse(&text, format, path).map_err(DiscoveryError::from)?)

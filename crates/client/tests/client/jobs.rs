@@ -1,4 +1,4 @@
-//! A command says what it has missed, and `--except` finishes the job.
+//! A command reports what it has missed, and `--except` finishes the job.
 
 use std::fs::{self, File};
 use std::time::Duration;
@@ -175,6 +175,7 @@ async fn unusable_file_stops_the_command() {
     assert_refused(&site.run(JOB, &["absent.txt"]).await, 64, "cannot read --except absent.txt");
     assert_refused(&site.run(JOB, &[&site.write("bad", "b\nweb[1-3]\n")]).await, 64, "line 2");
     assert_refused(&site.run(JOB, &["-"]).await, 64, "nothing was read");
+    assert_refused(&site.run(JOB, &[&site.write("a.json", "")]).await, 64, "nothing was read");
     File::create(&file).unwrap();
     assert_refused(&site.run(JOB, &[&file]).await, 64, "damaged");
     assert_eq!(site.acted(), ["a.far.us"]);
