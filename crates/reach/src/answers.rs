@@ -39,10 +39,17 @@ pub(crate) struct Region<'a> {
 }
 
 impl Answers {
-    pub(crate) fn add(&mut self, received: Received) {
+    pub(crate) fn add(&mut self, mut received: Received) {
         let gateway = received.answer.gateway.clone();
         if self.latest.len() >= GATEWAYS_MAX && !self.latest.contains_key(&gateway) {
             return;
+        }
+        if let Some(earlier) = self.latest.get(&gateway) {
+            // A node that has connected since the request was published has still missed it.
+            for (name, report) in &mut received.answer.regions {
+                let before = earlier.answer.regions.get(name).map_or(0, |old| old.disconnected);
+                report.disconnected = report.disconnected.max(before);
+            }
         }
         if received.answer.carried > 0 {
             self.carriers.insert(gateway.clone(), received.clone());

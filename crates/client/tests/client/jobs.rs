@@ -28,7 +28,10 @@ impl Site {
         gateway(&site.broker, "eu-1", |answer, _| {
             answer.region = Some("eu".to_owned());
             answer.regions.remove("ap");
-            answer.regions.get_mut("us").unwrap().disconnected = 2;
+            // They return during the search, which is too late.
+            if answer.sequence == 0 {
+                answer.regions.get_mut("us").unwrap().disconnected = 2;
+            }
         })
         .await;
         site.start(&[("a.far.us", good)]).await;
