@@ -52,10 +52,13 @@ fn region_without_a_lab_stops_actions_and_warns_readers() {
 }
 
 #[test]
-fn empty_condition_beside_others_is_refused() {
+fn empty_condition_beside_others_stops_actions_and_warns_readers() {
     for option in ["-F", "-C", "-A", "-I", "-W", "-S"] {
         assert_stops(&format!("act -F dc=eu {option} ''"), &format!("({option}) is empty"));
     }
+    assert_stops("\"$A\" tasks run package -F dc=eu -C ''", "(-C) is empty");
+    let output = output_of("\"$A\" find -F dc=eu -C ''");
+    assert!(output.contains("warning: a filter") && output.contains(CONNECTS), "{output}");
     assert!(output_of("act -I n1 -I ''").contains(CONNECTS));
 }
 

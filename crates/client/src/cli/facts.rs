@@ -53,6 +53,7 @@ pub struct FactsArgs {
 impl FactsArgs {
     /// Asks the nodes for the fact and prints the distribution of its values.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
+        self.filter.warn_of_empty_condition(console);
         let filter = self.filter.filter(Some(AGENT));
         if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
             return conclude(Err(error), console);

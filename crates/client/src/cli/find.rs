@@ -60,6 +60,7 @@ fn formats() -> impl TypedValueParser<Value = Format> {
 impl FindArgs {
     /// Finds the nodes and prints their names.
     pub async fn run(mut self, console: &mut Console, environment: &Environment) -> ExitCode {
+        self.filter.warn_of_empty_condition(console);
         let filter = self.filter.filter(Some(AGENT));
         if let Err(error) = prepare(&mut self.discovery, filter, console, environment).await {
             return conclude(Err(error), console);

@@ -84,27 +84,7 @@ impl FilterArgs {
         if words != FilterWords::default() && words.filter(None)? == Filter::default() {
             return Err(CommandError::EmptyFilter);
         }
-        if let Some(kind) = self.empty_condition() {
-            return Err(CommandError::EmptyCondition { kind });
-        }
         Ok(words.filter(agent)?)
-    }
-
-    /// Returns the kind of a condition that is empty, and without which more nodes would match.
-    fn empty_condition(&self) -> Option<&'static str> {
-        let is_blank = |word: &String| word.trim().is_empty();
-        // Of several identities, one is enough. So an empty one beside others adds no node.
-        if !self.identities.is_empty() && self.identities.iter().all(is_blank) {
-            return Some("identities (-I)");
-        }
-        let kinds = [
-            ("facts (-F)", self.facts.as_slice()),
-            ("classes (-C)", self.classes.as_slice()),
-            ("agents (-A)", self.agents.as_slice()),
-            ("facts and classes (-W)", self.combined.as_slice()),
-            ("an expression (-S)", self.compound.as_slice()),
-        ];
-        kinds.into_iter().find(|(_, words)| words.iter().any(is_blank)).map(|(kind, _)| kind)
     }
 
     /// Returns the nodes that these options select. The nodes also need `agent`.

@@ -80,6 +80,7 @@ impl PingArgs {
         if let Err(error) = self.filter.filter(None) {
             return conclude(Err(error), console);
         }
+        self.filter.warn_of_empty_condition(console);
         let work = async |client: &mut Client, console: &mut Console| {
             let (outcome, mut reach) = self.collect_all(client, console, start).await?;
             let asked_all = self.expect.is_none()

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{CommandError, ConnectArgs, DiscoveryArgs};
+use super::{CommandError, ConnectArgs, DiscoveryArgs, FilterArgs};
 use crate::client::is_empty;
+use crate::console::Console;
 use crate::discovery::Wanted;
 
 impl ConnectArgs {
@@ -14,6 +15,38 @@ impl ConnectArgs {
             "selects no nodes, only the broker of a lab; to ask one region, use --federations {region}"
         );
         Err(CommandError::Option { option: "--region", problem })
+    }
+}
+
+impl FilterArgs {
+    /// Checks the filter of a command that acts, in which no condition may be empty.
+    pub(super) fn check_for_action(&self) -> Result<(), CommandError> {
+        self.filter(None)?;
+        self.empty_condition().map_or(Ok(()), |kind| Err(CommandError::EmptyCondition { kind }))
+    }
+
+    /// Warns of an empty condition beside others, which a command that only reads ignores.
+    pub(super) fn warn_of_empty_condition(&self, console: &mut Console) {
+        if let Err(ignored @ CommandError::EmptyCondition { .. }) = self.check_for_action() {
+            console.warn(&ignored.to_string());
+        }
+    }
+
+    /// Returns the kind of a condition that is empty, and without which more nodes would match.
+    fn empty_condition(&self) -> Option<&'static str> {
+        let is_blank = |word: &String| word.trim().is_empty();
+        // Of several identities, one is enough. So an empty one beside others adds no node.
+        if !self.identities.is_empty() && self.identities.iter().all(is_blank) {
+            return Some("identities (-I)");
+        }
+        let kinds = [
+            ("facts (-F)", self.facts.as_slice()),
+            ("classes (-C)", self.classes.as_slice()),
+            ("agents (-A)", self.agents.as_slice()),
+            ("facts and classes (-W)", self.combined.as_slice()),
+            ("an expression (-S)", self.compound.as_slice()),
+        ];
+        kinds.into_iter().find(|(_, words)| words.iter().any(is_blank)).map(|(kind, _)| kind)
     }
 }
 

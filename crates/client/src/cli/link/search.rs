@@ -62,7 +62,7 @@ impl Job<'_> {
         if console.stop.is_cancelled() {
             return Err(CommandError::Interrupted.into());
         }
-        // Ruby parses the output before it looks at the exit code, so an incomplete list is printed too.
+        // An incomplete list is printed too, because an empty `-I "$(choria find)"` means all nodes.
         console.print(&self.output(&heard, limits.start.elapsed())).map_err(CommandError::from)?;
         if heard.reach.is_partial() {
             let setting = format!("{ALLOW_VARIABLE}={}", heard.reach.option_to_accept());

@@ -168,6 +168,7 @@ async fn one_set(
         target: set.collective.clone(),
         ..FilterArgs::default()
     };
+    words.check_for_action()?;
     let wanted = words.wanted(AGENT, &client.config)?;
     let way = DiscoveryArgs::default();
     if !set.command.is_empty() {

@@ -45,6 +45,7 @@ impl Plan {
 impl ReqArgs {
     pub(super) fn plan(&self, config: &Config) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
+        self.filter.check_for_action()?;
         let ddl = find(&self.agent, &config.libraries)?;
         let action = ddl.action(&self.action)?.clone();
         let wanted = self.filter.wanted_for(&self.agent, &self.action, config)?;

@@ -137,6 +137,7 @@ impl RunArgs {
         environment: &Environment,
     ) -> Result<Plan, CommandError> {
         self.connect.check_region()?;
+        self.filter.check_for_action()?;
         let mut source = self.source.look_up(config, environment).await?;
         if let Some(timeout) = self.timeout {
             source = source.with_patience(timeout);
