@@ -1,6 +1,7 @@
 """Measures what the client's question to gateways costs, and whether it raises false alarms. Prints Markdown tables.
 
 lines  runs the real client on the slow lines of `make bench-wan`
+count  searches for 2,000 nodes behind a narrow and a lossy line, and fails if a partial result ends with 0
 time   compares the duration of commands with that of an earlier release, which also runs the gateways
 flood  measures requests while a node floods the hub with questions
 
@@ -29,10 +30,12 @@ from lines.site import Failure, Programs, Site, run
 from lines.systems import BROKER, HOME, System
 from sites import SITE, SPOKES, isolate, running
 
-PARTS = ["lines", "time", "flood"]
+PARTS = ["lines", "count", "time", "flood"]
 # The emulated nodes match every fact, and no class.
 COMMANDS = ["ping", "find -F kernel=Linux", "find -C absent"]
 NO_NODE_MATCHES = 3
+COUNTED_NODES = 2000
+COUNTED_LINES = {"256 kbit/s": Line(bandwidth=256e3), "250 ms, 1 % loss": Line(round_trip=0.25, loss=0.01)}
 QUESTIONS_PER_SECOND = 20_000
 FLOOD_SECONDS = 10
 
@@ -142,6 +145,38 @@ def measure_lines(programs: Programs, seconds: float) -> None:
             print(row.result(), flush=True)
 
 
+async def search_many(line: Line, searches: int, site: Site) -> list[Ended]:
+    for host in site.hosts.values():
+        host.forbid_bbr()
+    site.set_line(line)
+    await site.start()
+    user = User(site.programs.antiphon, site.folder, BROKER[1])
+    results = []
+    for _ in range(searches):
+        with site.hosts[HOME].entered():
+            command = user.start(f"find -F nodes={COUNTED_NODES}")
+        results.append(await command)
+    return results
+
+
+def measure_count(programs: Programs, searches: int) -> None:
+    print("| line | whole | exit code 2 | partial without it | median | slowest |\n|---|--:|--:|--:|--:|--:|")
+    failed = []
+    for name, line in COUNTED_LINES.items():
+        with ProcessPoolExecutor(1) as pool:
+            results = pool.submit(run, partial(search_many, line, searches), System.ANTIPHON, programs).result()
+        whole = sum(ended.code == 0 and ended.output.count(".us.") == COUNTED_NODES for ended in results)
+        admitted = sum(ended.code == 2 for ended in results)
+        hidden = searches - whole - admitted
+        times = [ended.seconds for ended in results]
+        cells = f"{whole} | {admitted} | {hidden} | {statistics.median(times):.1f} s | {max(times):.1f} s"
+        print(f"| {name} | {cells} |", flush=True)
+        if hidden or whole < searches * 0.9:
+            failed.append(name)
+    if failed:
+        raise Failure(f"searches hid a partial result, or fewer than 90 % were whole: {'; '.join(failed)}")
+
+
 async def durations(programs: Programs, sites: int, rounds: int) -> dict[str, float]:
     """Returns the median milliseconds of each command."""
     async with running(programs, Layout(sites + 1, SPOKES, SITE)) as (fleet, _):
@@ -209,6 +244,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS, metavar="PART", help=", ".join(PARTS))
     parser.add_argument("--sites", nargs="+", type=int, default=[1, 100], help="the sites of time and flood")
     parser.add_argument("--rounds", type=int, default=5, help="the runs of each command in time")
+    parser.add_argument("--searches", type=int, default=30, help="the searches on each line of count")
     parser.add_argument("--seconds", type=float, default=120, help="the duration of lines")
     arguments = parser.parse_args()
     programs = Programs(arguments.antiphon.resolve(), arguments.nats_server.resolve())
@@ -220,6 +256,8 @@ def main() -> None:
     try:
         if "lines" in arguments.only:
             measure_lines(programs, arguments.seconds)
+        if "count" in arguments.only:
+            measure_count(programs, arguments.searches)
         isolate()
         if "time" in arguments.only:
             asyncio.run(measure_time(programs, arguments))

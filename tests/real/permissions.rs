@@ -43,6 +43,14 @@ no_auth_user: other
     )
 }
 
+/// Like [`settle`], and adds the optional permission for the questions of clients.
+pub(crate) fn settle_with_questions(options: &mut Options) {
+    settle(options);
+    options.broker_extra = |region| {
+        users(region).replace("subscribe: [", r#"subscribe: [ "antiphon.broadcast.service.reach","#)
+    };
+}
+
 pub(crate) fn settle(options: &mut Options) {
     options.regions = 2;
     options.broker_extra = users;

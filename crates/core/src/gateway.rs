@@ -1,6 +1,7 @@
 //! The gateway state machine.
 
 mod alarms;
+mod counting;
 mod fabric;
 mod message;
 mod operator;
@@ -17,6 +18,7 @@ use rand_core::SeedableRng;
 
 use self::{
     alarms::Alarms,
+    counting::Counting,
     fabric::{
         Fabric, comparisons::Comparisons, drain::Drain, gossip::Gossip, hints::Hinting,
         members::Members, peers::Peers,
@@ -60,6 +62,8 @@ pub struct Gateway {
     hints: Hinting,
     /// The messages that this gateway handles, and the outcome of each.
     traffic: Traffic,
+    /// The counts of the replies to discoveries.
+    counting: Counting,
     /// The rules for requests: the policy, the orders of operators, and verified callers.
     rules: Rules,
     alarms: Alarms,
@@ -95,6 +99,7 @@ impl Gateway {
             fabric: Fabric::new(&config, now.mono),
             hints: Hinting::new(&config, now.mono),
             traffic: Traffic::new(me.clone(), &config),
+            counting: Counting::default(),
             rules: Rules::new(&config, now),
             alarms: Alarms::default(),
             drain: None,
@@ -158,6 +163,7 @@ impl Gateway {
             Event::Tick => self.traffic.account.records_mut().read_contents(),
             Event::Drain { grace } => self.on_drain(grace),
             Event::Undrain => self.on_undrain(),
+            Event::CountWanted { request, listen } => self.on_count_wanted(&request, listen),
             Event::BrokerUp(info) => self.on_broker_up(info),
             Event::BrokerMoved(info) => self.local.broker.on_moved(info),
             Event::BrokerDown => self.on_broker_down(),

@@ -46,6 +46,10 @@ pub use model::control::{
     Accept, Ack, ArrivedRequest, Control, Open, Outcome, Pace, Receipt, Receipts, Relayed,
     SealedMessage,
 };
+pub use model::count::{
+    COUNTED_ADDRESS_BYTES_MAX, COUNTED_SIBLINGS_MAX, CountBody, CountMessage, CountQuery,
+    CountReport, CountedSibling,
+};
 pub use model::decision::{Candidate, Rejection, Verdict};
 pub use model::drop_reason::DropReason;
 pub use model::event::{

@@ -9,6 +9,7 @@ pub(crate) mod bucket;
 pub(crate) mod comparison;
 pub(crate) mod config;
 pub(crate) mod control;
+pub(crate) mod count;
 pub(crate) mod decision;
 pub(crate) mod drop_reason;
 pub(crate) mod event;

@@ -18,6 +18,7 @@ mod advert;
 mod buckets;
 mod codec;
 mod control;
+mod count;
 mod end;
 mod error;
 mod field;

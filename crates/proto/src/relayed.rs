@@ -64,6 +64,7 @@ fn carried(message: Bytes) -> Result<Option<Control>, FieldError> {
             Body::Receipts(_)
                 | Body::Question(_)
                 | Body::Answer(_)
+                | Body::Count(_)
                 | Body::RollCall(_)
                 | Body::RollAnswer(_)
         )

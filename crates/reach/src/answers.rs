@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use antiphon_wire::reach::{Delivery, Nodes, ReachAnswer, RegionReport, Sibling};
+use antiphon_wire::reach::{Count, Delivery, Nodes, ReachAnswer, RegionReport, Sibling};
 
 /// Limit on the gateways whose answers are kept. Further ones are ignored.
 const GATEWAYS_MAX: usize = 32;
@@ -27,6 +27,8 @@ pub(crate) struct Answers {
     latest: BTreeMap<String, Received>,
     /// The latest answers that knew the request. A gateway forgets it when it restarts.
     carriers: BTreeMap<String, Received>,
+    /// The first question that has asked for counts up to the current end of listening.
+    pub(crate) counts_from: usize,
 }
 
 /// The merged reports about one region.
@@ -121,7 +123,11 @@ impl Answers {
         for received in self.ranked() {
             for (name, report) in &received.answer.regions {
                 let first = || {
-                    let report = RegionReport { delivery: None, ..report.clone() };
+                    let report = RegionReport {
+                        delivery: None,
+                        count: report.count.as_ref().map(|_| Count::Elsewhere),
+                        ..report.clone()
+                    };
                     Region { name, report, unix: received.unix }
                 };
                 let merged = &mut regions.entry(name).or_insert_with(first).report;
@@ -132,18 +138,55 @@ impl Answers {
                 if received.answer.carried > 0 {
                     merged.delivery = merged.delivery.take().max(self.delivery(received, report));
                     merged.doubt = merged.doubt.take().or_else(|| report.doubt.clone());
+                    self.merge_count(merged, received, report);
                 }
             }
         }
         regions.into_values()
     }
 
+    /// Returns true if a count cannot be scheduled for good, because the region's receipt is not in.
+    pub(crate) fn has_unconfirmed_count(&self) -> bool {
+        let mut reports =
+            self.carriers.values().flat_map(|received| received.answer.regions.values());
+        reports.any(|report| report.count.is_some() && report.delivery == Some(Delivery::Pending))
+    }
+
+    fn merge_count(&self, merged: &mut RegionReport, carrier: &Received, report: &RegionReport) {
+        // The messages of a federated client may have a different carrier for each region.
+        if report.count == Some(Count::Elsewhere)
+            || !matches!(merged.count, None | Some(Count::Elsewhere))
+        {
+            return;
+        }
+        merged.count = report.count.as_ref().map(|count| self.count(carrier, count));
+        merged.loss.clone_from(&report.loss);
+        if matches!(&merged.count, Some(Count::Taken(shares)) if shares.iter().any(|share| share.senders.nodes > share.refused))
+        {
+            merged.nodes = Nodes::Present;
+        }
+    }
+
+    /// Returns what a carrier's count is worth by now.
+    fn count(&self, carrier: &Received, count: &Count) -> Count {
+        let is_outdated = (carrier.answer.sequence as usize) < self.counts_from;
+        // A carrier that its siblings still hear may only be busy.
+        let is_gone = !self.is_current(carrier) && !self.has_fallen_silent(&carrier.answer.gateway);
+        match count {
+            Count::Taken(_) if !is_outdated => count.clone(),
+            Count::Taken(_) | Count::Awaited(_) if is_gone => Count::Elsewhere,
+            Count::Taken(_) => Count::Awaited(None),
+            Count::Awaited(_) | Count::Elsewhere | Count::Failed(_) => count.clone(),
+        }
+    }
+
     fn delivery(&self, carrier: &Received, report: &RegionReport) -> Option<Delivery> {
         let delivery = report.delivery.clone()?;
         // Receipts and answers return to the gateway that took the request.
         let has_lost_receipt = delivery == Delivery::Pending && !self.is_current(carrier);
-        let may_swallow_answers =
-            delivery == Delivery::Confirmed && self.has_fallen_silent(&carrier.answer.gateway);
+        let may_swallow_answers = delivery == Delivery::Confirmed
+            && report.count.is_none()
+            && self.has_fallen_silent(&carrier.answer.gateway);
         Some(if has_lost_receipt || may_swallow_answers { Delivery::InDoubt } else { delivery })
     }
 

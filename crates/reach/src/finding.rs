@@ -2,6 +2,10 @@
 
 use crate::Judgement;
 
+/// The entry in a result whose client has lost messages in the last attempt of its search.
+pub const INTERRUPTED: &str =
+    "nodes may be missing: the client lost messages from its broker during the discovery";
+
 /// The result of an inquiry.
 #[derive(Debug)]
 pub enum Finding {
@@ -26,4 +30,6 @@ pub enum Silence {
     GatewayHangs,
     /// A connection has subscribed, but it may be that of a tool that listens to all subjects.
     TimedOut,
+    /// The client has lost messages, so replies of nodes may be missing too.
+    Interrupted,
 }

@@ -4,26 +4,25 @@
 //! the receipts are in, because a gateway may restart and forget them. It asks once more just before
 //! the end, because a gateway may have been lost in the meantime.
 
+mod attempt;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use antiphon_text::human;
+use antiphon_text::printable::clean_line;
 use antiphon_wire::reach::{ReachAnswer, ReachQuestion};
 
-use crate::answers::{Answers, Received};
-use crate::judge::{Judgement, Observed, Remedy, judge};
-use crate::{Asker, Audience, Finding, Gateways, Origin, Sent, Silence};
+use self::attempt::{Attempt, DOUBT_WAIT, FIRST_ANSWER_WAIT, LEAD, OVERTIME_MAX};
+use crate::answers::Received;
+use crate::arrivals::Arrivals;
+use crate::judge::{Judgement, Observed, judge};
+use crate::{Asker, Audience, Finding, Gateways, INTERRUPTED, Origin, Sent, Silence};
 
-/// The pause before the first question. Each further one is twice as long, up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(250);
-/// The time by which the last question precedes the end of listening.
-const LEAD: Duration = Duration::from_millis(100);
-/// The time that a gateway has for its first answer.
-const FIRST_ANSWER_WAIT: Duration = Duration::from_millis(1500);
-/// The least time after the end of listening in which a doubt may be resolved.
-const DOUBT_WAIT: Duration = Duration::from_secs(3);
 /// The time after the first question from which a beacon shows that a silent gateway is alive.
 const MUTE_AFTER: Duration = Duration::from_millis(250);
+/// The time after the end of listening that passes without a word to the user.
+const NOTICE_AFTER: Duration = Duration::from_millis(500);
 /// Limit on the regions that replies can name, because the names are not verified.
 const REGIONS_MAX: usize = 16_384;
 
@@ -53,98 +52,9 @@ pub struct Inquiry {
     is_unneeded: bool,
     /// True if gateways have answered about an earlier attempt.
     has_judged: bool,
+    /// The regions whose replies keep the client listening.
+    overdue: BTreeSet<String>,
     attempt: Attempt,
-}
-
-/// The state of the questions about one request id.
-#[derive(Debug)]
-struct Attempt {
-    sent: Sent,
-    began: Duration,
-    /// The time of each question, by its number. Limit: four in each second of the wait.
-    asked: Vec<Duration>,
-    answers: Answers,
-    /// The reason why the latest question will get no answer.
-    silence: Option<Silence>,
-    listen_until: Duration,
-    /// The time until which replies may follow a late receipt, or a link that has recovered.
-    extended_until: Duration,
-    /// True while a receipt or a link is late.
-    is_late: bool,
-    review_at: Duration,
-}
-
-impl Attempt {
-    fn new(asker: &Asker, sent: Sent, now: Duration) -> Self {
-        Self {
-            sent,
-            began: now,
-            asked: Vec::new(),
-            answers: Answers::default(),
-            silence: (asker.gateways == Gateways::Ignored).then_some(Silence::TurnedOff),
-            listen_until: now,
-            extended_until: now,
-            is_late: false,
-            review_at: now,
-        }
-    }
-
-    /// Returns the end of listening.
-    fn end(&self) -> Duration {
-        self.listen_until.max(self.extended_until)
-    }
-
-    /// Returns true if a question at this time is late enough to be the last.
-    fn is_final(&self, asked: Option<Duration>) -> bool {
-        asked.is_some_and(|asked| asked + LEAD >= self.end())
-    }
-
-    /// Returns true if a gateway or the broker has given its last response.
-    fn has_final_response(&self) -> bool {
-        self.is_final(self.answers.as_of()) || self.silence.is_some()
-    }
-
-    fn receipt_deadline(&self) -> Duration {
-        (self.sent.at + self.answers.receipt_wait()).max(self.listen_until + DOUBT_WAIT)
-    }
-
-    /// Listens longer after a late receipt or link. The replies of that region follow, and without them
-    /// its nodes would seem not to match. They get as long again, because TCP may have to repeat them.
-    fn follow_delays(&mut self, judgement: &Judgement, now: Duration) {
-        let is_late = [Remedy::AwaitReceipt, Remedy::AwaitLink]
-            .iter()
-            .any(|remedy| judgement.remedies.contains(remedy));
-        let is_listening = self.listen_until > self.began;
-        // A link that is late again and again must not keep the client listening for ever.
-        if self.is_late && !is_late && is_listening && self.extended_until < self.receipt_deadline()
-        {
-            self.extended_until = now + now.saturating_sub(self.began);
-        }
-        self.is_late = is_late;
-    }
-
-    /// Returns true if a later answer may improve the judgement.
-    fn may_improve(&self, judgement: &Judgement, now: Duration) -> bool {
-        let Self { answers, sent, .. } = self;
-        if self.silence.is_some() {
-            return false;
-        }
-        let lacks_trace = judgement.remedies.contains(&Remedy::Repeat);
-        let lacks_sibling = answers.carried() < sent.messages
-            && answers
-                .silent_siblings()
-                .any(|sibling| !sibling.is_older && sibling.heard_ms.is_some());
-        let is_late = self.is_late || (lacks_trace && answers.has_silent_carrier());
-        let lacks_answer = answers.as_of().is_none() || lacks_trace || lacks_sibling;
-        (is_late && now < self.receipt_deadline())
-            || (lacks_answer && now < self.began + FIRST_ANSWER_WAIT)
-    }
-
-    /// Returns the time of the next question if the last one has left something open.
-    fn next_poll(&self) -> Duration {
-        let last = self.asked.last().copied().unwrap_or(self.began);
-        last + last.saturating_sub(self.began).clamp(PAUSE_MIN, PAUSE_MAX)
-    }
 }
 
 impl Inquiry {
@@ -157,14 +67,13 @@ impl Inquiry {
                 allow_missing: asker.allow_missing.clone(),
                 ttl: asker.ttl,
                 is_federated: !asker.federations.is_empty(),
-                answered: BTreeSet::new(),
-                has_local_reply: false,
-                mute_gateway: None,
+                ..Observed::default()
             },
             has_tested_for_wildcard: false,
             timeout_cause: Silence::TimedOut,
             is_unneeded: false,
             has_judged: false,
+            overdue: BTreeSet::new(),
             attempt: Attempt::new(&asker, sent, now),
             asker,
         }
@@ -173,17 +82,58 @@ impl Inquiry {
     /// Continues with a repetition of the request. The replies so far still count, except for those
     /// of regions in doubt, whose other replies may have been swallowed.
     pub(crate) fn repeat(&mut self, sent: Sent, now: Duration) {
-        for missing in self.judge().missing.regions {
+        let judgement = self.judge();
+        for missing in judgement.missing.regions {
             self.observed.answered.remove(&missing.region);
         }
+        if self.attempt.is_interrupted {
+            self.observed.answered.clear();
+            self.observed.has_local_reply = false;
+        }
+        self.observed.whole.extend(judgement.whole);
+        self.observed.arrivals = Arrivals::default();
+        self.overdue.clear();
         self.attempt = Attempt::new(&self.asker, sent, now);
         self.has_tested_for_wildcard = false;
     }
 
     /// Sets the time until which the client listens for nodes in any case.
     pub(crate) fn listen_until(&mut self, until: Duration) {
-        self.attempt.listen_until = until;
-        self.attempt.review_at = self.attempt.review_at.min(until.saturating_sub(LEAD));
+        let attempt = &mut self.attempt;
+        attempt.is_search = true;
+        if until == attempt.listen_until {
+            return;
+        }
+        if until > attempt.listen_until {
+            attempt.answers.counts_from = attempt.asked.len();
+        }
+        attempt.listen_until = until;
+        attempt.review_at = attempt.review_at.min(until.saturating_sub(LEAD));
+        if attempt.must_schedule_counts() {
+            attempt.review_at = attempt.review_at.min(attempt.next_poll(attempt.began));
+        }
+    }
+
+    pub(crate) fn on_interruption(&mut self) {
+        self.attempt.is_interrupted = true;
+    }
+
+    /// Returns true if the client may have lost replies that it needs.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        self.attempt.is_interrupted && !self.is_unneeded
+    }
+
+    /// Returns a line for the user if replies keep the client listening beyond its timeout.
+    pub(crate) fn notice(&self) -> Option<String> {
+        let first = clean_line(self.overdue.first()?);
+        let regions = match self.overdue.len() {
+            1 => format!("region {first}"),
+            count => format!("{count} regions"),
+        };
+        Some(format!(
+            "answers from {regions} are still arriving: waiting up to {}",
+            human::span(OVERTIME_MAX)
+        ))
     }
 
     /// Ends the questions, because no region can change the result.
@@ -192,14 +142,15 @@ impl Inquiry {
     }
 
     /// Notes the reply of a node, with the region that a gateway has put on it.
-    pub(crate) fn on_reply(&mut self, origin: Option<&Origin>) {
-        match origin {
-            None => self.observed.has_local_reply = true,
-            Some(origin) if self.observed.answered.len() < REGIONS_MAX => {
-                self.observed.answered.insert(origin.region.clone());
-            }
-            Some(_) => {}
+    pub(crate) fn on_reply(&mut self, sender: &str, origin: Option<&Origin>, at: Duration) {
+        let Some(origin) = origin else {
+            self.observed.has_local_reply = true;
+            return;
+        };
+        if self.observed.answered.len() < REGIONS_MAX {
+            self.observed.answered.insert(origin.region.clone());
         }
+        self.observed.arrivals.add(origin, sender, at);
     }
 
     /// Returns what to do next. `read_until` is the time up to which the driver has passed on all
@@ -224,10 +175,14 @@ impl Inquiry {
         let attempt = &mut self.attempt;
         let sequence = u32::try_from(attempt.asked.len()).unwrap_or(u32::MAX);
         attempt.asked.push(now);
+        attempt.announced = attempt.listen_time();
         ReachQuestion {
             sequence,
             request: attempt.sent.id.clone(),
             collective: attempt.sent.collective.clone(),
+            listen_ms: attempt
+                .announced
+                .map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
             intent: self.asker.intent.clone(),
             wanted_agent: self.observed.audience.agent().map(str::to_owned),
             federations: self.asker.federations.clone(),
@@ -264,11 +219,16 @@ impl Inquiry {
         }
         let as_of = self.attempt.answers.as_of();
         if as_of.is_none() && !self.has_judged {
+            if self.attempt.is_interrupted {
+                return Finding::Unanswered(Silence::Interrupted);
+            }
             return Finding::Unanswered(self.attempt.silence.unwrap_or(self.timeout_cause));
         }
         let mut judgement = self.judge();
         self.has_judged = true;
-        if !self.attempt.is_final(as_of) && !judgement.has_mute_gateway {
+        if self.attempt.is_interrupted {
+            judgement.missing.sources.push(INTERRUPTED.to_owned());
+        } else if !self.attempt.is_final(as_of) && !judgement.has_mute_gateway {
             judgement.missing.add_unknown("the gateways have stopped answering");
         }
         Finding::Judged(judgement)
@@ -276,7 +236,7 @@ impl Inquiry {
 
     fn review(&mut self, now: Duration) -> Step {
         let cannot_ask = matches!(self.attempt.silence, Some(Silence::TurnedOff | Silence::Denied));
-        if self.is_unneeded || cannot_ask {
+        if self.is_unneeded || cannot_ask || self.attempt.is_interrupted {
             let end = self.attempt.listen_until;
             return if now < end { Step::WaitUntil(end) } else { Step::End };
         }
@@ -291,13 +251,23 @@ impl Inquiry {
         let awaits_response = has_gateway
             && !attempt.has_final_response()
             && final_question.is_none_or(|asked| now < *asked + DOUBT_WAIT);
-        if now >= end && !may_improve && !awaits_response {
+        let awaits_replies = attempt.awaits_replies(&judgement, &self.observed.arrivals, now);
+        if now >= end + NOTICE_AFTER {
+            self.overdue = judgement.awaited;
+        }
+        if now >= end && !may_improve && !awaits_response && !awaits_replies {
             return Step::End;
         }
         let has_asked_last = final_question.is_some();
         let last_question = (!has_asked_last).then(|| end.saturating_sub(LEAD));
-        let poll =
-            (may_improve || (has_asked_last && awaits_response)).then(|| attempt.next_poll());
+        let is_open =
+            may_improve || attempt.must_schedule_counts() || (has_asked_last && awaits_response);
+        let poll = if has_asked_last && awaits_replies && !awaits_response {
+            // A count that has just missed the last question must not cost a long pause.
+            Some(attempt.next_poll(end))
+        } else {
+            is_open.then(|| attempt.next_poll(attempt.began))
+        };
         match last_question.into_iter().chain(poll).min() {
             Some(due) if due <= now => Step::Ask,
             Some(due) if now >= end || due < end => Step::WaitUntil(due),

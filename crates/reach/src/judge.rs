@@ -1,10 +1,11 @@
 //! The verdict for each region, from the nodes' replies and the gateways' answers.
 //!
 //! A region is reached if one of its nodes has answered, or its broker has confirmed the request. A
-//! reported loss wins over both.
+//! reported loss wins over both. After a discovery, its [`replies`] must also be complete.
 
 mod reasons;
 mod replies;
+mod uncounted;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,8 +15,9 @@ use antiphon_text::printable::clean_line;
 use antiphon_wire::reach::{Delivery, Nodes, ObstacleKind, RegionReport};
 
 use self::reasons::{describe, dropped};
-use self::replies::doubt_about_answers;
+use self::uncounted::doubt_about_answers;
 use crate::answers::{Answers, Region};
+use crate::arrivals::Arrivals;
 use crate::{Audience, Missing, MissingRegion, RequestKind, allows};
 
 /// The reason for a region that got a request for all nodes, and stayed silent.
@@ -33,6 +35,10 @@ pub(crate) struct Observed {
     pub(crate) is_federated: bool,
     /// The regions from which gateways have delivered replies.
     pub(crate) answered: BTreeSet<String>,
+    /// The replies to the current ping.
+    pub(crate) arrivals: Arrivals,
+    /// The regions whose replies to an earlier ping were complete.
+    pub(crate) whole: BTreeSet<String>,
     /// True if a reply came without passing a gateway.
     pub(crate) has_local_reply: bool,
     /// A gateway that may have carried the request, but cannot answer questions.
@@ -58,6 +64,10 @@ pub struct Judgement {
     pub has_mute_gateway: bool,
     /// The ways in which doubts may still be resolved.
     pub(crate) remedies: BTreeSet<Remedy>,
+    /// The regions that were reached, and whose replies match their count.
+    pub(crate) whole: BTreeSet<String>,
+    /// The regions with [`Remedy::AwaitReplies`].
+    pub(crate) awaited: BTreeSet<String>,
 }
 
 /// A way to resolve a doubt.
@@ -68,6 +78,8 @@ pub(crate) enum Remedy {
     /// A link is late, and will soon be heard or given up. Routes then avoid it, so a discovery can be
     /// sent again.
     AwaitLink,
+    /// Replies or their count may be on their way. If they are not, a discovery can be sent again.
+    AwaitReplies,
     /// The request has left no trace. A discovery can be sent again.
     Repeat,
     /// Nodes or answers may be missing, and a repetition would only hide that.
@@ -114,6 +126,11 @@ pub(crate) fn judge(answers: &Answers, observed: &Observed, messages: u64) -> Ju
         let remedy = verdict.remedy().filter(|_| !judge.is_given_up(&region));
         if region.report.nodes != Nodes::Absent || judge.has_answered(&region) {
             judgement.remedies.extend(remedy);
+            if remedy == Some(Remedy::AwaitReplies) {
+                judgement.awaited.insert(region.name.to_owned());
+            } else if matches!(verdict, Verdict::Reached) && judge.is_whole(&region) {
+                judgement.whole.insert(region.name.to_owned());
+            }
             judgement.add(&region, verdict);
         } else if let Verdict::InDoubt(_, Remedy::AwaitReceipt | Remedy::Repeat) = verdict {
             // A region without nodes is never missing. But nodes reconnect without notice, so the
@@ -146,8 +163,9 @@ impl Judgement {
 
     /// Returns true if the same discovery may have a better result.
     pub(crate) fn is_worth_repeating(&self) -> bool {
-        let may_help =
-            [Remedy::Repeat, Remedy::AwaitLink].iter().any(|it| self.remedies.contains(it));
+        let may_help = [Remedy::Repeat, Remedy::AwaitLink, Remedy::AwaitReplies]
+            .iter()
+            .any(|it| self.remedies.contains(it));
         may_help && !self.remedies.contains(&Remedy::None)
     }
 
@@ -223,6 +241,9 @@ impl Judge<'_> {
 
     fn verdict(&self, region: &Region<'_>) -> Verdict {
         let report = &region.report;
+        if self.observed.whole.contains(region.name) && report.doubt.is_none() {
+            return Verdict::Reached;
+        }
         if let Some(Delivery::Dropped(reason)) = &report.delivery {
             return Verdict::Missing(
                 report.obstacle.as_ref().map_or_else(|| dropped(region.name, reason), describe),
@@ -299,8 +320,9 @@ impl Judge<'_> {
     }
 
     /// Judges a region whose broker has the request, and whose nodes are silent.
-    fn without_reply(&self, Region { report, unix, .. }: &Region<'_>) -> Verdict {
-        match &report.obstacle {
+    fn without_reply(&self, region: &Region<'_>) -> Verdict {
+        let Region { report, unix, .. } = region;
+        match report.obstacle.as_ref().filter(|_| !self.is_whole(region)) {
             Some(obstacle) if obstacle.kind == ObstacleKind::Suspect => {
                 return Verdict::InDoubt(describe(obstacle), Remedy::AwaitLink);
             }

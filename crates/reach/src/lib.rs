@@ -7,6 +7,7 @@
 //! The client and the simulator drive them. Times are durations since a start that the driver chooses.
 
 mod answers;
+mod arrivals;
 mod audience;
 mod finding;
 mod inquiry;
@@ -16,7 +17,7 @@ mod request;
 mod search;
 
 pub use audience::Audience;
-pub use finding::{Finding, Silence};
+pub use finding::{Finding, INTERRUPTED, Silence};
 pub use inquiry::{Inquiry, Step};
 pub use judge::{Judgement, NO_NODE_ANSWERED};
 pub use missing::{ALL_REGIONS, Missing, MissingRegion, allows};

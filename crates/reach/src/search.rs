@@ -7,7 +7,7 @@ use crate::{Asker, Audience, Finding, Inquiry, Reply, Sent, Wanted};
 
 /// The time without an answer after which windowed discovery ends. Choria uses the same value.
 pub const WINDOW: Duration = Duration::from_millis(300);
-/// The most pings of one search. A ping changes nothing, so one that has left no trace is repeated.
+/// The most pings of one search. A ping changes nothing, so one with an incomplete result is repeated.
 const ATTEMPTS_MAX: usize = 3;
 /// Limit on the timeout, because adding a longer one to a time could overflow.
 const TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -19,6 +19,7 @@ pub struct Search {
     timeout: Duration,
     window: bool,
     attempts: usize,
+    has_given_notice: bool,
     /// The end of the current ping's timeout.
     end: Duration,
     /// The named nodes that have not answered. If one list is empty, no region can add a node.
@@ -55,6 +56,7 @@ impl Search {
             timeout,
             window: wanted.window,
             attempts: 1,
+            has_given_notice: false,
             end: sent.at + timeout,
             inquiry: Inquiry::new(asker, Audience::of_search(wanted), sent, now),
             awaited: named(wanted),
@@ -77,7 +79,7 @@ impl Search {
         if self.window {
             self.inquiry.listen_until(self.end.min(reply.at + WINDOW));
         }
-        self.inquiry.on_reply(reply.origin);
+        self.inquiry.on_reply(sender, reply.origin, reply.at);
         let node = (sender.to_owned(), reply.origin.map(|origin| origin.region.clone()));
         if self.earlier.contains(&node) {
             return Heard::Again;
@@ -90,11 +92,27 @@ impl Search {
         Heard::New
     }
 
+    /// Notes that the client has lost its connection, or messages on it. The ping is then repeated,
+    /// because no gateway counts the replies of local nodes.
+    pub fn on_interruption(&mut self) {
+        self.inquiry.on_interruption();
+    }
+
+    /// Returns, at most once, a line for the user about replies that arrive after the timeout.
+    pub fn take_notice(&mut self) -> Option<String> {
+        if self.has_given_notice {
+            return None;
+        }
+        let notice = self.inquiry.notice()?;
+        self.has_given_notice = true;
+        Some(notice)
+    }
+
     /// Ends the current ping.
     pub fn finish(&mut self) -> Outcome {
         let finding = self.inquiry.finish();
-        let may_help =
-            matches!(&finding, Finding::Judged(judgement) if judgement.is_worth_repeating());
+        let may_help = self.inquiry.is_interrupted()
+            || matches!(&finding, Finding::Judged(judgement) if judgement.is_worth_repeating());
         if may_help && self.attempts < ATTEMPTS_MAX {
             Outcome::Repeat
         } else {
@@ -127,3 +145,6 @@ fn named(wanted: &Wanted<'_>) -> Vec<BTreeSet<String>> {
         wanted.listed.map(|nodes| nodes.iter().map(|node| node.as_str().to_owned()).collect());
     of_filter.into_iter().chain(of_list).collect()
 }
+
+#[cfg(test)]
+mod tests;

@@ -4,10 +4,13 @@
 //! [`SUBJECT`], with a [`reply_subject`]. Every gateway sends a [`ReachAnswer`] from its memory.
 //! Readers ignore unknown fields, so later releases may add fields, but no variants.
 
+mod count;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::count::{COUNT_MARGIN, Count, SenderHash, Senders, Share};
 use crate::{CallerId, Cluster, Collective, IdError, ReplySubject, RequestId};
 
 /// The subject of questions. Choria's broker allows it to clients of both protocols, because it looks
@@ -40,6 +43,10 @@ pub struct ReachQuestion {
     pub request: RequestId,
     /// The collective of that request.
     pub collective: Collective,
+    /// The time after its publication for which the client listens, if the request is a discovery whose
+    /// replies are to be counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listen_ms: Option<u64>,
     /// The caller, agent and action that export rules are checked for. After a discovery, they are
     /// those of the request that is to follow.
     pub intent: Intent,
@@ -134,7 +141,14 @@ pub struct RegionReport {
     /// The reason, for people, why nodes or answers may be missing although the request arrived.
     #[serde(skip_serializing_if = "is_default")]
     pub doubt: Option<String>,
-    /// A gateway through which its answers may return, and which has not answered a ping.
+    /// The count of its replies; `None` for actions, and if the client or a gateway is of 0.4.0.
+    #[serde(skip_serializing_if = "is_default")]
+    pub count: Option<Count>,
+    /// The likely cause, for people, if the client has fewer replies than were counted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub loss: Option<String>,
+    /// A gateway through which its answers may return, and which has not answered a ping. It matters
+    /// only without a count.
     #[serde(skip_serializing_if = "is_default")]
     pub overdue_gateway: Option<String>,
     /// The time that the clocks of its gateways show.

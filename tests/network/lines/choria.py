@@ -135,8 +135,11 @@ async def answer(nats: Nats, region: str, payload: bytes) -> None:
     outer = json.loads(payload)
     request = json.loads(json.loads(base64.b64decode(outer["data"]))["message"])
     if not request["message"].startswith("{"):
-        # This is the discovery of a real client. One node answers it, which has no class.
-        request["message"] = compact({"nodes": 0 if request["envelope"]["filter"]["cf_class"] else 1, "size": 0})
+        # This is the discovery of a real client. One node answers it, unless the fact `nodes` asks for more. No node
+        # has a class.
+        selection = request["envelope"]["filter"]
+        nodes = next((int(fact["value"]) for fact in selection["fact"] if fact["fact"] == "nodes"), 1)
+        request["message"] = compact({"nodes": 0 if selection["cf_class"] else nodes, "size": 0})
     wanted, envelope = json.loads(request["message"]), request["envelope"]
     call = Call("discovery", wanted, identifier=envelope["requestid"])
     for number in range(wanted["nodes"]):

@@ -96,6 +96,11 @@ class Namespace:
                 least, initial, _ = setting.read_text().split()
                 setting.write_text(f"{least} {initial} {FAST_BUFFER_BYTES}")
 
+    def forbid_bbr(self) -> None:
+        """Makes new connections keep CUBIC, as on a host without BBR."""
+        with self.entered():
+            subprocess.run("ip route change default dev line congctl lock cubic".split(), check=True)
+
     def probe_mtu(self) -> None:
         """Lets TCP try smaller segments when large ones get no answer."""
         with self.entered():

@@ -7,7 +7,7 @@ use std::{
     process::Stdio,
 };
 
-use antiphon_lab::wait;
+use antiphon_lab::{relay::Relay, wait};
 use antiphon_tests::{Fabric, program};
 use tokio::{process::Command, time::timeout};
 
@@ -89,6 +89,17 @@ impl User {
         );
         fs::write(home.join(".choriarc"), config).unwrap();
         Self { home, program: program(), id: None }
+    }
+
+    /// Puts a relay between this user and the broker, which must have a single server.
+    pub(crate) async fn connect_through_relay(&self, fabric: &Fabric) -> Relay {
+        let url = fabric.lab.region("eu").unwrap().broker().urls().remove(0);
+        let (host, port) = url.rsplit_once(':').unwrap();
+        let relay = Relay::start(format!("127.0.0.1:{port}").parse().unwrap()).await.unwrap();
+        let file = self.home.join(".choriarc");
+        let relayed = format!("{host}:{}", relay.address().port());
+        fs::write(&file, fs::read_to_string(&file).unwrap().replace(&url, &relayed)).unwrap();
+        relay
     }
 
     pub(crate) fn home(&self) -> &Path {

@@ -207,12 +207,14 @@ impl DiscoveryArgs {
                 let listed = found.as_ref().map(|named| named.nodes.as_slice());
                 let intent = purpose.intent(client);
                 let wanted = Search { collective, filter, listed, intent, timeout, window };
-                let mut add = |pong| {
+                let mut add = |pong, _: &mut Console| {
                     answered.add_pong(pong);
                     Continue::Yes
                 };
-                finding =
-                    search(client, &wanted, &mut add).await.map_err(DiscoveryError::from)?.finding;
+                finding = search(client, &wanted, console, &mut add)
+                    .await
+                    .map_err(DiscoveryError::from)?
+                    .finding;
             } else {
                 // The filter names the nodes, so this sends nothing.
                 let method = Method::Broadcast { timeout, window };

@@ -175,19 +175,20 @@ impl PingArgs {
     ) -> Result<(PingOutcome, Finding), CommandError> {
         let mut answers = Vec::new();
         let mut printed = Ok(());
-        let Searched { published, finding } = search(client, wanted, &mut |pong| {
-            match pong {
-                Pong::Trouble(trouble) => console.warn(&trouble),
-                Pong::Answer { sender, delay } => {
-                    let answer = PingAnswer { sender: clean_line(&sender).into_owned(), delay };
-                    printed = self.show(&answer, console);
-                    answers.push(answer);
+        let Searched { published, finding } =
+            search(client, wanted, console, &mut |pong, console| {
+                match pong {
+                    Pong::Trouble(trouble) => console.warn(&trouble),
+                    Pong::Answer { sender, delay } => {
+                        let answer = PingAnswer { sender: clean_line(&sender).into_owned(), delay };
+                        printed = self.show(&answer, console);
+                        answers.push(answer);
+                    }
                 }
-            }
-            let enough = self.expect.is_some_and(|expected| answers.len() >= expected);
-            if enough || printed.is_err() { Continue::No } else { Continue::Yes }
-        })
-        .await?;
+                let enough = self.expect.is_some_and(|expected| answers.len() >= expected);
+                if enough || printed.is_err() { Continue::No } else { Continue::Yes }
+            })
+            .await?;
         printed?;
         let overhead = published.saturating_duration_since(start);
         Ok((PingOutcome { answers, overhead }, finding))

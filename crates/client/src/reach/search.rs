@@ -12,6 +12,7 @@ use super::Finding;
 use super::inquiry::{Driver, asker};
 use crate::client::{Client, ExchangeError, Next, Targets};
 use crate::connection::ConnectionEvent;
+use crate::console::Console;
 use crate::discovery::{ANSWERS_MAX, Continue, Pong, send_ping};
 
 /// The nodes to look for.
@@ -39,7 +40,8 @@ pub(crate) struct Searched {
 pub(crate) async fn search(
     client: &mut Client,
     search: &Search<'_>,
-    heard: &mut dyn FnMut(Pong) -> Continue,
+    console: &mut Console,
+    heard: &mut dyn FnMut(Pong, &mut Console) -> Continue,
 ) -> Result<Searched, ExchangeError> {
     let Search { filter, listed, timeout, window, .. } = *search;
     let mut ping = Ping::send(client, search).await?;
@@ -53,7 +55,7 @@ pub(crate) async fn search(
     let state = antiphon_reach::Search::new(asker, &wanted, driver.sent(sent), driver.now());
     let mut listener = Listener { state, driver };
     loop {
-        if let Outcome::Done(finding) = listener.listen(client, ping, heard).await? {
+        if let Outcome::Done(finding) = listener.listen(client, ping, console, heard).await? {
             return Ok(Searched { published, finding });
         }
         ping = Ping::send(client, search).await?;
@@ -88,12 +90,16 @@ impl Listener {
         &mut self,
         client: &mut Client,
         ping: Ping,
-        heard: &mut dyn FnMut(Pong) -> Continue,
+        console: &mut Console,
+        heard: &mut dyn FnMut(Pong, &mut Console) -> Continue,
     ) -> Result<Outcome, ExchangeError> {
         for _ in 0..ANSWERS_MAX {
             let Some(event) = self.driver.next(self.state.inquiry(), client).await? else { break };
+            if let Some(notice) = self.state.take_notice() {
+                console.say(&notice);
+            }
             if let Some(pong) = self.read(event, ping, client)
-                && heard(pong) == Continue::No
+                && heard(pong, console) == Continue::No
             {
                 self.state.inquiry().set_unneeded();
                 break;
@@ -129,7 +135,10 @@ impl Listener {
                     Next::TimedOut | Next::Stopped => None,
                 }
             }
-            ConnectionEvent::Trouble(trouble) => Some(Pong::Trouble(trouble)),
+            ConnectionEvent::Trouble(trouble) => {
+                self.state.on_interruption();
+                Some(Pong::Trouble(trouble))
+            }
             ConnectionEvent::Message { .. } | ConnectionEvent::QuestionDenied => None,
         }
     }

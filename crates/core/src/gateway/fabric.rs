@@ -23,7 +23,6 @@ pub(crate) mod peers;
 pub(crate) mod quiet_sites;
 
 pub(crate) mod relay;
-mod return_paths;
 pub(crate) mod spoke_links;
 pub(crate) mod spokes;
 pub(crate) mod stamps;

@@ -99,6 +99,7 @@ const STEPS: &[Step] = &[
     step(|it| it.actions.extend(it.traffic.replays.report(it.now)), Event),
     step(Gateway::publish_events, Event),
     step(Gateway::send_queued, Event),
+    step(Gateway::update_counts, Due(|it| it.counting.queries.next_deadline())),
     step(Gateway::ask_barrier, Event),
     step(Gateway::update_links, Due(|it| it.peers.next_deadline())),
     // If a link has just been lost or measured, update routes and adverts at once.

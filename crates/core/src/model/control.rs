@@ -10,6 +10,7 @@ use crate::{
     DropReason,
     model::{
         advert::{Advert, AdvertKey, Stamp},
+        count::CountMessage,
         frame::OriginKey,
         id::{Epoch, GatewayId, Incarnation, RegionId, UnitId},
         node_event::Registered,
@@ -78,6 +79,8 @@ pub enum Control {
     /// The answer to [`Control::NodeQuery`], on its way back.
     #[serde(rename = "RollAnswer")]
     NodeQueryAnswer(NodeQuery),
+    /// A part of the count of the replies to a discovery.
+    Count(Box<CountMessage>),
     /// Registration data that other regions have received. The gateways of a region report this to
     /// each other, so that none of them sends the same data again.
     Registered(Vec<Registered>),
@@ -90,7 +93,7 @@ pub enum Control {
     List(ListMessage),
     /// A part of the exchange of orders.
     Orders(OrdersMessage),
-    /// Receipts, a question, a roll call or one of their answers, signed because a third region
+    /// Receipts, a count, a question, a roll call or one of their answers, signed because a third region
     /// carries it.
     Relayed(Relayed),
     /// One end of the link is a spoke. It precedes the first digest, and follows each change.

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_wire::{Agent, Collective};
+use antiphon_wire::{Agent, Collective, RequestId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,14 @@ pub enum Event {
     /// A command to cancel the drain, if it has not progressed too far; see
     /// [`crate::Gateway::can_undrain`].
     Undrain,
+
+    /// A client wants the replies to its discovery counted; see [`crate::Gateway::event_for`].
+    CountWanted {
+        /// The id of the discovery.
+        request: RequestId,
+        /// The time after its publication for which the client listens.
+        listen: Duration,
+    },
 
     /// The broker connection is up.
     BrokerUp(BrokerInfo),

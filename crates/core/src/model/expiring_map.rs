@@ -57,7 +57,11 @@ impl<K: Ord + Clone, V> ExpiringMap<K, V> {
     }
 
     /// Returns a value to change it, even if it has expired.
-    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+    pub(crate) fn get_mut<Q>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q>,
+        Q: Ord + ?Sized,
+    {
         self.entries.get_mut(key).map(|entry| &mut entry.value)
     }
 
@@ -74,11 +78,15 @@ impl<K: Ord + Clone, V> ExpiringMap<K, V> {
         self.entries.remove(&key).map(|entry| entry.value)
     }
 
+    /// Removes an entry that has expired, and returns its value.
+    pub(crate) fn pop_expired(&mut self, now: Duration) -> Option<V> {
+        self.next_deadline().filter(|until| *until <= now)?;
+        self.pop_first()
+    }
+
     /// Removes all expired entries.
     pub(crate) fn expire(&mut self, now: Duration) {
-        while self.next_deadline().is_some_and(|until| until <= now) {
-            self.pop_first();
-        }
+        while self.pop_expired(now).is_some() {}
     }
 
     /// Returns the time when the next entry expires.

@@ -1,7 +1,7 @@
 //! Questions of clients about their requests: see [`antiphon_wire::reach`].
 //!
-//! A question changes nothing in the core, so it is no event, and recordings do not contain it. With
-//! protocol v1 any node may ask, so questions get only a share of the loop's time.
+//! A question is an event of the core only if it asks for a count. With protocol v1 any node may ask,
+//! so questions get only a share of the loop's time.
 
 use std::{ops::Range, time::Duration};
 
@@ -34,6 +34,10 @@ pub(super) struct ClientQuestions {
 }
 
 impl ClientQuestions {
+    fn share(&mut self, is_known: bool) -> &mut TimeShare {
+        if is_known { &mut self.known } else { &mut self.unknown }
+    }
+
     /// Returns true if the broker's permissions keep this gateway from answering.
     pub(super) fn is_denied(&self) -> bool {
         self.retry_at.is_some()
@@ -71,23 +75,24 @@ impl Shell {
 
     pub(super) fn on_client_question(&mut self, delivery: Delivery) {
         let Some(reply) = delivery.reply.and_then(allowed_reply) else { return };
-        let clients = &mut self.state.clients;
         let is_known = self.core.knows_request(reply.id());
-        let share = if is_known { &mut clients.known } else { &mut clients.unknown };
         let began = self.clock.now();
         // A client that gets no answer asks again.
         if delivery.payload.len() > QUESTION_BYTES_MAX
-            || share.is_used_up(began.mono)
+            || self.state.clients.share(is_known).is_used_up(began.mono)
             || !self.broker.has_spare_room()
         {
             return;
         }
         if let Ok(question) = serde_json::from_slice::<ReachQuestion>(&delivery.payload) {
-            let answer = serde_json::to_vec(&self.core.reach(&question, began))
+            if let Some(event) = self.core.event_for(&question) {
+                self.drive(event);
+            }
+            let answer = serde_json::to_vec(&self.core.reach(&question, self.clock.now()))
                 .expect("an answer has only text keys");
             self.broker.publish_unmarked(reply.to_string(), answer.into());
         }
-        share.spend(began.mono, self.clock.now().mono);
+        self.state.clients.share(is_known).spend(began.mono, self.clock.now().mono);
     }
 }
 

@@ -13,19 +13,53 @@ use std::{
 use antiphon_core::regions::{ListMessage, OperatorKey, SealedEntry, Signature};
 use antiphon_core::{
     Accept, Ack, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Answer, AnswerPart,
-    ArrivedRequest, Beacon, Body, Contact, Control, Creator, DropReason, EndToEnd, Epoch, Frame,
-    GatewayState, Hello, Hop, IdentityHash, Incarnation, Member, NodeEvent, Offer, Order,
-    OrderEntry, Orders, OrdersMessage, Outcome, Pace, Presence, Question, QuestionKey, Reach,
-    Receipt, Receipts, Registered, ReplyBody, RequestBody, Sequenced, SpokeReport, Stamp, Stop,
-    Target, Topology, UnitId, WantedEvents,
+    ArrivedRequest, Beacon, Body, Contact, Control, CountBody, CountMessage, CountQuery,
+    CountReport, CountedSibling, Creator, DropReason, EndToEnd, Epoch, Frame, GatewayState, Hello,
+    Hop, IdentityHash, Incarnation, Member, NodeEvent, Offer, Order, OrderEntry, Orders,
+    OrdersMessage, Outcome, Pace, Presence, Question, QuestionKey, Reach, Receipt, Receipts,
+    Registered, ReplyBody, RequestBody, Sequenced, SpokeReport, Stamp, Stop, Target, Topology,
+    UnitId, WantedEvents,
 };
 use antiphon_proto::{
     ControlIn, Greeting, Statement, StatementBody, decode_sequenced, encode_control,
     encode_sequenced, v1,
 };
+use antiphon_wire::reach::{SenderHash, Senders};
 use antiphon_wire::{EventKind, Fingerprint};
 use bytes::Bytes;
 use prost::Message;
+
+fn count(body: CountBody) -> Control {
+    Control::Count(Box::new(CountMessage {
+        from: "eu-1".parse().unwrap(),
+        to: "us-1".parse().unwrap(),
+        limit: 8,
+        request: "4cfb6f9893c94b78bb869e7c9026da94".parse().unwrap(),
+        age: Duration::from_millis(1750),
+        body,
+    }))
+}
+
+fn count_query() -> CountBody {
+    let address = "antiphon.return.eu.eu-1.c.0.mcollective.reply.a.b".to_owned();
+    CountBody::Query(CountQuery { address, wait: Duration::from_millis(1730) })
+}
+
+fn count_report() -> CountBody {
+    CountBody::Report(CountReport {
+        incarnation: Incarnation(5),
+        senders: Senders::default().with(SenderHash::of("n1.example.net")),
+        remembered_for: Duration::from_secs(62),
+        unbroken_for: Duration::from_secs(30),
+        member_for: Duration::from_secs(20),
+        has_left: true,
+        siblings: vec![CountedSibling {
+            gateway: "eu-2".parse().unwrap(),
+            incarnation: Some(Incarnation(6)),
+            absent_for: Some(Duration::ZERO),
+        }],
+    })
+}
 
 #[test]
 fn recorded_messages_are_still_what_we_write() {
@@ -272,6 +306,8 @@ fn controls() -> Vec<(&'static str, Control)> {
             "control-arrived",
             Control::Arrived(vec![ArrivedRequest { fingerprint: Fingerprint(7), seconds: 120 }]),
         ),
+        ("control-count-query", count(count_query())),
+        ("control-count-report", count(count_report())),
         ("control-arrived-ack", Control::ArrivedAck),
         ("control-list-summary", Control::List(ListMessage::Summary(Some(7)))),
         (

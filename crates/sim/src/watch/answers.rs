@@ -19,6 +19,7 @@ impl World {
         let Some(asked) = self.watch().request(number) else { return Vec::new() };
         let Ok(request) = RequestId::try_from(id_of(number)) else { return Vec::new() };
         let question = ReachQuestion {
+            listen_ms: None,
             sequence: 0,
             request,
             collective: asked.collective.clone(),

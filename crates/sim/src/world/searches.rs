@@ -147,6 +147,10 @@ impl World {
             return self.after(PAUSED_RETRY, QueuedEvent::ClientAsks(asked));
         }
         self.catch_up(slot);
+        let gateway = self.process(slot).machine.as_ref().and_then(|machine| machine.gateway());
+        if let Some(event) = gateway.and_then(|gateway| gateway.event_for(&asked.question)) {
+            self.handle(slot, event);
+        }
         let process = self.process(slot);
         let Some(machine) = &process.machine else { return };
         if let Some(answer) = machine.reach(&asked.question, process.clocks(self.now)) {

@@ -95,14 +95,14 @@ impl Job<'_> {
         let wanted = Search { collective, filter, listed: None, intent, timeout, window };
         let mut discovered = Discovered::default();
         let mut answers = Vec::new();
-        let mut add = |pong: Pong| {
+        let mut add = |pong: Pong, _: &mut Console| {
             if is_ping && let Pong::Answer { sender, delay } = &pong {
                 answers.push(PingAnswer { sender: clean_line(sender).into_owned(), delay: *delay });
             }
             discovered.add_pong(pong);
             if limits.answers == Some(answers.len()) { Continue::No } else { Continue::Yes }
         };
-        let searched = search(client, &wanted, &mut add).await?;
+        let searched = search(client, &wanted, console, &mut add).await?;
         discovered.troubles.iter().for_each(|trouble| console.warn(trouble));
         let names: Vec<_> = discovered.nodes.iter().map(Identity::as_str).collect();
         let reach = Reach::of_search(searched.finding, purpose, &names, client, console).await;

@@ -1,6 +1,7 @@
 //! The verdict of a command if no gateway answers on the broker. There may be none, all may be dead,
 //! or they may be too old to answer. A gateway's admin API can then predict from its routes.
 
+use antiphon_reach::INTERRUPTED;
 use antiphon_wire::reach::{REPLY_PREFIX, SUBJECT};
 
 use super::Purpose;
@@ -35,6 +36,10 @@ pub(super) async fn predict(
     judgement.has_mute_gateway = answers_clients == Some(false);
     let cause = match silence {
         Silence::TurnedOff => return judgement,
+        Silence::Interrupted => {
+            judgement.missing.sources.push(INTERRUPTED.to_owned());
+            return judgement;
+        }
         Silence::Denied => format!("the broker denies {SUBJECT} or {REPLY_PREFIX}>"),
         Silence::NoSubscriber | Silence::GatewayHangs | Silence::TimedOut => {
             "no gateway answers on the broker".to_owned()

@@ -2,8 +2,9 @@
 //!
 //! It advertises that it drains, leaves the queue groups, and sends what it holds. It asks each
 //! peer for the number of its last frame, handles all frames up to there, and waits until the
-//! broker has confirmed everything. Then it waits for the receipts for its own units, at most until
-//! the grace period ends, sends its peers a goodbye, and stops.
+//! broker has confirmed everything. Then it waits for the receipts for its own units, and for the end
+//! of the searches that it counts, at most until the grace period ends. It sends its peers a goodbye,
+//! and stops.
 //!
 //! A gateway that drains is no destination for frames, even if it is the last one of its region.
 //! Once its peers have named their last frames, another frame could not be accounted for. Cost: a
@@ -142,7 +143,7 @@ impl Gateway {
             Stage::Settling => {
                 let settled =
                     self.traffic.account.pending() == 0 && self.traffic.receipts.is_empty();
-                (settled || over).then_some(Stage::Stopped)
+                ((settled && !self.owes_counts()) || over).then_some(Stage::Stopped)
             }
             Stage::Stopped => None,
         }

@@ -192,6 +192,7 @@ impl Gateway {
             message @ (Control::Receipts(_)
             | Control::Question(_)
             | Control::Answer(_)
+            | Control::Count(_)
             | Control::NodeQuery(_)
             | Control::NodeQueryAnswer(_)) => self.on_plain(link, message),
         }

@@ -170,6 +170,7 @@ impl Gateway {
             }
             Control::Question(question) => self.on_question(question, &sender),
             Control::Answer(answer) => self.on_answer(answer),
+            Control::Count(message) => self.on_count(*message),
             Control::NodeQuery(call) => self.on_node_query(call),
             Control::NodeQueryAnswer(answer) => self.on_node_query_answer(answer),
             _ => {}
@@ -241,6 +242,7 @@ impl Control {
             }
             Self::Question(question) => (&question.to, &question.asked.from),
             Self::Answer(answer) => (&answer.asked.from, &answer.from),
+            Self::Count(message) => (&message.to, &message.from),
             Self::NodeQuery(call) | Self::NodeQueryAnswer(call) => (&call.to, &call.from),
             // Two peers exchange these directly, so other gateways never relay them.
             Self::Open(_)

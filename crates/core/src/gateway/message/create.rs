@@ -64,6 +64,7 @@ impl Gateway {
         let OutgoingRequest { collective, ttl, since, record, body, kept } = request;
         // Other requests name their nodes, so their client notices a missing answer itself.
         if matches!(&body.target, Target::Broadcast { agent } if agent == "discovery") {
+            self.note_discovery(&body, &region);
             self.ping_return_paths(&region);
         }
         let draft = Draft {

@@ -113,7 +113,10 @@ impl Gateway {
             let edited = self.edit_reply(transport, reply.federated.as_deref());
             Ok((subject.clone(), self.local.broker.check_size(edited, &mark)?))
         };
-        let units = reply.payloads().map(publication).collect();
+        let units: Vec<_> = reply.payloads().map(publication).collect();
+        for (payload, _) in reply.payloads().zip(&units).filter(|(_, unit)| unit.is_err()) {
+            self.counting.searches.on_refused(&reply.request, &frame.end.creator, payload);
+        }
         self.publish(&frame.end, &mark, units);
     }
 

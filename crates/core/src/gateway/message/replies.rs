@@ -56,6 +56,8 @@ impl Gateway {
     /// is parsed only from the first of them.
     fn collect_reply(&mut self, payload: Bytes) -> Result<(), MessageRejection> {
         let transport = self.reader().reply(payload)?;
+        // The count comes first, so that it includes the replies which this gateway drops.
+        self.counting.taken.add(&transport, self.now.mono);
         let Some(mut batch) = self.batch_of(&transport)? else {
             self.traffic.drops.foreign += 1;
             return Ok(());

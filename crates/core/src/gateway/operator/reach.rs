@@ -1,7 +1,7 @@
 //! The answer to a client that asks which regions got its request.
 //!
-//! The gateway reports what it remembers, and sends nothing to other regions. The client decides,
-//! because only it sees the nodes' replies and the answers of all gateways.
+//! The gateway reports what it remembers. The client decides, because only it sees
+//! the nodes' replies and the answers of all gateways.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -184,7 +184,16 @@ impl Answering<'_> {
         if !report.is_local {
             report.obstacle = self.obstacle(view);
             report.delivery = self.delivery(&view.region);
-            report.doubt = self.lost_answers(view);
+            report.count = self.gateway.count(self.question, &view.region, self.now.mono);
+            let lost = view.troubles.lost_gateways.first();
+            report.doubt =
+                lost.map(|lost| format!("answers may be going to its lost gateway {lost}"));
+            let loss = self.evidence.lost_answers.get(&view.region).cloned();
+            if report.count.is_some() {
+                report.loss = loss;
+            } else {
+                report.doubt = report.doubt.or(loss);
+            }
             let entered = self.evidence.entered.unwrap_or(self.now.mono);
             let overdue = self.gateway.overdue_gateway(&view.region, entered, self.now.mono);
             report.overdue_gateway = overdue.map(ToString::to_string);
@@ -207,13 +216,6 @@ impl Answering<'_> {
             return Some(Delivery::Refused(reason.clone()));
         }
         Some(elsewhere)
-    }
-
-    fn lost_answers(&self, view: &RegionView) -> Option<String> {
-        match view.troubles.lost_gateways.first() {
-            Some(lost) => Some(format!("answers may be going to its lost gateway {lost}")),
-            None => self.evidence.lost_answers.get(&view.region).cloned(),
-        }
     }
 
     fn obstacle(&self, view: &RegionView) -> Option<Obstacle> {

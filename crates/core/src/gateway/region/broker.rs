@@ -317,15 +317,19 @@ impl Gateway {
 
     /// Requests a barrier if something waits for one and none is open.
     pub(crate) fn ask_barrier(&mut self) {
-        let is_wanted = self.probes.want_barrier() || self.local.queue_groups.wants_barrier();
+        let is_wanted = self.probes.want_barrier()
+            || self.local.queue_groups.wants_barrier()
+            || self.counting.queries.want_barrier();
         let Some(barrier) = self.local.broker.open_barrier(is_wanted) else { return };
         self.probes.on_barrier_asked(barrier, self.now.mono);
         self.local.queue_groups.on_barrier_asked(barrier);
+        self.counting.queries.on_barrier_asked(barrier);
         self.actions.push(Action::Barrier { barrier });
     }
 
     pub(crate) fn on_barrier_passed(&mut self, barrier: BarrierId) {
         self.on_probe_barrier(barrier);
+        self.on_count_barrier(barrier);
         if self.local.queue_groups.on_barrier_passed(barrier) {
             self.local.joining.wake();
         }

@@ -9,7 +9,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use crate::{BrokerPing, BrokerTroubles, Config, GatewayId, gateway::task::Task};
+use crate::{BrokerPing, BrokerTroubles, Config, GatewayId, Incarnation, gateway::task::Task};
 
 /// The interval between pings to a gateway that has not answered.
 const PING_INTERVAL: Duration = Duration::from_millis(250);
@@ -52,6 +52,8 @@ pub(crate) struct Review {
     pub(crate) troubles: BrokerTroubles,
     /// True if a connection in the queue groups has just ended in disorder.
     pub(crate) has_broken: bool,
+    /// The gateways that may be in the queue groups, each with the incarnation in its last beacon.
+    pub(crate) members: Vec<(GatewayId, Option<Incarnation>)>,
 }
 
 #[derive(Debug)]
@@ -61,6 +63,8 @@ struct Watched {
     heard: Duration,
     /// True if its last beacon showed it in the queue groups; `None` before the first one.
     joined: Option<bool>,
+    /// The incarnation in that beacon.
+    incarnation: Option<Incarnation>,
     /// True if its link has fallen silent, and its host has not closed it since.
     has_silent_link: bool,
     next_ping: Duration,
@@ -102,6 +106,7 @@ impl Connections {
         self.change(&beacon.gateway, |watched| {
             watched.on_heard(now);
             watched.joined = Some(beacon.joined);
+            watched.incarnation = Some(beacon.incarnation);
         });
     }
 
@@ -142,6 +147,7 @@ impl Connections {
         for watched in self.watched.values_mut() {
             watched.on_heard(now);
             watched.joined = None;
+            watched.incarnation = None;
         }
         self.task.wake();
     }
@@ -175,6 +181,12 @@ impl Connections {
             let signs = signs_of(gateway);
             review.has_broken |= watched.advance(signs, config, now);
             watched.report(gateway, signs, &mut review.troubles);
+            if *gateway != config.gateway
+                && watched.may_be_connected()
+                && watched.takes_messages(signs)
+            {
+                review.members.push((gateway.clone(), watched.incarnation));
+            }
             match watched.state {
                 State::Alive => deadlines.push(watched.beacon_deadline(config)),
                 State::Pinged { .. } | State::Lost { .. } | State::Absent { since: Some(_) } => {
@@ -211,6 +223,7 @@ impl Watched {
             state: State::Alive,
             heard: now,
             joined: None,
+            incarnation: None,
             has_silent_link: false,
             next_ping: now,
         }
@@ -218,6 +231,10 @@ impl Watched {
 
     fn beacon_deadline(&self, config: &Config) -> Duration {
         self.heard + config.periods.beacon + ANSWER_TIMEOUT
+    }
+
+    fn may_be_connected(&self) -> bool {
+        matches!(self.state, State::Alive | State::Pinged { .. } | State::Lost { .. })
     }
 
     fn takes_messages(&self, signs: Signs) -> bool {

@@ -49,7 +49,7 @@ impl Gateway {
             // Our own advert is about the current connection, and the watch about earlier ones.
             Signs { has_broker: signs.has_broker && *gateway != self.me.gateway, ..signs }
         };
-        let Review { pings, mut troubles, has_broken } = if self.local.broker.is_up() {
+        let Review { pings, mut troubles, has_broken, members } = if self.local.broker.is_up() {
             for sibling in database.gateways_of(&self.me.region) {
                 if signs_of(sibling).has_broker {
                     connections.watch(sibling, &self.config, now);
@@ -66,6 +66,11 @@ impl Gateway {
             self.local.troubles = troubles;
             self.adverts.wake();
         }
+        let members = members.into_iter().map(|(gateway, by_beacon)| {
+            let by_link = self.peers.get(&gateway).map(|peer| peer.hello().incarnation);
+            (gateway, by_beacon.or(by_link))
+        });
+        self.counting.group.set_siblings(members.collect(), now);
         if has_broken {
             self.on_connection_broken();
         }
@@ -74,6 +79,7 @@ impl Gateway {
     /// Advertises that a broker connection of our region has ended while it was in the queue groups.
     /// The advert marks the recent requests at every gateway, including this one.
     pub(crate) fn on_connection_broken(&mut self) {
+        self.counting.group.on_broken(self.now.mono);
         let before = self.local.broken_connections.map_or(0, NonZeroU32::get);
         self.local.broken_connections = NonZeroU32::new(before.wrapping_add(1));
         self.adverts.wake();

@@ -17,6 +17,7 @@ pub(super) fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> 
     let question = ReachQuestion {
         sequence: 0,
         request: head.id,
+        listen_ms: None,
         collective: head.collective,
         intent: Intent::default(),
         wanted_agent: None,

@@ -13,6 +13,8 @@
 //! Each end pings on both connections. On an idle link they share that work, because a ping and its
 //! answer show both ends that a connection works: see [`Peers::ping`].
 
+mod return_paths;
+
 use std::{collections::VecDeque, time::Duration};
 
 use crate::{
@@ -31,10 +33,6 @@ const PINGS_MAX: usize = 64;
 /// The time before a request in which a sign of life still counts. It also limits the rate of the
 /// extra pings of [`Peer::ping_now`].
 const HEARD_SLACK: Duration = Duration::from_millis(20);
-
-/// The time that other gateways get to avoid a peer whose silence they have noticed: their adverts
-/// must spread, and one without another route must leave its queue groups.
-const REROUTE_TIME: Duration = Duration::from_secs(2);
 
 /// Limit on the pace that a peer may ask for, so that a dead link is closed in the end.
 const PACE_MAX: Pace = Pace { ping: Duration::from_secs(300), timeout: Duration::from_secs(900) };
@@ -227,24 +225,6 @@ impl Peer {
         health.extra_ping = now;
         let connection = Connection::Control;
         Some(Action::Link(LinkOrder::Ping { link: *id, connection, nonce: nonce_at(now) }))
-    }
-
-    /// Returns true if the peer may have died, or its line may have stalled, while routes still led
-    /// there. `entered` is the time at which the request in question entered the fabric.
-    pub(crate) fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
-        let Some(Link { health, .. }) = &self.link else {
-            // What the peer holds arrives only if it resumes the session.
-            return self.down_since.is_some_and(|down| entered < down);
-        };
-        if health.silent {
-            // Our routes avoid the link at once, but answers follow those of other gateways. These
-            // may have heard the peer up to one ping later, and so notice its silence later.
-            let lag = health.pace(periods).ping + REROUTE_TIME;
-            return health.suspected.is_some_and(|suspected| entered < suspected + lag);
-        }
-        let has_missed_extra = health.last_heard() + HEARD_SLACK < entered
-            && entered <= health.extra_ping + HEARD_SLACK;
-        has_missed_extra || health.both_heard() + health.pace(periods).ping * 3 / 2 < now
     }
 
     /// Returns the link if it has to be closed, with the limit that its silence has reached.

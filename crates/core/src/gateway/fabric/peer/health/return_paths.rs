@@ -1,4 +1,7 @@
-//! The peers through which the answers of a region may return.
+//! Guesses about lost answers, from the health of the peers through which they may return.
+//!
+//! They serve only clients and gateways of 0.4.0, which do not count answers. When these are no longer
+//! supported, delete this module with `Peers::broken_sessions` and `RegionReport::overdue_gateway`.
 //!
 //! A receipt shows only that the request has arrived. The answers may take another path: the broker
 //! there hands them to any of its gateways, and their best route may lead through a sibling of this
@@ -7,7 +10,15 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use crate::{Gateway, GatewayId, RegionId};
+use super::HEARD_SLACK;
+use crate::{
+    Gateway, GatewayId, Periods, RegionId,
+    gateway::fabric::peer::{Link, Peer},
+};
+
+/// The time that other gateways get to avoid a peer whose silence they have noticed: their adverts
+/// must spread, and one without another route must leave its queue groups.
+const REROUTE_TIME: Duration = Duration::from_secs(2);
 
 impl Gateway {
     /// Pings the peers that may carry the answers of a region.
@@ -47,5 +58,25 @@ impl Gateway {
 
     fn next_hops(&self, region: &RegionId) -> Option<&BTreeSet<GatewayId>> {
         Some(&self.fabric.routes.peek(self.region())?.region(region)?.next_hops)
+    }
+}
+
+impl Peer {
+    /// Returns true if the peer may have died, or its line may have stalled, while routes still led
+    /// there. `entered` is the time at which the request in question entered the fabric.
+    fn is_overdue(&self, entered: Duration, periods: &Periods, now: Duration) -> bool {
+        let Some(Link { health, .. }) = &self.link else {
+            // What the peer holds arrives only if it resumes the session.
+            return self.down_since.is_some_and(|down| entered < down);
+        };
+        if health.silent {
+            // Our routes avoid the link at once, but answers follow those of other gateways. These
+            // may have heard the peer up to one ping later, and so notice its silence later.
+            let lag = health.pace(periods).ping + REROUTE_TIME;
+            return health.suspected.is_some_and(|suspected| entered < suspected + lag);
+        }
+        let has_missed_extra = health.last_heard() + HEARD_SLACK < entered
+            && entered <= health.extra_ping + HEARD_SLACK;
+        has_missed_extra || health.both_heard() + health.pace(periods).ping * 3 / 2 < now
     }
 }

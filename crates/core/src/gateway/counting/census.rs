@@ -1,0 +1,273 @@
+//! The count of one discovery in one region: when it is due, and whether the reports leave a gap.
+//!
+//! There is no gap if the queue group always had a member, none of its connections broke, and each
+//! gateway that a report names as a member has reported too.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use antiphon_wire::reach::{COUNT_MARGIN, Count, SenderHash, Senders, Share};
+
+use crate::{COUNTED_SIBLINGS_MAX, CountMessage, CountReport, CountedSibling, GatewayId};
+
+/// The time, besides two round trips, after which a query without a report is repeated.
+const RETRY: Duration = Duration::from_millis(500);
+/// The rounds of queries that may follow each other at once. Further ones are [`RETRY`] apart, because
+/// any node may send questions.
+const QUICK_ROUNDS: u32 = 16;
+
+/// The gateways of a region to which there is a path.
+pub(super) type Reachable = BTreeSet<GatewayId>;
+
+/// The state of the count. Its times are ages of the discovery.
+#[derive(Debug)]
+pub(super) struct Census {
+    /// The time at which the discovery was sent, on the monotonic clock.
+    entered: Duration,
+    round_trip: Duration,
+    /// The age at which the region's receipt was first seen.
+    confirmed: Option<Duration>,
+    /// The age for which each unanswered query has ordered the count.
+    ordered: BTreeMap<GatewayId, Duration>,
+    rounds: u32,
+    last_round: Duration,
+    /// The latest report of each process. Limit: [`COUNTED_SIBLINGS_MAX`]; further ones are ignored.
+    reports: Vec<Received>,
+    /// The nodes whose replies were refused here, by the gateway that took them.
+    refused: BTreeMap<GatewayId, BTreeSet<SenderHash>>,
+}
+
+#[derive(Debug)]
+struct Received {
+    gateway: GatewayId,
+    ordered: Duration,
+    /// The age at its arrival. A report that reaches back further covers the whole discovery, however
+    /// long any message was delayed.
+    arrived: Duration,
+    report: CountReport,
+}
+
+/// The queries to send now.
+#[derive(Debug, Default)]
+pub(super) struct Orders {
+    pub(super) gateways: Vec<GatewayId>,
+    pub(super) age: Duration,
+    pub(super) wait: Duration,
+}
+
+impl Census {
+    pub(super) fn new(entered: Duration, round_trip: Duration) -> Self {
+        Self {
+            entered,
+            round_trip,
+            confirmed: None,
+            ordered: BTreeMap::new(),
+            rounds: 0,
+            last_round: Duration::ZERO,
+            reports: Vec::new(),
+            refused: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn on_confirmed(&mut self, now: Duration) {
+        let age = *self.confirmed.get_or_insert(now.saturating_sub(self.entered));
+        // The estimate may come from a configured cost, which is not a time.
+        self.round_trip = self.round_trip.min(age);
+    }
+
+    /// Notes a refused reply. Returns true if it is the first of this node.
+    pub(super) fn on_refused(&mut self, gateway: &GatewayId, sender: SenderHash) -> bool {
+        self.refused.len() < COUNTED_SIBLINGS_MAX
+            && self.refused.entry(gateway.clone()).or_default().insert(sender)
+    }
+
+    pub(super) fn on_report(
+        &mut self,
+        message: &CountMessage,
+        report: &CountReport,
+        now: Duration,
+    ) {
+        let CountMessage { from, age, .. } = message;
+        if self.rounds == 0 {
+            return;
+        }
+        if report.has_left || self.ordered.get(from) == Some(age) {
+            self.ordered.remove(from);
+        }
+        self.reports.retain(|known| {
+            known.gateway != *from || known.report.incarnation != report.incarnation
+        });
+        if self.reports.len() < COUNTED_SIBLINGS_MAX {
+            let arrived = now.saturating_sub(self.entered);
+            self.reports.push(Received {
+                gateway: from.clone(),
+                ordered: *age,
+                arrived,
+                report: report.clone(),
+            });
+        }
+    }
+
+    /// Returns the queries for the reports that are missing, and not on their way.
+    pub(super) fn order(
+        &mut self,
+        listen: Duration,
+        reachable: &Reachable,
+        now: Duration,
+    ) -> Orders {
+        let age = now.saturating_sub(self.entered);
+        let is_throttled = self.rounds >= QUICK_ROUNDS && age < self.last_round + RETRY;
+        if is_throttled || !matches!(self.count(listen, reachable), Count::Awaited(_)) {
+            return Orders::default();
+        }
+        let due = self.due(listen);
+        let next = due.max(whole_millis(age));
+        let reports = self.valid_reports(listen);
+        let is_missing = |gateway: &&GatewayId| {
+            !reports.has(gateway) || reports.lacking().any(|sibling| sibling.gateway == **gateway)
+        };
+        let is_on_its_way = |gateway: &GatewayId| {
+            self.ordered.get(gateway).is_some_and(|ordered| {
+                // Without a receipt, the line may be dead, and a repetition would only queue up.
+                let is_late =
+                    self.confirmed.is_some() && *ordered + self.round_trip * 2 + RETRY <= age;
+                (due..=next).contains(ordered) && !is_late
+            })
+        };
+        let gateways: Vec<_> = reachable
+            .iter()
+            .filter(is_missing)
+            .filter(|gateway| !is_on_its_way(gateway))
+            .cloned()
+            .collect();
+        if !gateways.is_empty() {
+            self.rounds = self.rounds.saturating_add(1);
+            self.last_round = age;
+        }
+        self.ordered.extend(gateways.iter().map(|gateway| (gateway.clone(), next)));
+        Orders { gateways, age: next, wait: next.saturating_sub(age) }
+    }
+
+    /// Returns the count for a client that listens for this time.
+    pub(super) fn count(&self, listen: Duration, reachable: &Reachable) -> Count {
+        let reports = self.valid_reports(listen);
+        if let Some(gap) = reports.gap(reachable) {
+            return Count::Failed(gap);
+        }
+        if let Some(sibling) = reports.lacking().next() {
+            return Count::Awaited(Some(sibling.gateway.to_string()));
+        }
+        if !reports.show_constant_member() {
+            let silent = reachable.iter().find(|gateway| !reports.has(gateway));
+            if silent.is_some() || reports.0.is_empty() {
+                return Count::Awaited(silent.map(ToString::to_string));
+            }
+            return Count::Failed("for a moment, no gateway took its answers".to_owned());
+        }
+        // Without a receipt, the count may have been taken before the nodes got the discovery.
+        if self.confirmed.is_none() {
+            return Count::Awaited(None);
+        }
+        let mut sums = BTreeMap::<_, Senders>::new();
+        for Received { gateway, report, .. } in reports.0 {
+            let sum = sums.entry(gateway).or_default();
+            *sum = sum.merged(report.senders);
+        }
+        sums.retain(|_, senders| senders.nodes > 0);
+        let shares = sums.into_iter().map(|(gateway, senders)| Share {
+            gateway: gateway.to_string(),
+            senders,
+            refused: self.refused.get(gateway).map_or(0, |nodes| nodes.len() as u64),
+        });
+        Count::Taken(shares.collect())
+    }
+
+    /// Returns the age at which a query would have to leave for its report to arrive just in time.
+    /// Queries leave earlier, and wait at the other end.
+    fn due(&self, listen: Duration) -> Duration {
+        // After a late receipt, the client listens as long again, so that the nodes have time too.
+        let confirmed = self.confirmed.unwrap_or_default();
+        let end = listen.max(confirmed + confirmed.min(listen));
+        let margin = COUNT_MARGIN.min(listen / 2);
+        whole_millis(end.saturating_sub(self.round_trip + margin))
+    }
+
+    fn valid_reports(&self, listen: Duration) -> Reports<'_> {
+        let due = self.due(listen);
+        let is_valid = |received: &&Received| received.report.has_left || received.ordered >= due;
+        Reports(self.reports.iter().filter(is_valid).collect())
+    }
+}
+
+/// The reports that were taken late enough.
+struct Reports<'a>(Vec<&'a Received>);
+
+impl Reports<'_> {
+    fn has(&self, gateway: &GatewayId) -> bool {
+        self.0.iter().any(|received| received.gateway == *gateway)
+    }
+
+    /// Returns the members of the queue group that have not reported.
+    fn lacking(&self) -> impl Iterator<Item = &CountedSibling> {
+        let members = self.0.iter().flat_map(|received| {
+            let siblings = received.report.siblings.iter();
+            siblings.filter(|sibling| sibling.absent_for <= Some(received.arrived))
+        });
+        members.filter(|sibling| !self.0.iter().any(|received| received.is_of(sibling)))
+    }
+
+    /// Returns the reason if no further report can complete the count.
+    fn gap(&self, reachable: &Reachable) -> Option<String> {
+        for Received { gateway, arrived, report, .. } in &self.0 {
+            if report.remembered_for < *arrived {
+                return Some(format!("its gateway {gateway} has not kept its count of answers"));
+            }
+            if report.unbroken_for < *arrived {
+                return Some("a gateway lost its broker, so answers may be missing".to_owned());
+            }
+        }
+        let gone = self.lacking().find(|sibling| {
+            let is_replaced = self.0.iter().any(|received| {
+                received.gateway == sibling.gateway
+                    && Some(received.report.incarnation) > sibling.incarnation
+            });
+            is_replaced || (sibling.absent_for.is_some() && !reachable.contains(&sibling.gateway))
+        })?;
+        Some(format!("its gateway {} has gone without reporting its answers", gone.gateway))
+    }
+
+    /// Returns true if a gateway was in the group from the start, and has either stayed or handed over
+    /// to one that has. A broker discards replies while the group is empty.
+    fn show_constant_member(&self) -> bool {
+        let members =
+            self.0.iter().copied().filter(|received| !received.report.member_for.is_zero());
+        let (mut chain, mut later): (Vec<_>, Vec<_>) =
+            members.partition(|received| received.report.member_for >= received.arrived);
+        while let Some(Received { report, .. }) = chain.pop() {
+            if !report.has_left {
+                return true;
+            }
+            for successor in report.siblings.iter().filter(|sibling| sibling.absent_for.is_none()) {
+                chain.extend(later.extract_if(.., |received| received.is_of(successor)));
+            }
+        }
+        false
+    }
+}
+
+impl Received {
+    fn is_of(&self, sibling: &CountedSibling) -> bool {
+        self.gateway == sibling.gateway
+            && sibling.incarnation.is_none_or(|known| known == self.report.incarnation)
+    }
+}
+
+/// Rounds an age down, so that it returns unchanged in a report.
+fn whole_millis(age: Duration) -> Duration {
+    Duration::new(age.as_secs(), age.subsec_millis() * 1_000_000)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,138 @@
+use super::*;
+use crate::{CountBody, Incarnation};
+
+const LISTEN: Duration = ms(2000);
+const LONG: Duration = ms(60_000);
+/// The timeout, less the round trip and the margin.
+const DUE: Duration = ms(1750);
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+fn both() -> Reachable {
+    ["us-1", "us-2"].map(|name| name.parse().unwrap()).into()
+}
+
+/// Returns a census with a round trip of 100 ms, whose queries are on their way.
+fn ordered() -> Census {
+    let mut census = Census::new(ms(0), ms(100));
+    let orders = census.order(LISTEN, &both(), ms(20));
+    assert_eq!((orders.gateways.len(), orders.age, orders.wait), (2, DUE, ms(1730)));
+    census
+}
+
+fn sibling(name: &str, incarnation: u64, absent_for: Option<Duration>) -> CountedSibling {
+    CountedSibling {
+        gateway: name.parse().unwrap(),
+        incarnation: Some(Incarnation(incarnation)),
+        absent_for,
+    }
+}
+
+/// Returns the report of a gateway that has been in the group for long, and has three replies.
+fn steady(siblings: Vec<CountedSibling>) -> CountReport {
+    CountReport {
+        incarnation: Incarnation(1),
+        senders: Senders { nodes: 3, checksum: 7 },
+        remembered_for: LONG,
+        unbroken_for: LONG,
+        member_for: LONG,
+        has_left: false,
+        siblings,
+    }
+}
+
+fn receive(census: &mut Census, from: &str, report: &CountReport) {
+    let message = CountMessage {
+        from: from.parse().unwrap(),
+        to: "eu-1".parse().unwrap(),
+        limit: 1,
+        request: "0".repeat(32).parse().unwrap(),
+        age: DUE,
+        body: CountBody::Report(report.clone()),
+    };
+    census.on_report(&message, report, ms(1850));
+}
+
+/// Returns the number of nodes that these reports prove, or the state of the count.
+fn total(reports: &[(&str, CountReport)]) -> Result<u64, Count> {
+    let mut census = ordered();
+    census.on_confirmed(ms(160));
+    for (from, report) in reports {
+        receive(&mut census, from, report);
+    }
+    let reachable = reports.iter().map(|(from, _)| from.parse().unwrap()).collect();
+    let count = census.count(LISTEN, &reachable);
+    let Count::Taken(shares) = count else { return Err(count) };
+    Ok(shares.iter().map(|share| share.senders.nodes).sum())
+}
+
+#[test]
+fn count_needs_each_sibling_that_was_in_the_group() {
+    let beside = |absent_for| ("us-1", steady(vec![sibling("us-2", 1, absent_for)]));
+    assert_eq!(total(&[beside(None)]), Err(Count::Awaited(Some("us-2".to_owned()))));
+    assert_eq!(total(&[beside(None), ("us-2", steady(vec![]))]), Ok(6));
+    assert!(matches!(total(&[beside(Some(ms(1000)))]), Err(Count::Failed(_))));
+    assert_eq!(total(&[beside(Some(ms(3000)))]), Ok(3));
+
+    let restarted = CountReport { incarnation: Incarnation(2), ..steady(vec![]) };
+    assert!(matches!(total(&[beside(None), ("us-2", restarted)]), Err(Count::Failed(_))));
+}
+
+#[test]
+fn count_fails_if_a_report_covers_only_a_part_of_the_time() {
+    for report in [
+        CountReport { remembered_for: ms(1000), ..steady(vec![]) },
+        CountReport { unbroken_for: ms(1000), ..steady(vec![]) },
+        CountReport { member_for: ms(1000), ..steady(vec![]) },
+        CountReport { has_left: true, ..steady(vec![]) },
+    ] {
+        assert!(matches!(total(&[("us-1", report.clone())]), Err(Count::Failed(_))), "{report:?}");
+    }
+}
+
+#[test]
+fn count_survives_restarts_only_with_a_handover() {
+    let left = |siblings| CountReport { has_left: true, ..steady(siblings) };
+    let first = ("us-1", left(vec![sibling("us-2", 1, None)]));
+    let new = (
+        "us-1",
+        CountReport { incarnation: Incarnation(2), member_for: ms(900), ..steady(vec![]) },
+    );
+    let in_turn = ("us-2", left(vec![sibling("us-1", 2, None)]));
+    let at_once = ("us-2", left(vec![sibling("us-1", 1, None)]));
+
+    assert_eq!(total(&[first.clone(), in_turn, new.clone()]), Ok(9));
+    assert!(matches!(total(&[first, at_once, new]), Err(Count::Failed(_))));
+}
+
+#[test]
+fn count_before_a_late_receipt_is_ordered_again() {
+    let mut census = ordered();
+    receive(&mut census, "us-1", &steady(vec![]));
+    assert_eq!(census.count(LISTEN, &both()), Count::Awaited(None));
+
+    census.on_confirmed(ms(3000));
+
+    assert!(matches!(census.count(LISTEN, &both()), Count::Awaited(_)));
+    assert_eq!(census.order(LISTEN, &both(), ms(3000)).wait, DUE);
+}
+
+#[test]
+fn query_is_repeated_only_when_its_report_is_late() {
+    let mut census = ordered();
+    census.on_confirmed(ms(160));
+    let sent =
+        [160, 2000, 2500, 2600].map(|now| census.order(LISTEN, &both(), ms(now)).gateways.len());
+    assert_eq!(sent, [0, 0, 2, 0]);
+}
+
+#[test]
+fn flood_of_questions_causes_few_queries() {
+    let mut census = ordered();
+    for now in 20..1020 {
+        census.order(LISTEN + ms(now), &both(), ms(now));
+    }
+    assert_eq!(census.rounds, QUICK_ROUNDS + 1);
+}

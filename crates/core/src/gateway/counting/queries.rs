@@ -1,0 +1,83 @@
+//! The counts that other gateways have ordered from this one.
+//!
+//! A count that is due waits for a barrier. That proves that the broker connection is alive, and that
+//! no earlier reply is still waiting in the broker or in the intake.
+
+use std::{mem, time::Duration};
+
+use antiphon_wire::RequestId;
+
+use super::taken::ReplyKey;
+use crate::{BarrierId, GatewayId, RegionId, model::expiring_map::ExpiringMap, rules::share};
+
+/// Limit on the open queries, of which each region has its share. Further ones are ignored, and their
+/// senders repeat them.
+const QUERIES_MAX: usize = 2048;
+
+/// The order for one report.
+#[derive(Clone, Debug)]
+pub(super) struct Query {
+    pub(super) key: ReplyKey,
+    pub(super) request: RequestId,
+    pub(super) from: GatewayId,
+    pub(super) region: RegionId,
+    /// See [`crate::CountMessage::age`].
+    pub(super) age: Duration,
+}
+
+/// The open queries, by their stage.
+#[derive(Debug, Default)]
+pub(crate) struct Queries {
+    scheduled: ExpiringMap<ReplyKey, Query>,
+    /// The queries that wait for the next barrier.
+    due: Vec<Query>,
+    /// The queries that wait for `barrier`.
+    covered: Vec<Query>,
+    barrier: Option<BarrierId>,
+}
+
+impl Queries {
+    /// Schedules a query. Returns false if there is no room.
+    pub(super) fn add(&mut self, query: &Query, due: Duration) -> bool {
+        let used = self.scheduled.len() + self.due.len() + self.covered.len();
+        let of_region = || self.all().filter(|other| other.region == query.region).count();
+        let has_room = used < QUERIES_MAX && !share::is_used_up(QUERIES_MAX, used, of_region);
+        if has_room {
+            self.scheduled.insert(query.key, query.clone(), due);
+        }
+        has_room
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Query> {
+        self.scheduled.iter().map(|(_, query)| query).chain(&self.due).chain(&self.covered)
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+        self.scheduled.next_deadline()
+    }
+
+    pub(super) fn advance(&mut self, now: Duration) {
+        while let Some(query) = self.scheduled.pop_expired(now) {
+            self.due.push(query);
+        }
+    }
+
+    pub(crate) fn want_barrier(&self) -> bool {
+        !self.due.is_empty()
+    }
+
+    pub(crate) fn on_barrier_asked(&mut self, barrier: BarrierId) {
+        self.barrier = Some(barrier);
+        self.covered.append(&mut self.due);
+    }
+
+    /// Returns the queries that may be answered now.
+    pub(super) fn on_barrier_passed(&mut self, barrier: BarrierId) -> Vec<Query> {
+        if self.barrier == Some(barrier) { mem::take(&mut self.covered) } else { Vec::new() }
+    }
+
+    /// Returns the queries that are due, because there is no broker to wait for.
+    pub(super) fn take_due(&mut self) -> Vec<Query> {
+        self.covered.drain(..).chain(self.due.drain(..)).collect()
+    }
+}

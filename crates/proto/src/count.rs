@@ -1,0 +1,100 @@
+//! Conversions of the messages that count the replies to a discovery.
+
+use std::time::Duration;
+
+use antiphon_core::{
+    COUNTED_ADDRESS_BYTES_MAX, COUNTED_SIBLINGS_MAX, CountBody, CountMessage, CountQuery,
+    CountReport, CountedSibling, Incarnation,
+};
+use antiphon_wire::reach::Senders;
+
+use crate::{
+    FieldError,
+    field::{each, micros, name, nested, required, small_number, text},
+    v1::{self, count::Body},
+};
+
+impl From<&CountMessage> for v1::Count {
+    fn from(message: &CountMessage) -> Self {
+        let body = match &message.body {
+            CountBody::Query(query) => Body::Query(v1::CountQuery {
+                address: query.address.clone(),
+                wait_us: micros(query.wait),
+            }),
+            CountBody::Report(report) => Body::Report(report.into()),
+        };
+        Self {
+            from: message.from.to_string(),
+            to: message.to.to_string(),
+            limit: message.limit.into(),
+            request: message.request.to_string(),
+            age_us: micros(message.age),
+            body: Some(body),
+        }
+    }
+}
+
+impl TryFrom<v1::Count> for CountMessage {
+    type Error = FieldError;
+
+    fn try_from(message: v1::Count) -> Result<Self, FieldError> {
+        let body = match required("body", message.body)? {
+            Body::Query(query) => CountBody::Query(CountQuery {
+                address: text("query.address", query.address, COUNTED_ADDRESS_BYTES_MAX)?,
+                wait: Duration::from_micros(query.wait_us),
+            }),
+            Body::Report(report) => CountBody::Report(nested("report", report)?),
+        };
+        Ok(Self {
+            from: name("from", &message.from)?,
+            to: name("to", &message.to)?,
+            limit: small_number("limit", message.limit)?,
+            request: name("request", &message.request)?,
+            age: Duration::from_micros(message.age_us),
+            body,
+        })
+    }
+}
+
+impl From<&CountReport> for v1::CountReport {
+    fn from(report: &CountReport) -> Self {
+        let sibling = |sibling: &CountedSibling| v1::CountedSibling {
+            gateway: sibling.gateway.to_string(),
+            incarnation: sibling.incarnation.map(|incarnation| incarnation.0),
+            absent_us: sibling.absent_for.map(micros),
+        };
+        Self {
+            incarnation: report.incarnation.0,
+            nodes: report.senders.nodes,
+            checksum: report.senders.checksum,
+            remembered_us: micros(report.remembered_for),
+            unbroken_us: micros(report.unbroken_for),
+            member_us: micros(report.member_for),
+            has_left: report.has_left,
+            siblings: report.siblings.iter().map(sibling).collect(),
+        }
+    }
+}
+
+impl TryFrom<v1::CountReport> for CountReport {
+    type Error = FieldError;
+
+    fn try_from(report: v1::CountReport) -> Result<Self, FieldError> {
+        let sibling = |sibling: v1::CountedSibling| -> Result<CountedSibling, FieldError> {
+            Ok(CountedSibling {
+                gateway: name("siblings.gateway", &sibling.gateway)?,
+                incarnation: sibling.incarnation.map(Incarnation),
+                absent_for: sibling.absent_us.map(Duration::from_micros),
+            })
+        };
+        Ok(Self {
+            incarnation: Incarnation(report.incarnation),
+            senders: Senders { nodes: report.nodes, checksum: report.checksum },
+            remembered_for: Duration::from_micros(report.remembered_us),
+            unbroken_for: Duration::from_micros(report.unbroken_us),
+            member_for: Duration::from_micros(report.member_us),
+            has_left: report.has_left,
+            siblings: each("siblings", report.siblings, COUNTED_SIBLINGS_MAX, sibling)?,
+        })
+    }
+}

@@ -1,0 +1,86 @@
+//! The replies to one ping that came through gateways, in a form that compares with their counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use antiphon_wire::reach::{SenderHash, Senders, Share};
+
+use crate::Origin;
+
+/// Limit on the regions and gateways that replies can name, because the names are not verified.
+const ORIGINS_MAX: usize = 16_384;
+
+/// The replies, by their origin. The driver limits their number.
+#[derive(Debug, Default)]
+pub(crate) struct Arrivals {
+    streams: BTreeMap<Origin, Stream>,
+}
+
+/// The replies that one gateway has taken.
+#[derive(Debug, Default)]
+struct Stream {
+    seen: BTreeSet<SenderHash>,
+    /// The summary after each new sender.
+    summaries: Vec<Senders>,
+    last: Duration,
+}
+
+/// The result of comparing a region's replies with its count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Comparison {
+    Whole,
+    Short {
+        arrived: u64,
+        counted: u64,
+    },
+    /// Enough replies have arrived, but some are of nodes that answered after the count.
+    Different {
+        counted: u64,
+    },
+}
+
+impl Arrivals {
+    pub(crate) fn add(&mut self, origin: &Origin, sender: &str, at: Duration) {
+        if self.streams.len() < ORIGINS_MAX && !self.streams.contains_key(origin) {
+            self.streams.insert(origin.clone(), Stream::default());
+        }
+        let Some(stream) = self.streams.get_mut(origin) else { return };
+        stream.last = at;
+        let sender = SenderHash::of(sender);
+        if stream.seen.insert(sender) {
+            let before = stream.summaries.last().copied().unwrap_or_default();
+            stream.summaries.push(before.with(sender));
+        }
+    }
+
+    /// Returns the time of the latest reply from any of these regions.
+    pub(crate) fn latest(&self, regions: &BTreeSet<String>) -> Option<Duration> {
+        let streams = self.streams.iter().filter(|(origin, _)| regions.contains(&origin.region));
+        streams.map(|(_, stream)| stream.last).max()
+    }
+
+    pub(crate) fn compare(&self, region: &str, shares: &[Share]) -> Comparison {
+        let mut arrived = 0;
+        let mut counted: u64 = 0;
+        let mut is_different = false;
+        for share in shares {
+            let origin = Origin { region: region.to_owned(), gateway: share.gateway.clone() };
+            let summaries = self.streams.get(&origin).map_or(&[][..], |stream| &stream.summaries);
+            let expected = share.senders.nodes.saturating_sub(share.refused);
+            arrived += expected.min(summaries.len() as u64);
+            counted = counted.saturating_add(expected);
+            // A gateway's replies keep their order, so the counted ones are the first to arrive. Its
+            // checksum includes refused replies, and is then of no use.
+            let first = summaries.binary_search_by_key(&expected, |summary| summary.nodes);
+            is_different |= share.refused == 0
+                && first.is_ok_and(|index| summaries.get(index) != Some(&share.senders));
+        }
+        if arrived < counted {
+            Comparison::Short { arrived, counted }
+        } else if is_different {
+            Comparison::Different { counted }
+        } else {
+            Comparison::Whole
+        }
+    }
+}
