@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use antiphon_text::{PATTERNS_IN_TOML, UNDECODABLE, control_character, line_at};
+use antiphon_text::{FileKind, PATTERNS_IN_TOML, UNDECODABLE, control_character, line_at};
 use toml::de::DeTable;
 
 use crate::{
@@ -54,7 +54,7 @@ pub struct Findings {
 ///
 /// Returns a problem if the file cannot be read, or one for each line with invalid bytes.
 pub fn read_text(path: &Path) -> Result<String, Problems> {
-    let text = antiphon_text::read_text(path)
+    let text = antiphon_text::read_text_of(path, FileKind::Settings)
         .map_err(|error| Problems::single(path, format_args!("cannot be read: {error}")))?;
     if text.damaged.is_empty() {
         return Ok(text.content);
@@ -66,6 +66,10 @@ pub fn read_text(path: &Path) -> Result<String, Problems> {
 impl<'t> File<'t> {
     /// Parses the text of a file. Relative paths in it start at the folder of `path`.
     pub fn parse(path: &'t Path, text: &'t str, program: Program) -> Result<Self, Problems> {
+        // A policy may also arrive as text from a command.
+        FileKind::Settings
+            .check_size(text.len() as u64)
+            .map_err(|error| Problems::single(path, error))?;
         let (root, errors) = DeTable::parse_recoverable(text);
         if !errors.is_empty() {
             let errors = errors.iter().map(|error| syntax_error(error, text));

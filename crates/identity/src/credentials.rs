@@ -1,10 +1,10 @@
 //! A certificate with its key, and the CAs that its holder trusts.
 
 use std::fmt;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use antiphon_text::{FileKind, read_bytes};
 use rustls::SignatureScheme;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::sign::CertifiedKey;
@@ -300,7 +300,11 @@ fn certified_key(
 }
 
 fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, CredentialsError> {
-    fs::read(path).map_err(|source| CredentialsError::Read { what, path: path.to_owned(), source })
+    read_bytes(path, FileKind::Certificates).map_err(|source| CredentialsError::Read {
+        what,
+        path: path.to_owned(),
+        source,
+    })
 }
 
 fn pem_error(what: &'static str, path: &Path, error: &pem::PemError) -> CredentialsError {

@@ -1,8 +1,8 @@
 //! The content of certificates, for display.
 
-use std::fs;
 use std::path::Path;
 
+use antiphon_text::{FileKind, read_bytes};
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
 
@@ -35,10 +35,8 @@ pub struct Inspected {
 impl Inspected {
     /// Reads all certificates of a PEM file, in order.
     pub fn from_file(path: &Path) -> Result<Vec<Self>, CredentialsError> {
-        let text = fs::read(path).map_err(|source| CredentialsError::Read {
-            what: "certificate",
-            path: path.to_owned(),
-            source,
+        let text = read_bytes(path, FileKind::Certificates).map_err(|source| {
+            CredentialsError::Read { what: "certificate", path: path.to_owned(), source }
         })?;
         Self::from_pem(&text, path)
     }

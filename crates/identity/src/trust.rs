@@ -1,10 +1,10 @@
 //! The CAs that we trust, and the verification of chains against them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use antiphon_text::{FileKind, read_bytes};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, TrustAnchor, UnixTime};
 use webpki::{RawPublicKeyEntity, anchor_from_trusted_cert, spki_for_anchor};
@@ -152,8 +152,8 @@ pub enum TrustError {
 impl TrustBundle {
     /// Reads a PEM file of CAs.
     pub fn from_file(path: &Path) -> Result<Self, TrustError> {
-        let text =
-            fs::read(path).map_err(|source| TrustError::Read { path: path.to_owned(), source })?;
+        let text = read_bytes(path, FileKind::Certificates)
+            .map_err(|source| TrustError::Read { path: path.to_owned(), source })?;
         Self::from_pem(&text, path)
     }
 
@@ -256,7 +256,7 @@ impl TrustBundle {
     pub fn with_revoked(mut self, files: &[PathBuf]) -> Result<Self, TrustError> {
         for path in files {
             let wrong = |detail| TrustError::Revocation { path: path.clone(), detail };
-            let text = fs::read(path).map_err(|error| wrong(error.to_string()))?;
+            let text = read_bytes(path, FileKind::Crl).map_err(|error| wrong(error.to_string()))?;
             self.revoked.add(&text, &self.anchors).map_err(wrong)?;
             self.revoked_cas = self.hierarchy().revoked(&self.revoked);
             if self.revoked_cas.len() == self.anchors.len() {

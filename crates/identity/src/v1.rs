@@ -5,9 +5,9 @@
 //! `protocol/v1/secure_request.go`).
 
 use std::fmt;
-use std::fs;
 use std::path::{Path, PathBuf};
 
+use antiphon_text::{FileKind, read_bytes};
 use ring::rand::SystemRandom;
 use ring::rsa::KeyPair;
 use ring::signature::RSA_PKCS1_SHA256;
@@ -64,8 +64,8 @@ pub enum KeyError {
 impl SigningKey {
     /// Reads a PEM file with a key in PKCS#1 or PKCS#8.
     pub fn from_file(path: &Path) -> Result<Self, KeyError> {
-        let text =
-            fs::read(path).map_err(|source| KeyError::Read { path: path.to_owned(), source })?;
+        let text = read_bytes(path, FileKind::Certificates)
+            .map_err(|source| KeyError::Read { path: path.to_owned(), source })?;
         Self::from_pem(&text, path)
     }
 

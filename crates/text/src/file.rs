@@ -3,6 +3,8 @@
 use std::io;
 use std::path::Path;
 
+use crate::limit::{FileKind, read_bytes};
+
 /// A decoded text, with the lines that could not be decoded completely.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Text {
@@ -26,7 +28,12 @@ const DOCUMENTS: [&[u8]; 3] = [b"PK\x03\x04", b"\xd0\xcf\x11\xe0", b"{\\rtf"];
 /// Returns an error if the file cannot be read, or if it is a document of an office program. Invalid
 /// bytes are not an error: they are reported in [`Text::damaged`].
 pub fn read_text(path: &Path) -> io::Result<Text> {
-    let bytes = std::fs::read(path)?;
+    read_text_of(path, FileKind::Data)
+}
+
+/// Reads a text file like [`read_text`], with the limit for its kind.
+pub fn read_text_of(path: &Path, kind: FileKind) -> io::Result<Text> {
+    let bytes = read_bytes(path, kind)?;
     if DOCUMENTS.iter().any(|start| bytes.starts_with(start)) {
         let problem = "it is a document and not plain text; save it as text, or a table as CSV";
         return Err(io::Error::new(io::ErrorKind::InvalidData, problem));

@@ -7,13 +7,15 @@
 
 mod file;
 pub mod human;
+mod limit;
 pub mod printable;
 mod replace;
 mod toml;
 mod value;
 mod yaml;
 
-pub use file::{Text, UNDECODABLE, read_sound_text, read_text};
+pub use file::{Text, UNDECODABLE, read_sound_text, read_text, read_text_of};
+pub use limit::{FileKind, read_bytes};
 pub use replace::replace_file;
 pub use toml::{PATTERNS_IN_TOML, control_character, line_at, toml_problem};
 pub use value::untyped_value;

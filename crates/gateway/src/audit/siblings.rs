@@ -3,12 +3,13 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use antiphon_core::GatewayId;
+use antiphon_text::{FileKind, read_bytes};
 
 /// Limit on the siblings. A further one replaces the one that has been gone longest.
 const SIBLINGS_MAX: usize = 256;
@@ -70,7 +71,7 @@ impl Siblings {
 
 /// Reads the siblings that are stored beside a log.
 pub(super) fn load(log: &Path) -> io::Result<Seen> {
-    match fs::read(file(log, "siblings")) {
+    match read_bytes(&file(log, "siblings"), FileKind::Data) {
         Ok(text) => Ok(serde_json::from_slice(&text)?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Seen::new()),
         Err(error) => Err(error),
@@ -98,7 +99,7 @@ mod tests {
     fn siblings_survive_a_restart() {
         let folder = tempfile::tempdir().unwrap();
         let log = folder.path().join("audit.jsonl");
-        fs::write(&log, "").unwrap();
+        std::fs::write(&log, "").unwrap();
         let at = Duration::from_secs;
         let [early, late, other] = ["eu-2", "eu-3", "us-1"].map(|name| name.parse().unwrap());
         let mut before = Siblings::default();

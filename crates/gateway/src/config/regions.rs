@@ -10,9 +10,10 @@ use antiphon_admin::regions::{
     EntryRefusal, ListFile, ListSettings, OperatorKey, RegionList, SIGNATURES_MAX, SignedEntry,
     Signers, Source, Unlisted, mixed_names_warning,
 };
-use antiphon_config::{Table, read_text};
+use antiphon_config::Table;
 use antiphon_core::{Config as Core, RegionId};
 use antiphon_identity::{Credentials, CredentialsError, UriRules};
+use antiphon_text::read_sound_text;
 
 use super::{Config, core_keys};
 use crate::credentials::listed::ListedTrust;
@@ -69,7 +70,8 @@ fn signers(table: &Table<'_>) -> Signers {
 }
 
 fn entries(path: &Path, fabric: &RegionId) -> Result<Vec<Arc<SignedEntry>>, String> {
-    let text = read_text(path).map_err(|problems| problems.to_string())?;
+    let text = read_sound_text(path)
+        .map_err(|error| format!("{}: cannot be read: {error}", path.display()))?;
     let file = ListFile::parse(&text).map_err(|error| format!("{}: {error}", path.display()))?;
     let of_entries = file.entries.iter().map(|signed| &signed.entry.fabric);
     if let Some(other) = of_entries.chain([&file.fabric]).find(|other| *other != fabric) {

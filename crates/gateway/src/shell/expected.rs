@@ -1,8 +1,9 @@
 //! Keeps the regions that the gateway expects while it restarts.
 
-use std::{fs, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
 use antiphon_core::{Config, Event, ExpectedRegion, RegionId};
+use antiphon_text::{FileKind, read_bytes};
 use serde::Deserialize;
 
 use super::{
@@ -77,8 +78,9 @@ impl Shell {
 }
 
 fn read(file: &StateFile) -> Vec<ExpectedRegion> {
-    let v1 =
-        fs::read(&file.path).ok().and_then(|text| serde_json::from_slice::<FileV1>(&text).ok());
+    let v1 = read_bytes(&file.path, FileKind::Data)
+        .ok()
+        .and_then(|text| serde_json::from_slice::<FileV1>(&text).ok());
     if let Some(v1) = v1.filter(|v1| v1.format == FORMAT_V1) {
         return if v1.fabric == file.fabric { v1.regions } else { Vec::new() };
     }
@@ -103,7 +105,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let config = Config { fabric: "acme".parse().unwrap(), ..core_config() };
         let open = |text: &str| {
-            fs::write(folder.path().join("eu-1.expected"), text).unwrap();
+            std::fs::write(folder.path().join("eu-1.expected"), text).unwrap();
             ExpectedStorage::open(Some(folder.path()), &config)
         };
         let regions = open(V1).0.restored;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateRevocationListDer, TrustAnchor, UnixTime};
 use webpki::{
-    CertRevocationList, ExpirationPolicy, OwnedCertRevocationList, RevocationOptions,
-    RevocationOptionsBuilder, UnknownStatusPolicy,
+    BorrowedCertRevocationList, CertRevocationList, ExpirationPolicy, OwnedCertRevocationList,
+    RevocationOptions, RevocationOptionsBuilder, UnknownStatusPolicy,
 };
 use x509_parser::num_bigint::BigUint;
 use x509_parser::prelude::FromDer;
@@ -22,6 +22,9 @@ use crate::pem;
 
 /// The most lists that are read from one file.
 const LISTS_MAX: usize = 256;
+/// The most revoked certificates in one file. Its size does not limit the memory enough, because a
+/// parsed entry takes many times its bytes.
+const ENTRIES_MAX: usize = 200_000;
 
 /// The description of a list of revoked certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -171,9 +174,18 @@ pub(super) fn signed_serials(
 
 /// Reads all lists of a file, which contains PEM sections or DER.
 fn read(text: &[u8], cas: &[TrustAnchor<'_>]) -> Result<Vec<RevocationList>, String> {
+    let mut entries = 0;
+    let mut parse = |der: CertificateRevocationListDer<'static>| {
+        let list = BorrowedCertRevocationList::from_der(&der).map_err(|error| error.to_string())?;
+        entries += list.into_iter().take_while(Result::is_ok).take(ENTRIES_MAX + 1).count();
+        if entries > ENTRIES_MAX {
+            return Err(format!("exceeds the limit of {ENTRIES_MAX} revoked certificates"));
+        }
+        RevocationList::parse(der, cas)
+    };
     // DER begins with a SEQUENCE, and no PEM file begins with that byte.
     if text.first() == Some(&0x30) {
-        return Ok(vec![RevocationList::parse(text.to_vec().into(), cas)?]);
+        return Ok(vec![parse(text.to_vec().into())?]);
     }
     let mut lists = Vec::new();
     for der in CertificateRevocationListDer::pem_slice_iter(&pem::decoded(text)) {
@@ -181,7 +193,7 @@ fn read(text: &[u8], cas: &[TrustAnchor<'_>]) -> Result<Vec<RevocationList>, Str
             return Err(format!("more than {LISTS_MAX} lists"));
         }
         let der = der.map_err(|error| format!("damaged PEM: {error}"))?;
-        lists.push(RevocationList::parse(der, cas)?);
+        lists.push(parse(der)?);
     }
     if lists.is_empty() { Err("contains no CRL".to_owned()) } else { Ok(lists) }
 }

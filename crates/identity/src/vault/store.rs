@@ -5,6 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use antiphon_text::{FileKind, read_bytes};
+
 use super::error::VaultError;
 use crate::credentials::{CredentialFiles, Credentials};
 
@@ -104,7 +106,7 @@ struct Previous<'a> {
 impl<'a> Previous<'a> {
     /// Returns `None` for a file that we cannot read. It was of no use to us.
     fn read(path: &'a Path) -> Option<Self> {
-        let content = match fs::read(path) {
+        let content = match read_bytes(path, FileKind::Certificates) {
             Ok(bytes) => Some((bytes, fs::metadata(path).ok()?.permissions())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(_) => return None,

@@ -211,3 +211,22 @@ fn credentials_are_read_with_their_lists() {
     files.crl = vec![world.folder.path().join("missing.pem")];
     assert!(files.load().unwrap_err().to_string().contains("missing.pem"));
 }
+
+mod slow {
+    use antiphon_testkit::pki::Authority;
+
+    #[test]
+    fn revoked_certificates_of_a_file_are_limited() {
+        let authority = Authority::new("CA");
+        let large = authority.crl(&(1..=100_001).collect::<Vec<_>>(), false);
+        let load = |text: &str| {
+            let file = authority.folder().join("crl.pem");
+            std::fs::write(&file, text).unwrap();
+            authority.bundle().with_revoked(&[file])
+        };
+
+        assert_eq!(load(&large).unwrap().revocations().next().unwrap().revoked, 100_001);
+        let error = load(&large.repeat(2)).unwrap_err().to_string();
+        assert!(error.contains("crl.pem") && error.contains("limit of 200000"), "{error}");
+    }
+}

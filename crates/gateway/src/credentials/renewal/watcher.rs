@@ -6,6 +6,7 @@ use std::{
 };
 
 use antiphon_host::disk;
+use antiphon_text::{FileKind, read_bytes};
 use tokio::{
     task::JoinSet,
     time::{Instant, Interval, MissedTickBehavior, interval, sleep},
@@ -48,7 +49,8 @@ impl FileDigests {
     /// Reads the files. Blocks.
     pub(crate) fn of<'a>(paths: impl IntoIterator<Item = &'a Path>) -> Self {
         let digest = |path: &Path| {
-            let bytes = disk::access(path, || std::fs::read(path)).ok()?;
+            // No watched file has a higher limit than a CRL.
+            let bytes = disk::access(path, || read_bytes(path, FileKind::Crl)).ok()?;
             let digest = ring::digest::digest(&ring::digest::SHA256, &bytes);
             digest.as_ref().try_into().ok()
         };

@@ -1,6 +1,6 @@
 //! Loads the files that `[vouch]` names.
 
-use std::{collections::BTreeMap, error::Error, fmt, fs, path::Path, sync::Arc};
+use std::{collections::BTreeMap, error::Error, fmt, path::Path, sync::Arc};
 
 use antiphon_config::Table;
 use antiphon_errors::with_sources;
@@ -10,6 +10,7 @@ use antiphon_identity::{
     v2::{self, PublicKey, Seed},
     vouch::{CallerGroup, CallerToken, Delegator, KeyError, Keys, PrivilegedCertificate, Trust},
 };
+use antiphon_text::read_sound_text;
 
 use super::{DelegatorFiles, Group, Vouch, VouchedCallers, Vouching};
 use crate::credentials::{callers, renewal::FileDigests};
@@ -211,7 +212,7 @@ impl FileLoader {
     /// Returns the text of a file that contains a token.
     fn text(&mut self, key: &str, path: &Path) -> Option<String> {
         let problem = |error| format!("{} cannot be read: {error}", path.display());
-        fs::read_to_string(path).map_err(|error| self.add_temporary(key, problem(error))).ok()
+        read_sound_text(path).map_err(|error| self.add_temporary(key, problem(error))).ok()
     }
 
     /// Returns the content of a file, or records its problem. A renewal may mend that.

@@ -124,3 +124,18 @@ async fn the_socket_is_open_to_other_users_only_while_they_have_rights() {
         assert_eq!(socket.permissions().mode() & 0o777, mode);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn reload_refuses_each_file_that_exceeds_its_limit() {
+    let fabric = Fabric::from_file().await;
+    let with_crl = FILE.replace(r#""ca.pem""#, r#""ca.pem", crl = ["crl.pem"]"#);
+    fabric.write("gateway.toml", &with_crl);
+    for name in ["policy.toml", "crl.pem", "ca.pem", "gw-key.pem", "gw.pem", "gateway.toml"] {
+        fs::File::create(fabric.write(name, "")).unwrap().set_len(50_000_000).unwrap();
+
+        let outcome = fabric.reload(false).await;
+
+        let names_limit = |problem: &String| problem.contains(name) && problem.contains("MiB");
+        assert!(!outcome.accepted && outcome.problems.iter().any(names_limit), "{outcome:?}");
+    }
+}

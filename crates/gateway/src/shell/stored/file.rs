@@ -3,9 +3,10 @@
 //! It has two lines of JSON: a [`Header`], and the content. A changed byte in a caller's name would
 //! lift a halt, and a missing entry would bring a removed region back, so the header has a digest.
 
-use std::{fs, io, path::PathBuf};
+use std::{io, path::PathBuf};
 
 use antiphon_core::RegionId;
+use antiphon_text::{FileKind, read_bytes};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -46,7 +47,8 @@ impl StateFile {
         {
             return Ok(None);
         }
-        self.parse(&fs::read_to_string(&self.path).map_err(|error| error.to_string())?)
+        let bytes = read_bytes(&self.path, FileKind::Data).map_err(|error| error.to_string())?;
+        self.parse(str::from_utf8(&bytes).map_err(|error| error.to_string())?)
     }
 
     pub(crate) fn parse<T: DeserializeOwned>(&self, text: &str) -> Result<Option<T>, String> {
