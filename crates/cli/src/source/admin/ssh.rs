@@ -9,6 +9,8 @@ mod forwarding;
 mod keeper;
 mod login;
 mod options;
+#[cfg(target_os = "linux")]
+mod pinned;
 mod process;
 mod session;
 mod signals;

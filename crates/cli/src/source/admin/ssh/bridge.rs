@@ -84,6 +84,11 @@ fn connect(path: &Path) -> io::Result<Socket> {
         user.truncate(user.floor_char_boundary(USER_BYTES_MAX));
         socket.bind(&SockAddr::unix(format!("\0{SUDO_NAME_PREFIX}{}/{user}", process::id()))?)?;
     }
+    #[cfg(target_os = "linux")]
+    if rustix::process::geteuid().is_root() || env::var_os("SUDO_USER").is_some() {
+        super::pinned::connect(&socket, path)?;
+        return Ok(socket);
+    }
     socket.connect(&SockAddr::unix(path)?)?;
     Ok(socket)
 }
