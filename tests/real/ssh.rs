@@ -150,6 +150,26 @@ async fn shared_connection_is_used_and_keeps_running() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn shared_connection_forwards_the_agent_only_for_the_logins_of_the_user() {
+    let profile =
+        "ForceCommand echo \"<${SSH_AUTH_SOCK:+agent}>\" >>agent; eval \"$SSH_ORIGINAL_COMMAND\"";
+    let Some(host) = Host::start(profile).await else { return };
+    host.configure(
+        "ForwardAgent yes\nControlMaster auto\nControlPath master-%r\nControlPersist 60\n",
+    );
+
+    host.succeed(
+        "eval $(ssh-agent -s); trap 'ssh -O exit gateway; ssh-agent -k' EXIT; \
+         antiphon gateways && ssh gateway true",
+    )
+    .await;
+
+    assert_eq!(host.read("agent"), "<>\n<agent>\n");
+    assert_eq!(host.logins(), 1);
+    host.until_no_process().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn interactive_settings_are_ignored_and_signals_leave_no_process() {
     let profile = "ForceCommand echo \"<$SSH_AUTH_SOCK>\" >agent; printf Welcome; eval \"$SSH_ORIGINAL_COMMAND\"";
     let Some(host) = Host::start(profile).await else { return };

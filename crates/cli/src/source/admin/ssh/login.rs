@@ -1,18 +1,19 @@
 //! One login: with the bridge if the other machine runs it, and otherwise with forwarding.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, process::Stdio, time::Duration};
 
 use antiphon_admin::{Address, AdminError, Client, SshAddress};
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 use super::{
     SshError, bridge,
     forwarding::Forwarding,
     options::{Options, Prompts},
+    process::{POLL, Process},
     session::{Session, Started, Transcript},
     terminal::Terminal,
 };
@@ -50,6 +51,7 @@ impl Login {
         let limit = if terminal.is_some() { TIMEOUT_ON_TERMINAL } else { TIMEOUT };
         let login = async {
             let options = Options::read(address, prompts).await?;
+            start_master(&options).await?;
             if let Some(fallback) = known {
                 return Self::forward(&options, fallback).await;
             }
@@ -114,6 +116,29 @@ impl Fallback {
             transcript.reason()
         );
         Ok(Self { socket, failure })
+    }
+}
+
+/// Starts the shared connection that the user's settings ask for, unless it is running.
+async fn start_master(options: &Options) -> Result<(), SshError> {
+    let Some(mut ssh) = options.master() else { return Ok(()) };
+    if options.is_shared().await {
+        return Ok(());
+    }
+    ssh.stdin(Stdio::null()).stdout(Stdio::null());
+    let mut process = Process::start(ssh, options.prompts())?;
+    // The process moves to the background after the login, unless another one became the master first.
+    loop {
+        let status = process.status();
+        let is_running = options.has_control_socket() && options.is_shared().await;
+        if is_running || status.is_some_and(|status| status.success()) {
+            process.mark_logged_in();
+            return Ok(());
+        }
+        if status.is_some() {
+            return Err(process.failure().await);
+        }
+        sleep(POLL).await;
     }
 }
 

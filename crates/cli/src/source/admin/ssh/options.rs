@@ -2,6 +2,7 @@
 
 use std::{
     io,
+    path::Path,
     process::{Command, Stdio},
 };
 
@@ -49,17 +50,33 @@ impl Options {
 
     /// Returns a command that logs in. `arguments` take precedence over the common options.
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
+        // As the master of a shared connection, this process would deny agent and display to the
+        // user's later logins, and its end might close them.
+        self.login(&[arguments, &["-a", "-x", "-oControlMaster=no"]].concat())
+    }
+
+    /// Returns a command that only starts the shared connection, if the user's own login would leave
+    /// one running.
+    pub(super) fn master(&self) -> Option<Command> {
+        let is_wanted = self.setting("controlpath").is_some()
+            && self.setting("controlpersist").is_some_and(|time| time != "no")
+            && match self.setting("controlmaster") {
+                Some("auto" | "autoask") => true,
+                // These modes do not replace a socket that a dead master has left.
+                Some("true" | "yes" | "ask") => !self.has_control_socket(),
+                Some(_) | None => false,
+            };
+        is_wanted
+            .then(|| self.login(&["-N", "-oClearAllForwardings=yes", "-oPermitLocalCommand=no"]))
+    }
+
+    fn login(&self, arguments: &[&str]) -> Command {
         let mut ssh = Command::new("ssh");
-        ssh.args(arguments).args(["-T", "-a", "-x"]);
+        ssh.args(arguments).arg("-T");
         for (key, value) in OVERRIDES {
             if self.setting(key).is_some() {
                 ssh.arg(format!("-o{key}={value}"));
             }
-        }
-        // Without ControlPersist, this process would be the master, and its end would close the
-        // sessions that the user has opened meanwhile.
-        if self.setting("controlpersist") == Some("no") {
-            ssh.arg("-oControlMaster=no");
         }
         if self.setting("serveraliveinterval") == Some("0") {
             ssh.arg("-oServerAliveInterval=10");
@@ -83,6 +100,11 @@ impl Options {
     /// Returns true if a shared connection to the machine is running.
     pub(super) async fn is_shared(&self) -> bool {
         self.control(&["check"]).await.is_ok()
+    }
+
+    /// Returns true if the socket of the shared connection exists. Its master may be dead.
+    pub(super) fn has_control_socket(&self) -> bool {
+        self.setting("controlpath").is_some_and(|path| Path::new(path).exists())
     }
 
     /// Sends a request to the master of the shared connection.
