@@ -5,17 +5,17 @@ mod ssh;
 use std::{fmt, io, path::PathBuf, str::FromStr, time::Duration};
 
 use antiphon_core::{
-    Endpoint, ExplainQuery, Explanation, GatewayId, OrderGiven, OrderTerms, OrderView,
-    RequestsQuery, RequestsView,
+    DrainEnd, DrainStart, Endpoint, ExplainQuery, Explanation, GatewayId, OrderGiven, OrderTerms,
+    OrderView, RequestsQuery, RequestsView,
 };
 use antiphon_https::tcp;
 use antiphon_identity::{CredentialFiles, CredentialsError, tls};
 use antiphon_proto::{
     SingleConnection,
     admin_v1::{
-        ApplyPolicyRequest, AskRequest, DrainRequest, ExplainRequest, LogRequest, OrderRequest,
-        RequestsRequest, SnapshotRequest, SubmitRegionsRequest, UndrainRequest,
-        admin_client::AdminClient,
+        ApplyPolicyRequest, AskRequest, AwaitDrainReply, AwaitDrainRequest, DrainReply,
+        DrainRequest, ExplainRequest, LogRequest, OrderRequest, RequestsRequest, SnapshotRequest,
+        SubmitRegionsRequest, UndrainRequest, admin_client::AdminClient,
     },
 };
 use http::Uri;
@@ -218,11 +218,22 @@ impl Client {
         &mut self,
         grace: Option<Duration>,
         who: String,
-    ) -> Result<Duration, AdminError> {
+    ) -> Result<DrainStart, AdminError> {
         let millis = |grace: Duration| u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
         let request = DrainRequest { grace_ms: grace.map(millis), who };
         let reply = self.client.drain(request).await.map_err(Box::new)?;
-        Ok(Duration::from_millis(reply.into_inner().grace_ms))
+        let DrainReply { grace_ms, was_draining } = reply.into_inner();
+        Ok(DrainStart { left: Duration::from_millis(grace_ms), was_draining })
+    }
+
+    /// Waits until a drain has ended. Returns `None` at once if the gateway's release does not report that.
+    pub async fn drained(&mut self) -> Result<Option<DrainEnd>, AdminError> {
+        let reply = match self.client.await_drain(AwaitDrainRequest {}).await {
+            Err(status) if status.code() == Code::Unimplemented => return Ok(None),
+            reply => reply.map_err(Box::new)?,
+        };
+        let AwaitDrainReply { timed_out, held_messages, unconfirmed } = reply.into_inner();
+        Ok(Some(DrainEnd { timed_out, held_messages, unconfirmed }))
     }
 
     /// Applies or tries a policy. `text` contains its name and its text. Without it, the gateway

@@ -51,6 +51,7 @@ pub use model::count::{
     CountReport, CountedSibling,
 };
 pub use model::decision::{Candidate, Rejection, Verdict};
+pub use model::drain::{DrainEnd, DrainStart};
 pub use model::drop_reason::DropReason;
 pub use model::event::{
     Beacon, BrokerInfo, DialFailure, Event, FromBroker, Lag, Malformed, Member,

@@ -11,6 +11,7 @@ pub(crate) mod config;
 pub(crate) mod control;
 pub(crate) mod count;
 pub(crate) mod decision;
+pub(crate) mod drain;
 pub(crate) mod drop_reason;
 pub(crate) mod event;
 pub(crate) mod expected;

@@ -158,7 +158,8 @@ async fn drive(config: Config) -> anyhow::Result<()> {
     }
     notify(NotifyState::Stopping);
     let drained = async {
-        shell.drain(None).await?;
+        // The shell no longer answers if an earlier drain is just ending.
+        shell.drain(None).await.ok();
         anyhow::Ok(wait.await?)
     };
     tokio::select! {

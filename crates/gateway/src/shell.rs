@@ -11,6 +11,7 @@ mod broker_pings;
 mod buckets;
 mod clients;
 mod copies;
+mod drain;
 mod expected;
 mod expiry;
 pub(crate) mod facts;
@@ -40,7 +41,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use antiphon_admin::{FileFacts, PolicyFacts, TrustFacts};
 use antiphon_broker::BrokerEvent;
-use antiphon_core::{Action, DialTarget, Endpoint, Event, Gateway, LinkOrder, Member};
+use antiphon_core::{Action, DialTarget, DrainEnd, Endpoint, Event, Gateway, LinkOrder, Member};
 use antiphon_identity::vault::Enrolment;
 use tokio::{
     sync::watch,
@@ -145,6 +146,7 @@ pub(crate) struct Shell {
     pub(crate) list: Regions,
     pub(crate) trust_users: TrustUsers,
     pub(crate) reloadable: Reloadable,
+    pub(crate) drain_end: watch::Sender<Option<DrainEnd>>,
     pub(crate) state: State,
 }
 
@@ -207,6 +209,7 @@ impl Shell {
                 tokio::task::yield_now().await;
             }
         }
+        self.report_drain_end();
         self.close_links().await;
         self.close_broker().await;
         self.store_last_regions().await;
@@ -433,10 +436,9 @@ impl Shell {
             }
             Query::Call(function) => function(self),
             Query::Order(order, answer) => self.on_order(order, answer),
-            Query::Drain { grace } => {
-                let grace = grace.unwrap_or(self.config.drain_grace);
-                tracing::info!(?grace, "draining");
-                self.drive(Event::Drain { grace });
+            Query::Drain { grace, answer } => {
+                // The drain continues if the caller has left.
+                answer.send(self.drain(grace)).ok();
             }
             Query::Ask { question, answer } => {
                 let ask = self.answers.begin(question, answer);
@@ -444,14 +446,6 @@ impl Shell {
             }
             Query::Packed { asked, answer } => self.drive(Event::Answer { asked, answer }),
         }
-    }
-
-    /// Cancels a drain. Returns false if the gateway is not draining, or if it is too late.
-    pub(crate) fn undrain(&mut self) -> bool {
-        let possible = self.core.can_undrain();
-        tracing::info!(possible, "undrain requested");
-        self.drive(Event::Undrain);
-        possible
     }
 
     /// Closes the remaining links, and waits until each has written its last message. A peer needs

@@ -12,8 +12,8 @@ use antiphon_admin::{
     regions::{ListFile, Submitted},
 };
 use antiphon_core::{
-    ExplainQuery, Explanation, GatewayId, OrderGiven, OrderView, RegionId, RequestsQuery,
-    RequestsView, Trace,
+    DrainEnd, DrainStart, ExplainQuery, Explanation, GatewayId, OrderGiven, OrderView, RegionId,
+    RequestsQuery, RequestsView, Trace,
 };
 use antiphon_errors::with_sources;
 use antiphon_gateway::config::ADMIN_FOLDER_DEFAULT;
@@ -238,7 +238,7 @@ impl AdminConnection {
 
     /// Starts to drain the gateway, within the given time or the configured one. Returns the time
     /// that applies.
-    pub async fn drain(&mut self, grace: Option<Duration>) -> Result<Duration, Failure> {
+    pub async fn drain(&mut self, grace: Option<Duration>) -> Result<DrainStart, Failure> {
         in_time(&self.address, self.client.drain(grace, who())).await
     }
 
@@ -282,10 +282,14 @@ impl AdminConnection {
     }
 
     /// Waits until the gateway no longer answers. Its admin service ends with the process.
-    pub async fn gone(&mut self) {
+    ///
+    /// Returns the result of its drain, if its release reports one.
+    pub async fn gone(&mut self) -> Result<Option<DrainEnd>, AdminError> {
+        let end = self.client.drained().await;
         while self.client.is_answering().await {
             sleep(POLL).await;
         }
+        end
     }
 }
 

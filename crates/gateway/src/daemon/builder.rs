@@ -230,6 +230,7 @@ impl Builder {
             expected,
             trust_users,
             reloadable,
+            drain_end: handle.drain_end.clone(),
             state: State::default(),
         };
         (shell, handle)

@@ -4,6 +4,7 @@
 mod asked;
 mod audited;
 mod discovered;
+mod interrupted;
 mod listed;
 mod overloaded;
 mod reloaded;

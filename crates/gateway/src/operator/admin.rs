@@ -7,18 +7,21 @@ mod operators;
 mod socket;
 mod sudo;
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
 use antiphon_admin::{
     Purpose, Question, ReloadQuery, Right, Rights, Topic, earlier::Earlier, orders::OrderWithTerms,
     regions::ListFile,
 };
-use antiphon_core::{AskFailure, FOREVER, OrderError, OrderGiven, OrderTerms, RequestsQuery, Stop};
+use antiphon_core::{
+    AskFailure, DrainEnd, DrainStart, FOREVER, OrderError, OrderGiven, OrderTerms, RequestsQuery,
+    Stop,
+};
 use antiphon_proto::admin_v1::{
-    ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, DrainReply, DrainRequest,
-    ExplainReply, ExplainRequest, LogReply, LogRequest, OrderReply, OrderRequest, RequestsReply,
-    RequestsRequest, SnapshotReply, SnapshotRequest, SubmitRegionsReply, SubmitRegionsRequest,
-    UndrainReply, UndrainRequest,
+    ApplyPolicyReply, ApplyPolicyRequest, AskReply, AskRequest, AwaitDrainReply, AwaitDrainRequest,
+    DrainReply, DrainRequest, ExplainReply, ExplainRequest, LogReply, LogRequest, OrderReply,
+    OrderRequest, RequestsReply, RequestsRequest, SnapshotReply, SnapshotRequest,
+    SubmitRegionsReply, SubmitRegionsRequest, UndrainReply, UndrainRequest,
     admin_server::{Admin, AdminServer},
 };
 use bytes::Bytes;
@@ -34,10 +37,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, body::Body};
 
-use self::{
-    connections::{Connections, Refusal},
-    operators::Peer,
-};
+use self::connections::{Connections, Refusal};
 use crate::{
     audit::AuditLog,
     operator::{log, policies::Policies},
@@ -57,6 +57,8 @@ const WHO_MAX: usize = 256;
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// Time in which a refused operator can read the reason.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time in which the last answers are sent, such as the result of a drain.
+const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves connections until cancelled.
 pub(crate) async fn serve(
@@ -74,11 +76,13 @@ pub(crate) async fn serve(
             let incoming = listener.accept().await;
             let (service, connections) = (service.clone(), connections.clone());
             let operators = listener.operators.clone();
+            let cancelled = cancelled.clone();
             tasks.spawn(async move {
                 let Some((stream, peer)) = incoming.open().await else { return };
                 match connections.admit(&operators.find(&peer), accepted) {
                     Ok(slot) => {
-                        answer(stream, peer, operators, service).await;
+                        let operator = move || operators.find(&peer);
+                        answer(stream, operator, service, &cancelled).await;
                         drop(slot);
                     }
                     Err(refusal) => refuse(stream, refusal).await,
@@ -88,22 +92,32 @@ pub(crate) async fn serve(
         }
     };
     cancelled.run_until_cancelled(accept).await.unwrap_or(());
+    drop(listener);
+    let answered = async { while tasks.join_next().await.is_some() {} };
+    timeout(LAST_ANSWERS_TIMEOUT, answered).await.ok();
 }
 
 async fn answer(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    peer: Peer,
-    operators: Operators,
+    operator: impl Fn() -> Operator + Send,
     service: AdminServer<Service>,
+    cancelled: &CancellationToken,
 ) {
     let calls = service_fn(move |mut request: http::Request<Incoming>| {
         let mut service = service.clone();
         // A reload may have changed the rights since the connection was opened.
-        request.extensions_mut().insert(operators.find(&peer));
+        request.extensions_mut().insert(operator());
         async move { tower::Service::call(&mut service, request).await }
     });
-    let connection = http2().serve_connection(TokioIo::new(stream), calls);
-    if let Err(error) = connection.await {
+    let mut connection = pin!(http2().serve_connection(TokioIo::new(stream), calls));
+    let ended = match cancelled.run_until_cancelled(connection.as_mut()).await {
+        Some(ended) => ended,
+        None => {
+            connection.as_mut().graceful_shutdown();
+            connection.await
+        }
+    };
+    if let Err(error) = ended {
         tracing::debug!(%error, "an operator's connection ended");
     }
 }
@@ -223,9 +237,23 @@ impl Admin for Service {
         let grace_ms = request.into_inner().grace_ms;
         let grace = grace_ms.map_or(*self.drain_grace.borrow(), Duration::from_millis);
         self.audit.note(&who, "drain", &format!("within {} ms", grace.as_millis()));
-        self.shell.drain(Some(grace)).await.map_err(gone)?;
-        let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
-        Ok(Response::new(DrainReply { grace_ms }))
+        let DrainStart { left, was_draining } = match self.shell.drain(Some(grace)).await {
+            Ok(start) => start,
+            // An earlier drain has just ended.
+            Err(ShellGone) => DrainStart { left: Duration::ZERO, was_draining: true },
+        };
+        let grace_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
+        Ok(Response::new(DrainReply { grace_ms, was_draining }))
+    }
+
+    async fn await_drain(
+        &self,
+        request: Request<AwaitDrainRequest>,
+    ) -> Result<Response<AwaitDrainReply>, Status> {
+        authorize(&request, Right::Change)?;
+        let DrainEnd { timed_out, held_messages, unconfirmed } =
+            self.shell.drained().await.map_err(gone)?;
+        Ok(Response::new(AwaitDrainReply { timed_out, held_messages, unconfirmed }))
     }
 
     async fn order(&self, request: Request<OrderRequest>) -> Result<Response<OrderReply>, Status> {

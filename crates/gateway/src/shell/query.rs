@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::{Question, Report};
-use antiphon_core::{AskFailure, GatewayId, OrderGiven, QuestionKey};
+use antiphon_core::{AskFailure, DrainEnd, DrainStart, GatewayId, OrderGiven, QuestionKey};
 use bytes::Bytes;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use super::{Shell, answers::unpack, orders::OrderResult};
 
@@ -29,6 +29,8 @@ pub(crate) enum Query {
     Drain {
         /// Time after which the gateway leaves, even if it still holds messages.
         grace: Option<Duration>,
+        /// The time limit that applies.
+        answer: oneshot::Sender<DrainStart>,
     },
     /// Ask another gateway.
     Ask {
@@ -69,12 +71,15 @@ pub struct ShellGone;
 pub struct ShellHandle {
     queries: mpsc::Sender<Query>,
     places: Arc<Semaphore>,
+    /// The result of the drain, which outlasts the shell.
+    pub(crate) drain_end: watch::Sender<Option<DrainEnd>>,
 }
 
 impl ShellHandle {
     pub(crate) fn new() -> (Self, mpsc::Receiver<Query>) {
         let (queries, receiver) = mpsc::channel(QUERIES_LEN_MAX);
-        (Self { queries, places: Arc::new(Semaphore::new(ASKED_MAX)) }, receiver)
+        let places = Arc::new(Semaphore::new(ASKED_MAX));
+        (Self { queries, places, drain_end: watch::Sender::new(None) }, receiver)
     }
 
     pub(super) async fn send(&self, query: Query) -> Result<(), ShellGone> {
@@ -135,7 +140,15 @@ impl ShellHandle {
     }
 
     /// Starts a drain.
-    pub async fn drain(&self, grace: Option<Duration>) -> Result<(), ShellGone> {
-        self.queries.send(Query::Drain { grace }).await.map_err(|_| ShellGone)
+    pub async fn drain(&self, grace: Option<Duration>) -> Result<DrainStart, ShellGone> {
+        let (answer, start) = oneshot::channel();
+        self.send(Query::Drain { grace, answer }).await?;
+        start.await.map_err(|_| ShellGone)
+    }
+
+    /// Waits until the shell has ended, and returns the result of its drain.
+    pub(crate) async fn drained(&self) -> Result<DrainEnd, ShellGone> {
+        self.queries.closed().await;
+        self.drain_end.borrow().ok_or(ShellGone)
     }
 }

@@ -14,7 +14,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
-    Action, Control, Epoch, Gateway, GatewayId, GatewayState, LinkId,
+    Action, Control, DrainEnd, Epoch, Gateway, GatewayId, GatewayState, LinkId,
     gateway::fabric::{
         links::{close, send},
         peers::Peers,
@@ -36,6 +36,8 @@ pub(crate) struct Drain {
     stage: Stage,
     deadline: Duration,
     look: Option<Duration>,
+    /// The number of units that were in doubt when the drain began.
+    in_doubt_before: u64,
     /// The number after the last frame of each peer that was asked; `None` until the peer answers.
     last: BTreeMap<GatewayId, Option<(Epoch, u64)>>,
 }
@@ -86,8 +88,32 @@ impl Gateway {
             stage: Stage::Leaving,
             deadline: self.now.mono + grace,
             look: Some(self.now.mono),
+            in_doubt_before: self.units_in_doubt(),
             last: BTreeMap::new(),
         });
+    }
+
+    /// Returns when a drain that has begun ends at the latest, as `now.mono`.
+    #[must_use]
+    pub fn drain_deadline(&self) -> Option<Duration> {
+        self.drain.as_ref().map(|drain| drain.deadline)
+    }
+
+    /// Returns what the drain has left undone. Call it after [`Action::Stop`].
+    #[must_use]
+    pub fn drain_end(&self) -> DrainEnd {
+        let Some(drain) = &self.drain else { return DrainEnd::default() };
+        let doubted = self.units_in_doubt().saturating_sub(drain.in_doubt_before);
+        DrainEnd {
+            timed_out: drain.deadline <= self.now.mono,
+            held_messages: !self.is_empty()
+                || self.peers.values().any(|peer| !peer.outbox().is_empty()),
+            unconfirmed: self.traffic.account.pending() + doubted,
+        }
+    }
+
+    fn units_in_doubt(&self) -> u64 {
+        self.traffic.account.tallies().values().map(|tally| tally.in_doubt).sum()
     }
 
     /// Returns true if a drain is in progress and can still be cancelled, because no peer has got a

@@ -61,12 +61,18 @@ async fn a_snapshot_arrives_as_json_with_its_schema() {
 async fn a_drain_reaches_the_shell_with_its_grace() {
     let (_folder, address, mut served) = over_socket().await;
     let mut client = Client::connect(&address, None).await.unwrap();
-    assert_eq!(client.drain(None, who()).await.unwrap(), Duration::from_secs(25));
     let wanted = Duration::from_millis(1500);
-    assert_eq!(client.drain(Some(wanted), who()).await.unwrap(), wanted);
-    for expected in [Duration::from_secs(25), wanted] {
-        let Some(Query::Drain { grace }) = served.rest.recv().await else { panic!("no drain") };
-        assert_eq!(grace, Some(expected));
+    for (given, left) in [(None, Duration::from_secs(25)), (Some(wanted), wanted)] {
+        let start = DrainStart { left, was_draining: false };
+        let shell = async {
+            let Some(Query::Drain { grace, answer }) = served.rest.recv().await else {
+                panic!("no drain")
+            };
+            answer.send(start).unwrap();
+            grace
+        };
+        let (answered, grace) = tokio::join!(client.drain(given, who()), shell);
+        assert_eq!((answered.unwrap(), grace), (start, Some(left)));
     }
 }
 
