@@ -11,6 +11,7 @@ mod policy;
 mod regions;
 mod services;
 mod settings;
+mod setup;
 mod troubles;
 mod trust;
 
@@ -21,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     authorities::*, certificates::*, files::*, host::*, links::*, policy::*, regions::*,
-    services::*, settings::*, troubles::*, trust::*,
+    services::*, settings::*, setup::*, troubles::*, trust::*,
 };
 use crate::nodes::NodeCounts;
 

@@ -17,6 +17,7 @@ mod regions;
 mod reloadable;
 mod resolve;
 mod selectors;
+mod setup;
 mod spoke_case;
 mod vault;
 mod vouch;
@@ -30,7 +31,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::Rights;
+use antiphon_admin::{Rights, Setup};
 use antiphon_broker::MonitorUrl;
 use antiphon_config::BrokerSection;
 pub use antiphon_config::{Problem, Problems};
@@ -74,6 +75,10 @@ pub const AUDIT_KEEP_DEFAULT: Duration = Duration::from_secs(365 * 86_400);
 pub struct Config {
     /// The configuration file, for messages.
     pub file: PathBuf,
+    /// The author of the file.
+    pub setup: Setup,
+    /// The hosts and regions that the installer has removed from the file.
+    pub removed: Vec<String>,
     /// The text of the file, with which a reload compares the new one.
     pub text: String,
     /// True if the command line makes the gateway observe all collectives, whatever the file sets.

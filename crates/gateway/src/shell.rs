@@ -51,7 +51,7 @@ use tokio::{
 use self::{
     clients::ClientQuestions,
     expiry::Expiry,
-    facts::{Troubles, TrustReader},
+    facts::{Retired, Troubles, TrustReader},
     inputs::Input,
     interest::WantedSubscriptions,
     lifecycle::Lifecycle,
@@ -162,6 +162,7 @@ pub(crate) struct State {
     clients: ClientQuestions,
     counters: ReportCounters,
     troubles: Troubles,
+    retired: Retired,
     one_way: OneWayPeers,
     trust: TrustFacts,
     trust_reader: TrustReader,

@@ -9,7 +9,7 @@ use rustls::SignatureScheme;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::sign::CertifiedKey;
 
-use crate::certificate::{Fingerprint, Leaf};
+use crate::certificate::{Fingerprint, Leaf, parse_x509};
 use crate::date::Date;
 use crate::error::IdentityError;
 use crate::names::Names;
@@ -22,6 +22,9 @@ pub use files::{CredentialFiles, KeyAccess};
 
 mod files;
 mod succession;
+
+/// The extension `pp_cli_auth`, which admits a client to the administration of Puppet's CA.
+const PP_CLI_AUTH: &str = "1.3.6.1.4.1.34380.1.3.39";
 
 /// The identity of a process: its certificate chain, the key of the first certificate, and the CAs
 /// that it trusts. Cheap to clone.
@@ -224,6 +227,17 @@ impl Credentials {
     #[must_use]
     pub fn issuers(&self) -> Vec<IssuingCa> {
         self.trust.issuers(self.chain())
+    }
+
+    /// Returns true if Puppet's CA lets the holder sign and revoke certificates.
+    #[must_use]
+    pub fn may_sign_certificates(&self) -> bool {
+        parse_x509(self.certificate()).is_ok_and(|x509| {
+            // The value is a string, in any of the encodings that tools choose for it.
+            x509.extensions().iter().any(|extension| {
+                extension.oid.to_id_string() == PP_CLI_AUTH && extension.value.ends_with(b"true")
+            })
+        })
     }
 
     /// Returns a signer for statements that uses the certificate's key.

@@ -8,11 +8,16 @@ use std::{
 use antiphon_core::{Config, CopiedBuckets, GatewayId, NodeEventsConfig, Reach, RegionId};
 use serde::{Deserialize, Serialize};
 
+use super::Setup;
+
 /// The settings on which gateways have to agree, and the limits for values that `antiphon check`
 /// measures. Contains no secrets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Settings {
+    /// The author of the configuration. Since 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub setup: Option<Setup>,
     /// Servers of the broker.
     pub servers: Vec<String>,
     /// Monitoring ports of the broker's servers.

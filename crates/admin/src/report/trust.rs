@@ -37,6 +37,12 @@ pub struct TrustFacts {
     /// True if gateways are named by host, and a URI can still admit a further region. Since 0.4.0.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub admits_invented_regions: bool,
+    /// True if Puppet's CA lets a key of the gateway sign certificates. Since 0.5.0.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_sign_certificates: bool,
+    /// The DNS names in the gateway's certificate for links. Since 0.5.0.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub own_names: Vec<String>,
     /// The CAs, by subject, that `[identity] cas` binds to more than one region, with these regions.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shared_cas: BTreeMap<String, BTreeSet<String>>,
@@ -55,6 +61,9 @@ pub struct VouchedFacts {
     pub names: String,
     /// The CAs and keys that prove them.
     pub proved_by: CallerFacts,
+    /// The whitelist of our nodes, if these callers keep their names and need not be on it. Since 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bypassed_whitelist: Option<Vec<String>>,
 }
 
 /// A revocation list.

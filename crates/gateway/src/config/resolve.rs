@@ -16,7 +16,7 @@ use super::{
     files::Files,
     identity::identity,
     link::{address, link},
-    policy, regions,
+    policy, regions, setup,
     vouch::vouch,
 };
 use crate::record::{self, Record};
@@ -85,6 +85,8 @@ pub(super) fn read(path: &Path, file: &File<'_>) -> Option<Config> {
     let replace = super::buckets::read(&root.section("buckets"), &mut core);
     let config = Config {
         file: path.into(),
+        setup: setup::of(path),
+        removed: setup::removed(path).unwrap_or_default(),
         text: String::new(),
         always_observes: false,
         list_file,

@@ -111,6 +111,8 @@ impl Fabric {
         let auth = antiphon_broker::Auth::Anonymous;
         Config {
             file: "gateway.toml".into(),
+            setup: antiphon_admin::Setup::Manual,
+            removed: Vec::new(),
             text: String::new(),
             always_observes: false,
             replace: Default::default(),

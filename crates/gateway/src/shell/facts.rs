@@ -3,6 +3,7 @@
 
 mod host;
 mod process;
+mod retired;
 mod troubles;
 mod trust_reader;
 
@@ -21,12 +22,13 @@ use crate::{
     config::{Config, Teams},
     credentials::{
         callers::Callers,
-        vouch::{VouchedCallers, Vouching},
+        vouch::{Vouch, VouchedCallers, Vouching},
     },
 };
 
 pub(crate) use host::host;
 pub(crate) use process::process;
+pub(super) use retired::Retired;
 pub(super) use troubles::{News, Troubles};
 pub(super) use trust_reader::TrustReader;
 
@@ -34,6 +36,7 @@ pub(super) use trust_reader::TrustReader;
 pub(crate) fn settings(config: &Config) -> Settings {
     let Config { broker, link, .. } = config;
     Settings {
+        setup: Some(config.setup),
         servers: broker.common.servers.iter().map(ToString::to_string).collect(),
         monitors: broker.monitors.iter().map(ToString::to_string).collect(),
         broker_tls: broker.tls.is_some(),
@@ -78,6 +81,11 @@ pub(super) fn trust(
         callers: callers.map(caller_facts),
         revoked: credentials.trust().revocations().map(revoked).collect(),
         vouched: vouching.into_iter().flat_map(all_vouched).collect(),
+        may_sign_certificates: own
+            .iter()
+            .chain([credentials])
+            .any(Credentials::may_sign_certificates),
+        own_names: credentials.leaf().dns_names.clone(),
         shared_cas: credentials.trust().shared_cas(),
         has_region_cas: has_region_cas(credentials.trust()),
         admits_invented_regions: names
@@ -97,7 +105,7 @@ fn link_cas(trust: &TrustBundle) -> Vec<AuthorityFacts> {
 
 fn all_vouched(vouching: &Vouching) -> impl Iterator<Item = VouchedFacts> {
     vouching.settings().callers.iter().map(|callers| {
-        let mut facts = vouched(callers);
+        let mut facts = vouched(callers, vouching.settings());
         if let Some(template) = &callers.listed {
             let (from, cas): (BTreeSet<_>, Vec<_>) =
                 vouching.listed_cas().map(|(region, cas)| (region.clone(), cas)).unzip();
@@ -118,12 +126,16 @@ fn has_region_cas(trust: &TrustBundle) -> bool {
         || trust.authorities().any(|authority| trust.regions_of(&authority).next().is_some())
 }
 
-fn vouched(callers: &VouchedCallers) -> VouchedFacts {
+fn vouched(callers: &VouchedCallers, settings: &Vouch) -> VouchedFacts {
     let bundle = callers.trust.ca.as_ref().and_then(|ca| TrustBundle::from_file(ca).ok());
     VouchedFacts {
         from: callers.from.clone(),
         callers: callers.callers.iter().map(ToString::to_string).collect(),
         names: callers.names.to_string(),
+        bypassed_whitelist: settings
+            .node_allow
+            .clone()
+            .filter(|whitelist| callers.bypasses(whitelist)),
         proved_by: CallerFacts {
             authorities: bundle.as_ref().map(AuthorityFacts::of_bundle).unwrap_or_default(),
             issuers: callers.trust.issuers.clone(),

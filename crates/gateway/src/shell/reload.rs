@@ -57,6 +57,13 @@ impl Reloads {
 impl Shell {
     pub(crate) fn reconfigure(&mut self, new: NewConfig) {
         let NewConfig { config, loaded, names, policy } = new;
+        self.state.retired.follow(&self.config, self.notary.credentials().trust(), &config);
+        let own_hosts =
+            |config: &Config| config.naming.names.get(&config.region).map_or(0, Vec::len);
+        // A sibling that the operator has removed is no longer missed.
+        if (1..own_hosts(&self.config)).contains(&own_hosts(&config)) {
+            self.state.troubles.had_sibling = false;
+        }
         self.config = Arc::clone(&config);
         self.answers.configure(&config);
         self.verifiers.renew(config.policy.callers.clone());

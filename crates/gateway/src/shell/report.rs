@@ -99,7 +99,9 @@ impl Shell {
         self.state.counters.refused(place, kind, detail);
         // A removed region may keep dialling, and without a list most regions are unknown. The
         // operator has nothing to repair in either case.
-        if kind != IdentityError::REMOVED && self.core.exclusion() != Some(Exclusion::NoList) {
+        let is_removed = kind == IdentityError::REMOVED
+            || (place != "caller" && self.state.retired.explains(detail, &self.config));
+        if !is_removed && self.core.exclusion() != Some(Exclusion::NoList) {
             self.state.troubles.refused(place, kind, detail, self.clock.now().unix);
         }
     }
@@ -189,7 +191,10 @@ impl Shell {
                 has_list && dial.endpoint.parse().is_ok_and(|it| self.core.is_excluded_address(&it))
             }
         };
-        facts.dials.retain(|dial| !(is_closed(dial) || is_excluded(dial)));
+        let is_retired = |dial: &DialFacts| {
+            dial.gateway.is_some() && self.state.retired.explains(&dial.reason, &self.config)
+        };
+        facts.dials.retain(|dial| !(is_closed(dial) || is_excluded(dial) || is_retired(dial)));
         facts
     }
 

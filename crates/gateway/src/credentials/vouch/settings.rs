@@ -10,10 +10,13 @@ use antiphon_core::{
     RegionId,
     policy::{Pattern, Rate},
 };
-use antiphon_identity::{CredentialFiles, KeyAccess, vouch::NameTemplate};
+use antiphon_identity::{CredentialFiles, KeyAccess, v1::CallerLists, vouch::NameTemplate};
 
 use super::RegionTemplate;
 use crate::credentials::callers::CallerTrust;
+
+/// Names that stand for any user in a pattern. A whitelist that allows all of them excludes none.
+const ANY_USERS: [&str; 3] = ["x", "unlisted", "0-not_listed.user"];
 
 /// Settings for vouching. This region signs requests of callers from regions with another CA, so
 /// that its own nodes accept them.
@@ -109,6 +112,33 @@ impl Vouch {
 }
 
 impl VouchedCallers {
+    /// Returns true if a pattern admits callers under their own names whom the nodes' whitelist
+    /// refuses. Callers that the operator has named one by one do not count.
+    pub fn bypasses(&self, whitelist: &[String]) -> bool {
+        let has_certificates = self.trust.ca.is_some() || self.has_listed_cas();
+        if !has_certificates || !self.names.keeps_ids() {
+            return false;
+        }
+        let Ok(nodes) = CallerLists::configured(Some(whitelist), None) else { return false };
+        let Ok(ours) = CallerLists::configured(self.trust.allow.as_deref(), None) else {
+            return false;
+        };
+        let patterns =
+            self.callers.iter().map(|pattern| pattern.as_str().trim_start_matches("choria="));
+        let mut names = patterns
+            .filter(|pattern| pattern.contains('*'))
+            // Such a pattern leaves the end of the name to `allow`.
+            .map(|pattern| {
+                if pattern.ends_with('*') {
+                    format!("{pattern}.mcollective")
+                } else {
+                    pattern.to_owned()
+                }
+            })
+            .flat_map(|pattern| ANY_USERS.map(|user| pattern.replace('*', user)));
+        names.any(|name| ours.allows(&name) && !nodes.allows(&name))
+    }
+
     /// Returns true if the list of regions supplies the CAs of these callers.
     pub fn has_listed_cas(&self) -> bool {
         !self.trust.has_trusted_keys()

@@ -228,3 +228,22 @@ fn tokens_are_temporary_problems_before_and_after_their_time() {
         assert_eq!(found, [true; 2], "{problems}");
     }
 }
+
+#[test]
+fn whitelist_is_bypassed_only_by_open_patterns_that_keep_names() {
+    let renamed = check(&Fabric::new(), V1).unwrap().settings().callers[0].clone();
+    let alice = [r"^alice\.mcollective$".to_owned()];
+    assert!(!renamed.bypasses(&alice));
+
+    let mut kept = renamed;
+    kept.names = "{id}".parse().unwrap();
+    for (pattern, is_open) in
+        [("choria=foreman.mcollective", false), ("choria=*", true), ("choria=*.mcollective", true)]
+    {
+        kept.callers = vec![pattern.parse().unwrap()];
+        assert_eq!(kept.bypasses(&alice), is_open, "{pattern}");
+        assert!(!kept.bypasses(&[r"\.mcollective$".to_owned()]), "{pattern}");
+    }
+    kept.trust.allow = Some(vec![alice[0].clone(), "^foreman".to_owned()]);
+    assert!(!kept.bypasses(&alice));
+}

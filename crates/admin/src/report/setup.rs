@@ -1,0 +1,46 @@
+//! The way in which a gateway was set up, which decides how an operator changes it.
+
+use serde::{Deserialize, Serialize};
+
+use super::Report;
+
+/// The author of a gateway's configuration.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Setup {
+    /// `antiphon config new --install --peer`.
+    Installer,
+    /// The Helm chart.
+    Chart,
+    /// The operator, or a tool that this release does not know.
+    #[default]
+    #[serde(other)]
+    Manual,
+}
+
+impl Setup {
+    /// Returns the advice for a certificate to vouch with that expires.
+    #[must_use]
+    pub const fn vouch_renewal(self) -> &'static str {
+        match self {
+            Self::Installer => {
+                "free its name with puppetserver ca clean, and run antiphon config new --install --renew-vouch"
+            }
+            Self::Chart => "replace it in its Secret, because a pod has no --renew-vouch",
+            Self::Manual => {
+                "replace the files of [vouch], or use --renew-vouch if antiphon config new has requested them"
+            }
+        }
+    }
+}
+
+impl Report {
+    /// Returns the way in which the gateway was set up.
+    #[must_use]
+    pub fn setup(&self) -> Setup {
+        let settings = &self.daemon.settings;
+        // Gateways of 0.4.0 do not report it. There, named hosts are the sign of the installer.
+        let likely = if settings.named_hosts.is_empty() { Setup::Manual } else { Setup::Installer };
+        settings.setup.unwrap_or(likely)
+    }
+}
