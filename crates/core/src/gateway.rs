@@ -242,6 +242,7 @@ impl Gateway {
             Event::TrustChanged { is_revoked, vouch_for } => {
                 self.on_trust_changed(is_revoked, vouch_for);
             }
+            Event::VouchCertificate { until } => self.rules.verification.set_vouches_until(until),
             Event::Ask { ticket, to, topic, body, timeout } => {
                 self.on_ask(Ask { ticket, to, topic, body, timeout });
             }

@@ -171,6 +171,8 @@ pub(crate) struct State {
     /// The incarnation of our adverts. After a wrong clock, it is not that of the process.
     advertised: Option<antiphon_core::Incarnation>,
     expiry: Expiry,
+    /// The last value of [`Event::VouchCertificate`].
+    vouches_until: Option<Duration>,
     reverification: Reverification,
     rates: Rates,
     reach: Reach,
@@ -191,6 +193,7 @@ impl Shell {
         self.restore_list();
         self.restore_orders();
         self.restore_regions();
+        self.follow_vouch_certificate();
         self.drive(Event::Tick);
         let mut busy = Duration::ZERO;
         while !self.state.stopping {
@@ -273,6 +276,7 @@ impl Shell {
                 self.replace_expiring_links();
                 self.try_one_way_peers();
                 self.warn_of_expiry();
+                self.follow_vouch_certificate();
                 self.reverify_adverts();
                 self.sample_links();
                 self.retry_listening_to_clients();

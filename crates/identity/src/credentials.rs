@@ -142,9 +142,30 @@ impl Credentials {
     /// Loads files as [`from_files`](Self::from_files) does, with all options of
     /// [`CredentialFiles`], and checks their dates at the time `now`.
     pub fn load(files: &CredentialFiles, now: UnixTime) -> Result<Self, CredentialsError> {
+        Self::load_at(files, now, now)
+    }
+
+    /// Loads files as [`load`](Self::load) does, but accepts a certificate that has expired.
+    pub fn load_even_if_expired(
+        files: &CredentialFiles,
+        now: UnixTime,
+    ) -> Result<Self, CredentialsError> {
+        match Self::load(files, now) {
+            Err(CredentialsError::Expired { not_after, .. }) => {
+                Self::load_at(files, not_after.0, now)
+            }
+            loaded => loaded,
+        }
+    }
+
+    fn load_at(
+        files: &CredentialFiles,
+        leaf_time: UnixTime,
+        now: UnixTime,
+    ) -> Result<Self, CredentialsError> {
         let CredentialFiles { certificate, key, ca, crl, region_cas, key_access } = files;
         let chain = read_chain(certificate)?;
-        let leaf = read_leaf(&chain, certificate, now)?;
+        let leaf = read_leaf(&chain, certificate, leaf_time)?;
         key_access.check(key)?;
         let certified = certified_key(chain, certificate, key)?;
         let trust = TrustBundle::from_file(ca)?.with_region_cas(region_cas)?.with_revoked(crl)?;

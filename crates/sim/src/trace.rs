@@ -98,6 +98,7 @@ fn event_words(event: &Event) -> (u64, u64) {
         Event::Ask { ticket, .. } => (23, *ticket),
         Event::Answer { asked, .. } => (24, asked.number),
         Event::CountWanted { request, .. } => (230, text(request.as_str())),
+        Event::VouchCertificate { until } => (231, until.unwrap_or_default().as_secs()),
         Event::Undrain => (25, 0),
         Event::AboutBucket { message, .. } => (80, message.payload.len() as u64),
         Event::InterestRead(reading) => (26, reading.servers),

@@ -170,7 +170,8 @@ impl Report {
         // A certificate that expires together with the one for links is usually the same one.
         let others = daemon.certificates.iter();
         let others = others
-            .filter(|own| own.of != Use::Link && own.not_after != daemon.certificate.not_after)
+            .filter(|own| own.of != Use::Link)
+            .filter(|own| own.of == Use::Vouch || own.not_after != daemon.certificate.not_after)
             .filter_map(|own| self.expiry(own.of, own.lifetime()));
         // Before the last day, the peer should renew its certificate, and reports failures itself.
         let peers = daemon.links.iter().filter_map(|link| {

@@ -252,6 +252,11 @@ pub enum Event {
         /// The listed regions whose callers our region vouches for, besides [`Config::vouch_for`].
         vouch_for: BTreeSet<RegionId>,
     },
+    /// The driver has taken another certificate to vouch with into use.
+    VouchCertificate {
+        /// The end of its validity, since 1970-01-01 UTC; `None` if there is no certificate.
+        until: Option<Duration>,
+    },
 
     /// A command to send a message about a bucket. It may be lost without notice.
     AboutBucket {

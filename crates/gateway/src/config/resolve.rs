@@ -135,6 +135,13 @@ fn warn_of_certificates(config: &Config, root: &Table<'_>) {
     for (key, reason) in vouch.chain(config.untrusted_certificates()) {
         root.warn(&key, reason);
     }
+    if let Some(expiry) = config.vouch.as_ref().and_then(|vouching| vouching.expiry()) {
+        let cure = config.setup.vouch_renewal();
+        let reason = format_args!(
+            "{expiry}, so only a sibling can vouch for callers of other regions: {cure}"
+        );
+        root.warn("vouch.certificate", reason);
+    }
     let Ok(loaded) = config.link.tls.credentials() else { return };
     for (ca, regions) in loaded.credentials.trust().shared_cas() {
         let regions = regions.into_iter().collect::<Vec<_>>().join(", ");

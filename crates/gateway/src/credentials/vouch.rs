@@ -4,6 +4,7 @@
 //! [`Vouching`] decides which callers are accepted from which region, chooses the names that our
 //! nodes see, and signs. Before that, the core applies policies, halts and limits to both names.
 
+mod expiry;
 mod files;
 mod listed;
 mod overlap;

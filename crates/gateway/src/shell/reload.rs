@@ -1,7 +1,7 @@
 //! Puts a new configuration in force. All that can fail was done before, so the change is whole, and
 //! no message is handled in between.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use antiphon_admin::{ReloadOutcome, ReloadQuery, UnappliedConfig, Use};
 use antiphon_core::{Event, policy::Policy};
@@ -91,6 +91,7 @@ impl Shell {
             TrustChange::Operator,
         );
         self.watch_link_files(&loaded);
+        self.follow_vouch_certificate();
     }
 
     /// Verifies callers, and signs for them, as the configuration in force states.
@@ -105,10 +106,20 @@ impl Shell {
             self.reloadable.vouch.replace(async {});
             return self.verifiers.vouch_with(None);
         };
+        let vouching = vouching.succeeding(self.verifiers.vouching().as_deref());
         let (voucher, following) = Voucher::start(vouching, self.certificates.clone());
         voucher.set_list(self.listed_callers());
         self.reloadable.vouch.replace(following);
         self.verifiers.vouch_with(Some(voucher));
+    }
+
+    /// Reports the end of the certificate to vouch with to the core, if it has changed.
+    pub(super) fn follow_vouch_certificate(&mut self) {
+        let end = self.verifiers.vouching().and_then(|vouching| vouching.not_after());
+        let until = end.map(|end| Duration::from_secs(end.as_secs()));
+        if std::mem::replace(&mut self.state.vouches_until, until) != until {
+            self.drive(Event::VouchCertificate { until });
+        }
     }
 
     /// Returns a copy of the policy in force.

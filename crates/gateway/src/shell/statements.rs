@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use antiphon_admin::Use;
 use antiphon_core::{AdvertContent, AdvertDraft, Beacon, Event, Member};
 use antiphon_identity::{Credentials, ExpiryStage, UnixTime};
 
@@ -61,12 +62,16 @@ impl Shell {
         {
             let (of, file) = (certificate.of.as_str(), &certificate.file);
             let (end, days) = (&certificate.not_after_date, left.as_secs() / 86_400);
+            let next = (certificate.of == Use::Vouch).then(|| self.config.setup.vouch_renewal());
             match stage {
+                ExpiryStage::Day if left.is_zero() => {
+                    tracing::error!(of, file, end, next, "a certificate has expired");
+                }
                 ExpiryStage::Month | ExpiryStage::Week => {
-                    tracing::warn!(of, file, end, days, "a certificate expires soon");
+                    tracing::warn!(of, file, end, days, next, "a certificate expires soon");
                 }
                 ExpiryStage::Day => {
-                    tracing::error!(of, file, end, days, "a certificate is about to expire")
+                    tracing::error!(of, file, end, days, next, "a certificate is about to expire")
                 }
             }
         }

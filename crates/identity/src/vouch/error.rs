@@ -52,7 +52,7 @@ pub enum RequestError {
     #[error("no {0} to vouch with is configured")]
     NoKey(&'static str),
     /// Our own certificate is not valid now.
-    #[error("the certificate to vouch with is not valid now")]
+    #[error("the certificate to vouch with is not valid now: renew it (--renew-vouch)")]
     CertificateOutOfDate,
     /// One of our own tokens is not valid now.
     #[error("a token to vouch with is not valid now")]
@@ -66,6 +66,9 @@ pub enum RequestError {
 }
 
 impl RequestError {
+    /// The label if our own certificate or token is not valid now.
+    pub const KEY_OUT_OF_DATE: &str = "key-out-of-date";
+
     /// Returns a stable label: lower-case words joined by `-`.
     #[must_use]
     pub fn kind(&self) -> &'static str {
@@ -80,7 +83,7 @@ impl RequestError {
             Self::Name(_) => "no-caller-id",
             Self::OwnCallerId { .. } => "one-of-ours",
             Self::NoKey(_) => "no-key",
-            Self::CertificateOutOfDate | Self::TokenOutOfDate(_) => "key-out-of-date",
+            Self::CertificateOutOfDate | Self::TokenOutOfDate(_) => Self::KEY_OUT_OF_DATE,
             Self::Sign(_) | Self::Encode(_) => "sign",
         }
     }

@@ -90,7 +90,8 @@ pub enum KeyError {
 
 impl PrivilegedCertificate {
     /// Checks that nodes accept everything that this certificate signs. The nodes trust the CAs in
-    /// `credentials`, and treat the names in `nodes` as privileged.
+    /// `credentials`, and treat the names in `nodes` as privileged. An expired certificate passes,
+    /// because it signs nothing.
     pub fn new(
         credentials: Credentials,
         nodes: &CallerLists,
@@ -111,7 +112,9 @@ impl PrivilegedCertificate {
             let patterns = nodes.privileged_patterns().collect::<Vec<_>>().join(", ");
             return Err(KeyError::NotPrivileged { names: names.join(", "), patterns });
         }
-        credentials.verify(now, Purpose::ClientAuthentication)?;
+        if now <= credentials.not_after() {
+            credentials.verify(now, Purpose::ClientAuthentication)?;
+        }
         let pubcert = pem::encode_certificates(credentials.chain());
         Ok(Self { credentials, pubcert })
     }

@@ -164,7 +164,10 @@ impl Gateway {
             open: |peer: &GatewayId| self.peers.takes_frames(peer),
             table: self.fabric.routes.table(&me.gateway, &end.creator.region),
         };
-        next_step(frame, &here)
+        match next_step(frame, &here) {
+            Step::Publish => self.sibling_to_vouch(frame).map_or(Step::Publish, Step::Hop),
+            step @ (Step::Hop(_) | Step::Wait | Step::Drop(_)) => step,
+        }
     }
 
     /// Returns a frame with its payloads, which a queue may have compressed. Drops the frame if they

@@ -15,7 +15,7 @@ use antiphon_wire::Subject;
 use bytes::Bytes;
 
 use crate::{
-    Action, DropReason, FromBroker, Gateway, GatewayId, Interest, RegionId, TicketId,
+    Action, Body, DropReason, Frame, FromBroker, Gateway, GatewayId, Interest, RegionId, TicketId,
     delivery::queued::Queued,
     gateway::message::{
         drops::Undelivered,
@@ -86,6 +86,8 @@ pub(crate) struct Verification {
     next_ticket: u64,
     remembered: ExpiringMap<FlowKey, VerifiedRequest>,
     remembered_bytes: usize,
+    /// The end of the certificate to vouch with, since 1970-01-01 UTC.
+    vouches_until: Option<Duration>,
 }
 
 /// A flow with waiting messages, the first of which is being verified.
@@ -136,6 +138,10 @@ impl HeldMessage {
 }
 
 impl Verification {
+    pub(crate) fn set_vouches_until(&mut self, until: Option<Duration>) {
+        self.vouches_until = until;
+    }
+
     /// Returns true if messages of this flow are waiting. Later ones must then wait too.
     pub(crate) fn holds(&self, flow: &FlowKey) -> bool {
         !self.flows.is_empty() && self.flows.contains_key(flow)
@@ -282,6 +288,24 @@ impl Verification {
 }
 
 impl Gateway {
+    /// Returns a sibling that should publish a request, because our certificate to vouch with has
+    /// expired. If the sibling's has too, it does the same, and the last one refuses the request.
+    pub(crate) fn sibling_to_vouch(&self, frame: &Frame) -> Option<GatewayId> {
+        let Frame { end, hop, .. } = frame;
+        let needs_sibling = self.rules.verification.vouches_until? <= self.now.unix
+            && matches!(end.body, Body::Request(_))
+            && self.rules.membership.vouches_for(&end.creator.region, &self.config);
+        if !needs_sibling || hop.limit == 0 {
+            return None;
+        }
+        let siblings = self.peers.iter().filter(|(gateway, peer)| {
+            peer.takes_frames()
+                && !hop.visited.contains(gateway)
+                && self.adverts.database().is_usable(gateway, end)
+        });
+        siblings.min_by_key(|(_, peer)| peer.is_suspect()).map(|(gateway, _)| gateway.clone())
+    }
+
     /// Handles the result of a verification: the messages that waited for it go on, in order.
     pub(crate) fn on_verified(&mut self, ticket: TicketId, result: VerifiedCaller) {
         let region = self.rules.verification.region_of(ticket).cloned();

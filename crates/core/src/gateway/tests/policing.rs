@@ -336,6 +336,23 @@ fn a_vouched_request_is_published_with_the_new_signature() {
 }
 
 #[test]
+fn request_goes_to_a_sibling_while_the_certificate_to_vouch_with_is_expired() {
+    let (mut bench, _) = vouching(Policy::default());
+    bench.greet_over(LinkId(2), hello("eu", "eu-2", 2), vec![topology_of("eu-2", "eu", "eu-1")]);
+    bench.handle(Event::VouchCertificate { until: Some(at(0).unix) });
+
+    assert!(ordered(&bench.frame(1, of_us(2))).is_empty());
+    assert_eq!(bench.sent.len(), 1);
+
+    let mut tried = of_us(3);
+    tried.hop.leave(&"eu-2".parse().unwrap());
+    assert_eq!(ordered(&bench.frame(2, tried)).len(), 1, "no sibling is left");
+    bench.handle(Event::VouchCertificate { until: Some(at(1000).unix) });
+    assert_eq!(ordered(&bench.frame(3, of_us(4))).len(), 1, "it is renewed");
+    assert_eq!(bench.sent.len(), 1);
+}
+
+#[test]
 fn a_new_signature_is_used_only_for_its_region_and_while_the_request_is_valid() {
     let (mut bench, actions) = vouching(Policy::default());
     sign(&mut bench, &actions);

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, error::Error, fmt, path::Path, sync::Arc};
 use antiphon_config::Table;
 use antiphon_errors::with_sources;
 use antiphon_identity::{
-    CredentialFiles, OtherCas, TrustBundle, UnixTime,
+    CredentialFiles, Credentials, OtherCas, TrustBundle, UnixTime,
     v1::{self, CallerLists},
     v2::{self, PublicKey, Seed},
     vouch::{CallerGroup, CallerToken, Delegator, KeyError, Keys, PrivilegedCertificate, Trust},
@@ -51,7 +51,8 @@ impl fmt::Display for VouchProblems {
 }
 
 impl Vouching {
-    /// Loads the files. All of them must be valid now.
+    /// Loads the files. All of them must be valid now, except that the certificate may have expired,
+    /// because most traffic does not need it.
     pub fn load(settings: Vouch) -> Result<Self, VouchProblems> {
         // Taken before the files are loaded. A change in between is then noticed at the next check.
         let digests = FileDigests::of(settings.paths());
@@ -97,7 +98,7 @@ impl FileLoader {
         nodes: &CallerLists,
     ) -> Option<PrivilegedCertificate> {
         const KEY: &str = "vouch.certificate";
-        let credentials = self.loaded(KEY, tls.load())?;
+        let credentials = self.loaded(KEY, Credentials::load_even_if_expired(tls, self.now))?;
         let certificate = PrivilegedCertificate::new(credentials, nodes, self.now);
         let file = tls.certificate.display();
         let problem = |error: KeyError| format!("{file}: {}", with_sources(&error));

@@ -66,7 +66,13 @@ impl Voucher {
 async fn follow(own: OwnCertificates, mut watcher: FileWatcher, voucher: Voucher) {
     let settings = voucher.current().settings.clone();
     loop {
-        let read = || Vouching::load(settings.clone()).map_err(|problems| problems.to_string());
+        let read = || {
+            let next = Vouching::load(settings.clone()).map_err(|problems| problems.to_string())?;
+            match next.setback_from(&voucher.current()) {
+                Some(reason) => Err(format!("{reason}: renew it (--renew-vouch)")),
+                None => Ok(next),
+            }
+        };
         let report = |usable: Result<(), &str>| match &settings.tls {
             Some(tls) => renewal::report(Use::Vouch, tls, &own, usable),
             None => report_tokens(usable),

@@ -247,3 +247,18 @@ fn whitelist_is_bypassed_only_by_open_patterns_that_keep_names() {
     kept.trust.allow = Some(vec![alice[0].clone(), "^foreman".to_owned()]);
     assert!(!kept.bypasses(&alice));
 }
+
+#[test]
+fn expired_certificate_to_vouch_with_is_a_warning_and_signs_nothing() {
+    let fabric = Fabric::new();
+    fabric.eu.certify("eu.privileged.mcollective", 2001);
+    let text = format!("{GATEWAY}{V1}").replace("{us}/", &fabric.us.path("").display().to_string());
+
+    let config = config::check_text(&fabric.eu.path("gateway.toml"), &text).unwrap();
+
+    let warning = config.warnings.iter().find(|warning| warning.key == "vouch.certificate");
+    assert!(warning.unwrap().to_string().contains("--renew-vouch"));
+    let request = fabric.us.v1("alice.mcollective", super::ping(super::ALICE));
+    let vouched = config.vouch.unwrap().vouch(&"us".parse().unwrap(), &request, super::now());
+    assert_eq!(vouched.unwrap_err().kind(), "key-out-of-date");
+}
