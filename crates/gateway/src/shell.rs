@@ -51,7 +51,7 @@ use tokio::{
 use self::{
     clients::ClientQuestions,
     expiry::Expiry,
-    facts::{Retired, Troubles, TrustReader},
+    facts::{RecentUnits, Retired, Troubles, TrustReader},
     inputs::Input,
     interest::WantedSubscriptions,
     lifecycle::Lifecycle,
@@ -175,6 +175,7 @@ pub(crate) struct State {
     vouches_until: Option<Duration>,
     reverification: Reverification,
     rates: Rates,
+    recent_units: RecentUnits,
     reach: Reach,
     route_cache: RouteCache,
     lifecycle: Lifecycle,

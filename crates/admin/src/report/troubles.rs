@@ -1,8 +1,8 @@
 //! Recent problems, with time and reason. Counters alone do not show whether a problem is recent.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use antiphon_core::GatewayId;
+use antiphon_core::{GatewayId, RegionId};
 use serde::{Deserialize, Serialize};
 
 /// Recent problems.
@@ -25,6 +25,9 @@ pub struct TroubleFacts {
     /// True if the gateway has had a link with a sibling since it started. Since 0.4.0.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub had_sibling: bool,
+    /// The requests and replies of the last five minutes, by destination. Since 0.5.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recent_units: Option<BTreeMap<RegionId, UnitCounts>>,
     /// Jumps of the system's clock.
     pub clock: ClockFacts,
     /// The server and the reason of the last failed attempt to connect to the broker; `None` while
@@ -103,4 +106,13 @@ pub struct ClockFacts {
     pub last: Option<Duration>,
     /// Size of the last one, in milliseconds. It is negative if the clock was set back.
     pub last_millis: i64,
+}
+
+/// The numbers of units within some period.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnitCounts {
+    /// The units that were created.
+    pub created: u64,
+    /// The units that came into doubt. They may have been created earlier.
+    pub in_doubt: u64,
 }

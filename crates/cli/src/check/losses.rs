@@ -1,10 +1,10 @@
-//! The messages that gateways dropped in the last five minutes.
+//! The messages that gateways dropped or lost track of in the last five minutes.
 //!
 //! Gateways count all of them, but keep the subjects only of the latest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::Report;
+use antiphon_admin::{Report, UnitCounts};
 use antiphon_core::{DropReason, Dropped, GatewayId, RegionId};
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     output::human,
-    resource::{add_count, drops::meaning},
+    resource::{Total, add_count, drops::meaning},
 };
 
 /// Drop reasons that other checks report in more detail.
@@ -22,6 +22,8 @@ const REPORTED_ELSEWHERE: [DropReason; 3] =
     [DropReason::Internal, DropReason::PublishDenied, DropReason::ReplySubjectRefused];
 /// Drop reasons of messages that are lost before they have a destination.
 const LOST_EARLY: [DropReason; 2] = [DropReason::OriginUnknown, DropReason::VerifierBusy];
+/// Most units in doubt, per 10,000 created, without a warning.
+const IN_DOUBT_WARNING: u64 = 10;
 
 /// A drop reason and a destination.
 pub(super) type Key<'a> = (DropReason, Option<&'a RegionId>);
@@ -120,4 +122,49 @@ pub(super) fn recently(evidence: &Evidence) -> Outcome {
         ))
     });
     Outcome::of(findings, "none in five minutes")
+}
+
+/// The time for which a gateway reports its units.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Period {
+    Recent,
+    /// Gateways of 0.4.0 have only their totals.
+    SinceStart,
+}
+
+/// Reports the pairs of regions between which many messages are in doubt.
+pub(super) fn in_doubt(evidence: &Evidence) -> Outcome {
+    let mut sums: BTreeMap<(&RegionId, &RegionId, Period), UnitCounts> = BTreeMap::new();
+    for report in evidence.reports() {
+        let (period, units) = units_of(report);
+        for (to, counts) in units {
+            let sum = sums.entry((&report.core.region, to, period)).or_default();
+            add_count(&mut sum.in_doubt, counts.in_doubt);
+            add_count(&mut sum.created, counts.created.max(counts.in_doubt));
+        }
+    }
+    let many = sums.iter().filter(|(_, sum)| {
+        sum.in_doubt.saturating_mul(10_000) > sum.created.saturating_mul(IN_DOUBT_WARNING)
+    });
+    let findings = many.map(|((from, to, period), UnitCounts { created, in_doubt })| {
+        let period = match period {
+            Period::Recent => " in the last five minutes",
+            Period::SinceStart => "; gateways of 0.4.0 count them until they restart",
+        };
+        Finding::warning(format!(
+            "it is not known whether {in_doubt} of the {created} messages from region {from} to \
+             region {to} were delivered{period}"
+        ))
+    });
+    Outcome::of(findings, human::count(sums.values().map(|sum| sum.in_doubt).total(), "message"))
+}
+
+fn units_of(report: &Report) -> (Period, Vec<(&RegionId, UnitCounts)>) {
+    if let Some(recent) = &report.daemon.troubles.recent_units {
+        return (Period::Recent, recent.iter().map(|(to, counts)| (to, *counts)).collect());
+    }
+    let totals = report.core.tallies.iter().map(|view| {
+        (&view.key.to, UnitCounts { created: view.tally.created, in_doubt: view.tally.in_doubt })
+    });
+    (Period::SinceStart, totals.collect())
 }

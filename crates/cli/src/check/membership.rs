@@ -101,7 +101,9 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Gossip was restarted since the gateway started, because it crashed or a peer sent \
                   impossible data. Links and routes were not affected; new gateways may have been \
                   noticed late.",
-        next: Advice::hint("look for \"gossip was restarted\" in the gateway's log, and report it"),
+        next: Advice::hint(
+            "look for \"gossip was restarted\" in the gateway's log, and report it; a restart of the gateway ends this finding",
+        ),
         test: Test::Running(gossip_restarts),
     },
 ];

@@ -272,8 +272,9 @@ fn slow_consumers(evidence: &Evidence) -> Outcome {
     each(evidence, looked_at, |server| {
         let count = human::count(server.slow_consumers, "client");
         (server.slow_consumers > 0).then(|| {
-            let look =
-                read_page(server, "/connz?state=closed").words(" (reason \"Slow Consumer\")");
+            let look = read_page(server, "/connz?state=closed")
+                .words(" (reason \"Slow Consumer\")")
+                .words("; a restart of that server ends this finding, or [check] accept");
             Finding::warning(format!(
                 "{} has disconnected {count} for reading too slowly",
                 at(server)

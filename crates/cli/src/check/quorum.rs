@@ -37,7 +37,9 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "Only one gateway of a region works. The region is cut off while that gateway \
                   restarts, and no other takes over when it fails. Spokes that have only one \
                   gateway, and a single broker with its single gateway, are only noted.",
-        next: Advice::hint("start a second gateway in that region"),
+        next: Advice::hint(
+            "start a second gateway in that region; if one is enough, add MEMB-012 to [check] accept",
+        ),
         test: Test::Running(single),
     },
     Check {

@@ -1,9 +1,6 @@
 //! Checks of processes, clocks and recent losses.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use antiphon_admin::{Fault, Report};
 use antiphon_core::{DropReason, RegionId};
@@ -13,11 +10,7 @@ use super::{
     evidence::{LAST_HOUR, is_recent, percent},
     losses,
 };
-use crate::{
-    output::human,
-    resource::{Total, add_count},
-    source::patience,
-};
+use crate::{output::human, source::patience};
 
 /// Lowest limit of open files without a warning: enough for a hundred gateways at a busy moment.
 const OPEN_FILES_MIN: u64 = 1024;
@@ -32,8 +25,6 @@ const SKEW_WARNING: Duration = Duration::from_secs(5);
 const SKEW_PROBLEM: Duration = Duration::from_secs(30);
 /// Longest time for a report without a warning: it normally takes milliseconds.
 const SLOW: Duration = Duration::from_secs(1);
-/// Most units in doubt, per 10,000 created, without a warning.
-const IN_DOUBT_WARNING: u64 = 10;
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -62,7 +53,9 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No command was lost inside a gateway",
         meaning: "A gateway could not queue a command for one of its own links or its broker \
                   connection. The queues are large enough that this never happens: it is a bug.",
-        next: Advice::hint("report it, with the log and the output of antiphon status -o json"),
+        next: Advice::hint(
+            "report it, with the log and the output of antiphon status -o json; a restart of the gateway ends this finding",
+        ),
         test: Test::Running(overflows),
     },
     Check {
@@ -70,7 +63,9 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No message was dropped by a bug",
         meaning: "A message was dropped with the reason internal: the gateway was in a state that \
                   should be impossible.",
-        next: Advice::hint("report it, with the log and the output of antiphon drops -o json"),
+        next: Advice::hint(
+            "report it, with the log and the output of antiphon drops -o json; a restart of the gateway ends this finding",
+        ),
         test: Test::Running(defects),
     },
     Check {
@@ -84,7 +79,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         code: "RUNT-006",
         title: "Few messages are in doubt",
-        meaning: "The fate of more than one message in a thousand is unknown: a gateway died with \
+        meaning: "The fate of more than one message in a thousand of the last five minutes \
+                  is unknown: a gateway died with \
                   messages in memory, a link was lost for longer than its session lasts, or \
                   receipts did not come back.",
         next: Advice::run_and(
@@ -92,7 +88,7 @@ pub(super) const CHECKS: &[Check] = &[
             " ",
             "shows them as IN DOUBT; antiphon links shows what was sent again",
         ),
-        test: Test::Running(in_doubt),
+        test: Test::Running(losses::in_doubt),
     },
     Check {
         code: "RUNT-007",
@@ -189,7 +185,7 @@ fn audit_logs(evidence: &Evidence) -> Outcome {
         };
         let lost = || {
             let lines = human::count(audit.lost, "line");
-            (audit.lost > 0).then(|| Finding::warning(format!("the audit log of {name} lacks {lines}, because the disk was full or too slow")))
+            (audit.lost > 0).then(|| Finding::warning(format!("the audit log of {name} lacks {lines}, because the disk was full or too slow; a restart of the gateway ends this finding")))
         };
         let fault =
             report.faults().into_iter().find(|fault| matches!(fault, Fault::NotAudited { .. }));
@@ -235,26 +231,6 @@ fn defects(evidence: &Evidence) -> Outcome {
         Finding::problem(format!("{gateway} dropped {count} because of a bug (internal)"))
     });
     Outcome::of(findings, "none")
-}
-
-fn in_doubt(evidence: &Evidence) -> Outcome {
-    let mut sums: BTreeMap<(String, String), (u64, u64)> = BTreeMap::new();
-    for report in evidence.reports() {
-        for view in &report.core.tallies {
-            let key = (report.core.region.to_string(), view.key.to.to_string());
-            let sum = sums.entry(key).or_default();
-            add_count(&mut sum.0, view.tally.in_doubt);
-            add_count(&mut sum.1, view.tally.created);
-        }
-    }
-    let many = sums.iter().filter(|(_, (doubt, created))| {
-        doubt.saturating_mul(10_000) > created.saturating_mul(IN_DOUBT_WARNING)
-    });
-    let findings = many.map(|((from, to), (doubt, created))| {
-        Finding::warning(format!("it is not known whether {doubt} of the {created} messages from region {from} to region {to} were delivered"))
-    });
-    let all = sums.values().map(|(doubt, _)| doubt).total();
-    Outcome::of(findings, format!("{all} since the start"))
 }
 
 /// The difference between the clock of a gateway's host and ours.

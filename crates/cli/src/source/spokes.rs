@@ -32,5 +32,8 @@ pub(crate) fn retain_regions(report: &mut Report, is_shown: impl Fn(&RegionId) -
     core.drops.retain(|view| view.to.as_ref().is_none_or(is_shown));
     core.examples.retain(|example| example.dropped.to.as_ref().is_none_or(is_shown));
     daemon.links.retain(|link| is_shown(&link.region));
+    if let Some(units) = &mut daemon.troubles.recent_units {
+        units.retain(|to, _| is_shown(to));
+    }
     ways.retain(|paths| is_shown(&paths.region));
 }

@@ -3,6 +3,7 @@
 
 mod host;
 mod process;
+mod recent_units;
 mod retired;
 mod troubles;
 mod trust_reader;
@@ -28,6 +29,7 @@ use crate::{
 
 pub(crate) use host::host;
 pub(crate) use process::process;
+pub(super) use recent_units::RecentUnits;
 pub(super) use retired::Retired;
 pub(super) use troubles::{News, Troubles};
 pub(super) use trust_reader::TrustReader;

@@ -121,6 +121,7 @@ impl Shell {
         if self.state.rates.next_deadline() > now {
             return;
         }
+        self.state.recent_units.sample(&self.core, now);
         self.state.rates.sample(now, self.links.stats());
         for fact in self.links.segments() {
             self.drive(Event::Link(fact));

@@ -170,6 +170,7 @@ impl Shell {
     /// links itself.
     fn trouble_facts(&self) -> TroubleFacts {
         let mut facts = self.state.troubles.facts();
+        facts.recent_units = Some(self.state.recent_units.counts(&self.core));
         facts.one_way = self.state.one_way.facts();
         facts.outdated = self.state.troubles.still_outdated(self.clock.now().mono);
         // A handshake that began before a reload is still judged by the earlier names.

@@ -8,7 +8,7 @@ use std::{
 use crate::{
     AdvertKey, AdvertKind, AlarmView, DropExample, DropView, Gateway, GatewayId, GatewayState,
     LineView, LinkStatus, LinkView, LocalView, MemberView, Now, QueueView, RegionId, RegionPaths,
-    RegionView, Route, Snapshot, Stamp, TallyView, Topology, UnitKind,
+    RegionView, Route, Snapshot, Stamp, Tally, TallyKey, TallyView, Topology, UnitKind,
     gateway::fabric::{members::Known, peer::Peer},
 };
 
@@ -88,6 +88,12 @@ impl Gateway {
     #[must_use]
     pub fn paths(&self) -> Vec<RegionPaths> {
         self.fabric.routes.paths(&self.me.gateway, &self.me.region)
+    }
+
+    /// Returns the units that this gateway has created since its start.
+    #[must_use]
+    pub fn tallies(&self) -> &BTreeMap<TallyKey, Tally> {
+        self.traffic.account.tallies()
     }
 
     /// Returns the state of this gateway.

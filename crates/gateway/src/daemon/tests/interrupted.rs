@@ -35,3 +35,19 @@ async fn drain_reports_its_first_time_limit_and_its_loss() {
     assert_eq!(end, Some(DrainEnd { timed_out: true, held_messages: true, unconfirmed: 1 }));
     leaving.wait().await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn doubt_is_recent_for_five_minutes() {
+    let fabric = with_unconfirmed_request().await;
+    let recent = |report: &Report| -> u64 {
+        let units = report.daemon.troubles.recent_units.as_ref().unwrap();
+        units.values().map(|counts| counts.in_doubt).sum()
+    };
+    tokio::time::sleep(Duration::from_secs(240)).await;
+    assert_eq!(recent(&*fabric.report("eu-1").await), 1);
+
+    tokio::time::sleep(Duration::from_secs(300)).await;
+
+    let report = fabric.report("eu-1").await;
+    assert_eq!((recent(&report), report.core.tallies[0].tally.in_doubt), (0, 1));
+}

@@ -86,6 +86,7 @@ impl Troubles {
             revoked_requests: self.revoked_requests.iter().cloned().collect(),
             refusals: self.refusals.values().chain(&self.unknown_hosts).cloned().collect(),
             had_sibling: self.had_sibling,
+            recent_units: None,
             clock: self.clock,
             broker: self.broker.clone(),
             lagged: self.lagged,
