@@ -144,25 +144,24 @@ impl Checked {
         text + &self.unknown() + &self.summary()
     }
 
-    /// Returns one line for each reason why checks could not be made.
+    /// Returns one line about the checks that could not be made, if there are any.
     fn unknown(&self) -> String {
-        let mut reasons: Vec<(&str, Vec<&str>)> = Vec::new();
-        for Answer { check, outcome } in &self.answers {
-            let Some(reason) = outcome.gap() else { continue };
-            match reasons.iter_mut().find(|(known, _)| *known == reason) {
-                Some((_, codes)) => codes.push(check.code),
-                None => reasons.push((reason, vec![check.code])),
-            }
-        }
-        let line = |(reason, codes): &(&str, Vec<&str>)| {
-            let codes = match codes.len() {
-                ..=CODES_MAX => codes.join(", "),
-                many => format!("{many} checks"),
-            };
-            let line = Cell::from(format!("{codes} unknown: {reason}"));
-            format!("{}\n", line.text)
+        let gaps = self
+            .answers
+            .iter()
+            .filter_map(|answer| Some((answer.check.code, answer.outcome.gap()?)));
+        let (codes, mut reasons): (Vec<&str>, Vec<&str>) = gaps.unzip();
+        reasons.dedup();
+        let reason = match reasons.as_slice() {
+            [] => return String::new(),
+            [only] => only,
+            _ => "antiphon check -o wide shows why",
         };
-        reasons.iter().map(line).collect()
+        let codes = match codes.len() {
+            ..=CODES_MAX => codes.join(", "),
+            many => format!("{many} checks"),
+        };
+        format!("{}\n", Cell::from(format!("{codes} unknown: {reason}")).text)
     }
 }
 

@@ -205,3 +205,15 @@ fn accepted_warnings_are_counted_and_problems_stay() {
     evidence.expect_regions = Some(7);
     assert_eq!(exit(&evidence), Exit::Problem);
 }
+
+#[test]
+fn short_form_names_all_unknown_checks_in_one_line() {
+    let mut evidence = good::evidence();
+    evidence.pairs[0].proof = Proof::Nothing { reason: "no client".to_owned() };
+    first(&mut evidence).core.links[0].line.loss_permille = None;
+
+    let short = checked(&evidence).short();
+
+    let [unknown, _totals] = short.lines().collect::<Vec<_>>()[..] else { panic!("{short}") };
+    assert!(unknown.contains("LINK-012") && unknown.contains("E2E-003"), "{short}");
+}

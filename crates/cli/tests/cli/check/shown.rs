@@ -86,7 +86,7 @@ fn the_short_form_lists_each_finding_and_what_could_not_be_checked() {
     assert_eq!(problems + warnings, findings);
     let counts = format!("{problems} problems, {warnings} warnings");
     assert!(actual.lines().last().unwrap().ends_with(&counts), "{actual}");
-    assert!(actual.contains("E2E-003 unknown: "), "{actual}");
+    assert_eq!(lines(" unknown: "), 1, "{actual}");
 }
 
 /// Operators read findings without the title of their check. Read each new line of the golden file
