@@ -45,8 +45,8 @@ pub enum Fault<'a> {
     RevocationListExpired { issuer: &'a str, late: Duration },
     /// This host keeps dialling with a certificate of a trusted CA, but no region has its name.
     UnknownHost(&'a str),
-    /// The peer at this address does not know the gateway's host, one of the `hosts` of `region`.
-    HostRejected { peer: &'a str, region: &'a RegionId, hosts: &'a [String] },
+    /// The peer at this address does not know the gateway's host, which is one of `region`.
+    HostRejected { peer: &'a str, region: &'a RegionId },
     /// These links are not up.
     LinksDown(Vec<&'a LinkView>),
     /// This gateway runs 0.2.0 or earlier, so its links and adverts are refused.

@@ -53,6 +53,7 @@ mod streams;
 mod teams;
 pub(crate) mod uris;
 mod versions;
+mod wording;
 
 use std::collections::BTreeSet;
 
@@ -64,7 +65,10 @@ pub use self::{
     outcome::{Outcome, State},
 };
 pub use crate::resource::finding::{Advice, Finding};
-use crate::{Exit, resource::finding};
+use crate::{
+    Exit,
+    resource::finding::{self, Cure},
+};
 
 /// One check: what is expected of a fabric or a configuration, and how to test it.
 #[derive(Debug)]
@@ -193,6 +197,7 @@ pub fn run(evidence: &Evidence) -> Vec<Answer> {
     let answer = |check: &'static Check| match check.test {
         Test::Running(test) => {
             let outcome = test(if check.code == list::IN_ORDER { evidence } else { &trusted });
+            let outcome = wording::adapt(check, outcome, evidence);
             let gap = silent.clone().filter(|_| !outcome.independent);
             Some(Answer::new(check, outcome.lacking(gap), &accepted))
         }

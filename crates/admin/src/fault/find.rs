@@ -129,8 +129,7 @@ impl Report {
     /// Returns the links that fail because `[identity] names` lacks a host, here or at a peer.
     fn naming_faults(&self) -> Vec<Fault<'_>> {
         let Daemon { settings, troubles, .. } = &self.daemon;
-        let hosts = &settings.named_hosts;
-        if hosts.is_empty() {
+        if settings.named_hosts.is_empty() {
             return Vec::new();
         }
         let refusals = troubles.refusals.iter();
@@ -145,8 +144,7 @@ impl Report {
             .map(|dial| dial.endpoint.as_str())
             .collect();
         let region = &self.core.region;
-        let rejected =
-            rejecting.into_iter().map(|peer| Fault::HostRejected { peer, region, hosts });
+        let rejected = rejecting.into_iter().map(|peer| Fault::HostRejected { peer, region });
         refused.chain(rejected).collect()
     }
 

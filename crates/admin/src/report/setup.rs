@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Report;
+use super::Settings;
 
 /// The author of a gateway's configuration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,13 +34,12 @@ impl Setup {
     }
 }
 
-impl Report {
+impl Settings {
     /// Returns the way in which the gateway was set up.
     #[must_use]
     pub fn setup(&self) -> Setup {
-        let settings = &self.daemon.settings;
         // Gateways of 0.4.0 do not report it. There, named hosts are the sign of the installer.
-        let likely = if settings.named_hosts.is_empty() { Setup::Manual } else { Setup::Installer };
-        settings.setup.unwrap_or(likely)
+        let likely = if self.named_hosts.is_empty() { Setup::Manual } else { Setup::Installer };
+        self.setup.unwrap_or(likely)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use antiphon_admin::{AuthorityFacts, Report, VouchedFacts};
 use antiphon_core::RegionId;
 
-use super::{Advice, Evidence, Finding, Outcome, coverage, facts::Proof};
+use super::{Advice, Cure, Evidence, Finding, Outcome, coverage, facts::Proof};
 use crate::output::human;
 
 /// Callers of one region whose requests the nodes of another region reject.
@@ -51,7 +51,10 @@ pub(super) fn accepted(evidence: &Evidence) -> Outcome {
         } else {
             Finding::warning(text)
         };
-        finding.next(rejected.advice())
+        let cure = evidence.cure_in(rejected.to.as_str(), Cure::TrustCa(Some(rejected.from)));
+        finding.next(
+            cure.filter(|_| rejected.from != rejected.to).unwrap_or_else(|| rejected.advice()),
+        )
     });
     let all: BTreeSet<&str> = cas.values().flatten().map(|ca| ca.fingerprint.as_str()).collect();
     Outcome::of(findings, format!("{} everywhere", human::count(all.len() as u64, "CA"))).lacking(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use antiphon_core::RegionId;
 
-use super::{Advice, Evidence, Finding, Outcome, coverage};
+use super::{Advice, Cure, Evidence, Finding, Outcome, coverage};
 use crate::output::human;
 
 /// Returns the number of nodes in each collective, by region. Each node is given as its region,
@@ -67,7 +67,8 @@ pub(super) fn exported(evidence: &Evidence) -> Outcome {
                 .value(collective)
                 .words(" to [export] collectives at the gateways of ")
                 .value(region);
-            Finding::warning(text).next(next)
+            Finding::warning(text)
+                .next(evidence.cure_in(region, Cure::Export(collective)).unwrap_or(next))
         });
     // Only the broker knows the nodes in a collective that the gateways do not export.
     let exports = exports(evidence);

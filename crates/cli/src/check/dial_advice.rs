@@ -4,7 +4,7 @@ use antiphon_admin::{DialFacts, Report, Settings};
 use antiphon_core::RegionId;
 use antiphon_gateway::link::reasons;
 
-use super::Advice;
+use super::{Advice, Cure};
 use crate::resource::finding::naming;
 
 /// The start of the reason if the other gateway has refused.
@@ -57,9 +57,9 @@ pub(super) fn is_named_by_host(settings: &Settings, region: &RegionId) -> bool {
 /// Returns the advice for a failed dial in a report, if the reason shows more than that the other
 /// gateway does not answer.
 pub(super) fn of_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
-    let hosts = &report.daemon.settings.named_hosts;
-    if !hosts.is_empty() && dial.reason.ends_with(reasons::NAME_REJECTED) {
-        return Some(naming::for_rejected_host(&dial.endpoint, &report.core.region, hosts));
+    let settings = &report.daemon.settings;
+    if !settings.named_hosts.is_empty() && dial.reason.ends_with(reasons::NAME_REJECTED) {
+        return Some(naming::for_rejected_host(&dial.endpoint, &report.core.region, settings));
     }
     let failed = FailedDial {
         from: report.core.gateway.as_str(),
@@ -69,11 +69,53 @@ pub(super) fn of_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
         endpoint: &dial.endpoint,
         reason: &dial.reason,
     };
-    failed.advice()
+    failed.advice_at(&report.core.region, settings)
+}
+
+/// Returns the advice for an address at which no gateway answers.
+pub(super) fn of_silence(report: &Report, dial: &DialFacts) -> Advice {
+    let advice = if dial.reason.contains("refused") {
+        Advice::hint("nothing accepts connections at ")
+            .value(&dial.endpoint)
+            .words(": run antiphon status there, and check its firewall")
+    } else {
+        Advice::hint("check the line to ")
+            .value(&dial.endpoint)
+            .words(": DNS, routes, firewalls, and that the machine is up")
+    };
+    let host = dial.endpoint.rsplit_once(':').map_or(&*dial.endpoint, |(host, _)| host);
+    match Cure::Remove(host).at(&report.daemon.settings) {
+        Some(removal) => advice.words("; ").then(&removal),
+        None if dial.gateway.is_none() => advice.words("; or correct [link] seeds"),
+        None => advice,
+    }
+}
+
+/// Returns the cure at a gateway that has refused a link with this stable word.
+pub(super) fn cure_of_kind(kind: &str) -> Option<Cure<'static>> {
+    match kind {
+        "unknown-region" | "region-mismatch" | "ambiguous" => Some(Cure::SamePeers),
+        "untrusted" | "foreign-ca" => Some(Cure::TrustCa(None)),
+        _ => None,
+    }
 }
 
 impl FailedDial<'_> {
-    pub(super) fn advice(&self) -> Option<Advice> {
+    /// Returns the advice for a dialling gateway with this region and these settings.
+    pub(super) fn advice_at(&self, region: &RegionId, settings: &Settings) -> Option<Advice> {
+        let peer = self.endpoint;
+        let reason = self.reason.trim_start_matches(BY_PEER);
+        let cure = if reason.starts_with(reasons::NAME_REJECTED) {
+            Some(Cure::NameUs { peer, region })
+        } else if reason.starts_with(reasons::CERTIFICATE_REJECTED) {
+            Some(Cure::TrustUs { peer, region })
+        } else {
+            reason.split(':').next().and_then(cure_of_kind)
+        };
+        cure.and_then(|cure| cure.at(settings)).or_else(|| self.advice())
+    }
+
+    fn advice(&self) -> Option<Advice> {
         let kind = |reason: &'_ str| reason.split(':').next().unwrap_or_default().to_owned();
         match self.reason.strip_prefix(BY_PEER) {
             Some(reason) => {

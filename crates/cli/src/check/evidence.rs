@@ -16,7 +16,7 @@ use antiphon_core::{
 };
 
 use super::{
-    Finding,
+    Advice, Cure, Finding,
     facts::{ClientFacts, Pair, ServerFacts},
 };
 use crate::{
@@ -207,7 +207,7 @@ impl Evidence {
         select: impl Fn(&Fault<'_>) -> bool,
     ) -> impl Iterator<Item = Finding> {
         self.faults().filter(move |(_, fault)| select(fault)).map(|(report, fault)| {
-            let finding = Finding::of(&fault);
+            let finding = Finding::at(&fault, &report.daemon.settings);
             Finding { text: format!("{}: {}", report.core.gateway, finding.text), ..finding }
         })
     }
@@ -296,6 +296,17 @@ impl Evidence {
     /// Returns the report of a gateway, if it answered.
     pub(super) fn report_of(&self, gateway: &GatewayId) -> Option<&Report> {
         self.reports().find(|report| report.core.gateway == *gateway)
+    }
+
+    /// Returns the advice for a cure in the words of a region's setup, if a gateway of it answered.
+    pub(super) fn cure_in(&self, region: &str, cure: Cure<'_>) -> Option<Advice> {
+        let report = self.reports().find(|report| report.core.region.as_str() == region)?;
+        Some(
+            Advice::hint("in all of region ")
+                .value(region)
+                .words(", ")
+                .then(&cure.at(&report.daemon.settings)?),
+        )
     }
 
     /// Returns the reports by gateway. Of two with the same name, the first counts.

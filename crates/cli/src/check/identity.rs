@@ -7,10 +7,11 @@ use std::{
 
 use antiphon_admin::{Fault, RefusalFacts, Report, Severity, Use};
 use antiphon_core::Alarm;
-use antiphon_identity::IdentityError;
+use antiphon_identity::{IdentityError, vouch::RequestError};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, authorities, callers, coverage, dial_advice,
+    Advice, Check, Cure, Evidence, Finding, Outcome, Test, authorities, callers, coverage,
+    dial_advice,
     evidence::{LAST_HOUR, is_recent},
 };
 use crate::{
@@ -35,7 +36,7 @@ pub(super) const CHECKS: &[Check] = &[
         title: "No certificate of a gateway is about to expire",
         meaning: "A gateway's certificate has expired, or expires within a day and less than a \
                   twenty-fourth of its lifetime is left. Without a new one the gateway cannot set \
-                  up any link.",
+                  up any link. Without one to vouch with, it passes the requests that need it to a sibling.",
         next: Advice::hint("renew it now; antiphon status -o json names its file"),
         test: Test::Running(|evidence| certificates(evidence, Severity::Problem)),
     },
@@ -214,7 +215,16 @@ fn renewals(evidence: &Evidence) -> Outcome {
 fn certificates(evidence: &Evidence, wanted: Severity) -> Outcome {
     let findings = evidence.faults().filter_map(|(report, fault)| {
         let Fault::CertificateExpires { of, left, .. } = fault else { return None };
-        (fault.severity() == wanted).then(|| Finding::new(wanted, its_end(report, of, left)))
+        let settings = &report.daemon.settings;
+        let next = match of {
+            Use::Vouch => Some(Advice::hint(settings.setup().vouch_renewal())),
+            Use::Link | Use::Broker | Use::Monitor => {
+                Cure::Renew(&report.daemon.trust.own_names).at(settings)
+            }
+            Use::Admin => None,
+        };
+        (fault.severity() == wanted)
+            .then(|| Finding::new(wanted, its_end(report, of, left)).next_if_known(next))
     });
     let left = evidence.reports().flat_map(|report| {
         let others = report.daemon.certificates.iter().map(|own| own.not_after);
@@ -304,13 +314,25 @@ fn latest_refusal(refusals: &[(&Report, &RefusalFacts)]) -> Option<Finding> {
         let next = "nothing, if this has been repaired since: the finding disappears after an hour";
         return Some(finding.next(next));
     }
-    if let Some(host) = refusal.unknown_host()
-        && !report.daemon.settings.named_hosts.is_empty()
-    {
-        return Some(finding.next(naming::for_unknown_host(host)));
+    Some(finding.next_if_known(advice_for_refusal(report, refusal)))
+}
+
+fn advice_for_refusal(report: &Report, refusal: &RefusalFacts) -> Option<Advice> {
+    let RefusalFacts { place, kind, .. } = refusal;
+    let settings = &report.daemon.settings;
+    if place == "caller" {
+        return (kind == RequestError::KEY_OUT_OF_DATE)
+            .then(|| Advice::hint(settings.setup().vouch_renewal()));
     }
-    let advice = dial_advice::of_kind(kind, gateway.as_str(), dial_advice::Trust::of(report));
-    Some(finding.next_if_known(advice.filter(|_| refusal.place != "caller")))
+    if let Some(host) = refusal.unknown_host().filter(|_| !settings.named_hosts.is_empty()) {
+        return Some(naming::for_unknown_host(host, settings));
+    }
+    // A peer passes on the statements of a retired region until it is removed there too.
+    let cure = dial_advice::cure_of_kind(kind)
+        .map(|cure| if place == "link" { cure } else { Cure::SamePeers });
+    cure.and_then(|cure| cure.at(settings)).or_else(|| {
+        dial_advice::of_kind(kind, report.core.gateway.as_str(), dial_advice::Trust::of(report))
+    })
 }
 
 fn duplicates(evidence: &Evidence) -> Outcome {

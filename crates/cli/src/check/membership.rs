@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use antiphon_admin::{DialFacts, Fault, Report};
+use antiphon_admin::{DialFacts, Fault, Report, Setup};
 use antiphon_core::{AddressSource, GatewayId, GatewayState, MemberView, RegionId};
 use antiphon_identity::IdentityError;
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, coverage, dial_advice,
+    Advice, Check, Cure, Evidence, Finding, Outcome, Test, coverage, dial_advice,
     evidence::accepts_frames,
 };
 use crate::{output::human, resource::regions};
@@ -63,7 +63,7 @@ pub(super) const CHECKS: &[Check] = &[
                   its region can be reached. The gateway is not running, hangs, is refused, or has \
                   lost all its links. It stays listed for three days, or until antiphon gateway \
                   forget removes it.",
-        next: Advice::hint("start the gateway, or read its log"),
+        next: Advice::hint("check the line to the gateway, and that it is running"),
         test: Test::Running(out_of_reach),
     },
     Check {
@@ -84,7 +84,9 @@ pub(super) const CHECKS: &[Check] = &[
         meaning: "An address in [link] seeds does not answer, or what answers there is not a \
                   gateway of this fabric. A gateway needs one working seed when it starts. It is a \
                   problem if the gateway knows no other region.",
-        next: Advice::hint("start the gateway at that address, or correct [link] seeds"),
+        next: Advice::hint(
+            "check the line to that address, and that its gateway is running; or correct [link] seeds",
+        ),
         test: Test::Running(seeds),
     },
     Check {
@@ -142,8 +144,13 @@ fn unheard(evidence: &Evidence) -> Outcome {
         let failed = failed_dial(evidence, gateway);
         let place = if endpoint.is_empty() { String::new() } else { format!(", at {endpoint}") };
         let text = format!("nothing is heard from {gateway} of region {region}{place}");
+        let general =
+            evidence.reports().next().and_then(|own| Cure::Remove("HOST").at(&own.daemon.settings));
+        let general = general
+            .map(|removal| Advice::hint("check the line, and that it is running; ").then(&removal));
         Finding::warning(text + &because(failed))
-            .next_if_known(failed.and_then(|(report, dial)| dial_advice::of_dial(report, dial)))
+            .next_if_known(general)
+            .next_if_known(failed.and_then(|(report, dial)| advice_for_dial(report, dial)))
     });
     Outcome::of(findings, "all have")
 }
@@ -212,17 +219,30 @@ fn advice_for_lost(evidence: &Evidence, gateway: &GatewayId) -> Advice {
             .filter(|_| is_revoked)
     };
     of_dial.or_else(of_link).unwrap_or_else(|| {
+        let look =
+            Advice::hint("check the line to ").value(gateway).words(", and that it is running");
         if evidence.report_of(gateway).is_some() || failed.is_some_and(|(_, dial)| dial.refused) {
             Advice::hint("run antiphon links on ").value(gateway).words(", which is running")
+        } else if let Some((report, dial)) = failed.filter(|(report, _)| has_peers(report)) {
+            dial_advice::of_silence(report, dial)
         } else if evidence.reports().all(|report| report.daemon.regions.is_none()) {
-            Advice::hint("start ")
-                .value(gateway)
-                .words(", or look at its log; if it is gone for good, run antiphon gateway forget ")
-                .value(gateway)
+            let advice = look.words("; if it is gone for good, run antiphon gateway forget ");
+            advice.value(gateway)
         } else {
-            Advice::hint("start ").value(gateway).words(", or look at its log")
+            look
         }
     })
+}
+
+/// Returns true if the gateway's operator has named peers, from which a tool has made its seeds.
+fn has_peers(report: &Report) -> bool {
+    let settings = &report.daemon.settings;
+    settings.setup() != Setup::Manual && !settings.named_hosts.is_empty()
+}
+
+fn advice_for_dial(report: &Report, dial: &DialFacts) -> Option<Advice> {
+    dial_advice::of_dial(report, dial)
+        .or_else(|| (!dial.refused).then(|| dial_advice::of_silence(report, dial)))
 }
 
 /// Returns a failed dial of a gateway, with the report that lists it. A refusal is preferred,
@@ -259,7 +279,7 @@ fn alone(evidence: &Evidence) -> Outcome {
     let findings: Vec<_> = findings.collect();
     let most = evidence.reports().map(others).max().unwrap_or_default();
     if most == 0 && findings.is_empty() {
-        return Outcome::unknown("no other region is known, because a seed fails: see MEMB-007");
+        return Outcome::unknown("no other region is known: see MEMB-007");
     }
     Outcome::of(findings, human::count(most as u64, "other region")).independent()
 }
@@ -279,14 +299,15 @@ fn seeds(evidence: &Evidence) -> Outcome {
     let findings = failed.map(|(report, dial)| {
         let (gateway, regions) = (&report.core.gateway, &report.core.regions);
         let (seed, why) = (&dial.endpoint, human::reason(&dial.reason));
+        let kind = if has_peers(report) { "peer" } else { "seed" };
         let text = if dial.refused {
-            format!("{gateway} cannot link with its seed {seed}: {why}")
+            format!("{gateway} cannot link with its {kind} {seed}: {why}")
         } else {
-            format!("the seed {seed} of {gateway} does not answer: {why}")
+            format!("the {kind} {seed} of {gateway} does not answer: {why}")
         };
         let alone = regions.iter().all(|it| it.ours || is_only_remembered(report, &it.region));
         let finding = if alone { Finding::problem(text) } else { Finding::warning(text) };
-        finding.next_if_known(dial_advice::of_dial(report, dial))
+        finding.next_if_known(advice_for_dial(report, dial))
     });
     let all: usize = evidence.reports().map(|report| report.daemon.settings.seeds.len()).sum();
     Outcome::of(findings, human::count(all as u64, "seed"))

@@ -10,7 +10,7 @@ use antiphon_admin::{Report, Settings};
 use antiphon_core::{DropReason, GatewayId, Order, OrderView, RegionId, policy::Direction};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, collectives, coverage, evidence::RECENT,
+    Advice, Check, Cure, Evidence, Finding, Outcome, Test, collectives, coverage, evidence::RECENT,
     losses, refused,
 };
 use crate::{output::human, resource::halts, suggest::did_you_mean};
@@ -381,9 +381,17 @@ pub(super) fn unknown_regions(
     let findings = unknown.map(|(report, region)| {
         let hint = did_you_mean(region.as_str(), known.iter().map(|known| known.as_str()));
         let gateway = &report.core.gateway;
-        Finding::warning(format!(
-            "{setting} of {gateway} names region {region}, which is unknown{hint}"
-        ))
+        let settings = &report.daemon.settings;
+        let removal = Cure::Remove(region.as_str()).at(settings);
+        match removal.filter(|_| settings.named_regions.contains(region)) {
+            Some(next) => {
+                Finding::warning(format!("the peer {region} of {gateway} is unknown{hint}"))
+                    .next(next)
+            }
+            None => Finding::warning(format!(
+                "{setting} of {gateway} names region {region}, which is unknown{hint}"
+            )),
+        }
     });
     Outcome::of(findings, "all do")
 }

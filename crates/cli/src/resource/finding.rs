@@ -2,11 +2,12 @@
 
 mod advice;
 mod brief;
+mod cure;
 mod host;
 pub(crate) mod naming;
 
 use antiphon_admin::{
-    Fault, LineFault, ListFault, OUTDATED, Report, Severity, UnappliedConfig, Use,
+    Fault, LineFault, ListFault, OUTDATED, Report, Settings, Severity, UnappliedConfig, Use,
     regions::Exclusion,
 };
 use antiphon_core::Alarm;
@@ -14,7 +15,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::advice::Advice;
-pub(crate) use self::brief::brief_findings;
+pub(crate) use self::{brief::brief_findings, cure::Cure};
 use super::certificates::{name, purposes};
 use crate::{Exit, output::human};
 
@@ -51,7 +52,15 @@ impl Finding {
 
     /// Describes a fault from the view of the gateway that has it.
     pub(crate) fn of(fault: &Fault<'_>) -> Self {
-        Self { is_advice: fault.is_advice(), ..Self::new(fault.severity(), describe(fault)) }
+        Self::at(fault, &Settings::default())
+    }
+
+    /// Describes a fault like [`Self::of`], with advice that suits the gateway's setup.
+    pub(crate) fn at(fault: &Fault<'_>, settings: &Settings) -> Self {
+        Self {
+            is_advice: fault.is_advice(),
+            ..Self::new(fault.severity(), describe(fault, settings))
+        }
     }
 
     /// Adds the command or setting that fixes the fault.
@@ -68,7 +77,8 @@ impl Finding {
 /// Returns all findings about one gateway, the most severe first.
 #[must_use]
 pub fn findings(report: &Report) -> Vec<Finding> {
-    let mut all: Vec<Finding> = report.faults().iter().map(Finding::of).collect();
+    let mut all: Vec<Finding> =
+        report.faults().iter().map(|fault| Finding::at(fault, &report.daemon.settings)).collect();
     all.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     all
 }
@@ -84,7 +94,7 @@ pub fn exit<'a>(findings: impl IntoIterator<Item = &'a Finding>, strict: bool) -
     }
 }
 
-fn describe(fault: &Fault<'_>) -> String {
+fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
     use human::{count, days, span};
     match *fault {
         Fault::BrokerDown { lasted, reason } => {
@@ -96,10 +106,12 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::CertificateExpires { of, left, .. } => {
             let purpose =
                 if of == Use::Link { String::new() } else { format!(" for {}", name(of)) };
+            let cure =
+                because(if of == Use::Vouch { settings.setup().vouch_renewal() } else { "" });
             if left.is_zero() {
-                return format!("its certificate{purpose} has expired");
+                return format!("its certificate{purpose} has expired{cure}");
             }
-            format!("its certificate{purpose} expires in {}", days(left))
+            format!("its certificate{purpose} expires in {}{cure}", days(left))
         }
         Fault::CaExpires { ref used, left, .. } => {
             let (ca, purposes) = (used.ca, purposes(used));
@@ -127,9 +139,11 @@ fn describe(fault: &Fault<'_>) -> String {
         Fault::RevocationListExpired { issuer, late } => {
             format!("the revocation list of {issuer} in [link] tls.crl is {} overdue", span(late))
         }
-        Fault::UnknownHost(host) => format!("refuses {host}: {}", naming::for_unknown_host(host)),
-        Fault::HostRejected { peer, region, hosts } => {
-            format!("is refused by a peer: {}", naming::for_rejected_host(peer, region, hosts))
+        Fault::UnknownHost(host) => {
+            format!("refuses {host}: {}", naming::for_unknown_host(host, settings))
+        }
+        Fault::HostRejected { peer, region } => {
+            format!("is refused by a peer: {}", naming::for_rejected_host(peer, region, settings))
         }
         Fault::LinksDown(ref links) => {
             let peers = human::list(links.iter().map(|link| &link.gateway));

@@ -14,6 +14,7 @@ mod halts;
 mod named_hosts;
 mod preflight;
 mod quiet;
+mod setups;
 mod shown;
 mod trial;
 

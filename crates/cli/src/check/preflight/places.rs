@@ -155,7 +155,7 @@ fn answered(evidence: &PreflightEvidence) -> Outcome {
                 endpoint: &seed.address,
                 reason: why,
             };
-            Some(finding.next_if_known(failed.advice()))
+            Some(finding.next_if_known(failed.advice_at(&names.region, &tried.settings)))
         });
         let good = answers().filter_map(|(_, answer)| answer.as_ref().ok());
         if tried.seeds.is_empty() {

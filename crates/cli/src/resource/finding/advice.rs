@@ -62,6 +62,12 @@ impl Advice {
         self
     }
 
+    /// Adds the text of other advice to the hint.
+    pub(crate) fn then(mut self, other: &Self) -> Self {
+        self.hint.0.to_mut().push_str(&other.to_string());
+        self
+    }
+
     /// Adds a command to the hint.
     pub(crate) fn line(mut self, command: &CommandLine) -> Self {
         self.hint.0.to_mut().push_str(command.as_str());

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, mem::discriminant};
 
-use antiphon_admin::{Fault, Report};
+use antiphon_admin::{Fault, Report, Settings};
 
 use super::Finding;
 use crate::{
@@ -23,7 +23,8 @@ pub(crate) fn brief_findings(report: &Report) -> Vec<Finding> {
             None => kinds.push(vec![fault]),
         }
     }
-    let mut all: Vec<Finding> = kinds.iter().flat_map(|faults| of_kind(faults)).collect();
+    let mut all: Vec<Finding> =
+        kinds.iter().flat_map(|faults| of_kind(faults, &report.daemon.settings)).collect();
     all.sort_by_key(|finding| Reverse(finding.severity));
     all
 }
@@ -34,8 +35,8 @@ fn is_same_kind(fault: &Fault<'_>, other: &Fault<'_>) -> bool {
         && fault.alarm_kind() == other.alarm_kind()
 }
 
-fn of_kind(faults: &[Fault<'_>]) -> Vec<Finding> {
-    let listed = faults.iter().take(LISTED_MAX).map(Finding::of);
+fn of_kind(faults: &[Fault<'_>], settings: &Settings) -> Vec<Finding> {
+    let listed = faults.iter().take(LISTED_MAX).map(|fault| Finding::at(fault, settings));
     let listed = listed.map(|finding| Finding { text: shorten_lists(&finding.text), ..finding });
     let Some(next) = faults.get(LISTED_MAX) else { return listed.collect() };
     let lost = faults.iter().filter_map(|fault| {

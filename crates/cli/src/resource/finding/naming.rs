@@ -1,24 +1,31 @@
 //! The advice for a link that fails because `[identity] names` lacks a host.
 
+use antiphon_admin::Settings;
 use antiphon_core::RegionId;
 
-use super::Advice;
+use super::{Advice, Cure};
 
 /// Limit for the hosts in one command. A report of another region may contain any number.
 const HOSTS_SHOWN_MAX: usize = 16;
 
 /// Returns the advice for the gateway that refuses a host.
-pub(crate) fn for_unknown_host(host: &str) -> Advice {
-    Advice::hint("if it is a gateway, add it to [identity] names where it is refused: ")
-        .words("antiphon config new --install --peer REGION=")
-        .value(host)
+pub(crate) fn for_unknown_host(host: &str, settings: &Settings) -> Advice {
+    Cure::AddHost(host).at(settings).unwrap_or_else(|| {
+        Advice::hint("if it is a new gateway, add it to [identity] names where it is refused, like --peer REGION=").value(host)
+    })
 }
 
-/// Returns the advice for a gateway that the one at the address `peer` refuses. It names all `hosts`
-/// of the gateway's region, because the peer may lack several.
-pub(crate) fn for_rejected_host(peer: &str, region: &RegionId, hosts: &[String]) -> Advice {
-    let advice = Advice::hint("complete [identity] names of the gateway at ").value(peer);
-    let advice = advice.words(": antiphon config new --install");
+/// Returns the advice for a gateway of `region` that the one at the address `peer` refuses.
+pub(crate) fn for_rejected_host(peer: &str, region: &RegionId, settings: &Settings) -> Advice {
+    Cure::NameUs { peer, region }.at(settings).unwrap_or_else(|| {
+        let advice = Advice::hint("complete [identity] names of the gateway at ").value(peer);
+        advice.words(", like").then(&options(peer, region, &settings.named_hosts))
+    })
+}
+
+/// Returns the options that make `peer` accept all `hosts` of a region, because it may lack several.
+pub(super) fn options(peer: &str, region: &RegionId, hosts: &[String]) -> Advice {
+    let advice = Advice::hint("");
     let hosts: Vec<&str> = hosts.iter().take(HOSTS_SHOWN_MAX).map(String::as_str).collect();
     let peer_host = peer.rsplit_once(':').map_or(peer, |(host, _)| host);
     if hosts.contains(&peer_host) {

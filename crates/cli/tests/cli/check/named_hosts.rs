@@ -36,7 +36,7 @@ fn with_named_hosts() -> Evidence {
     evidence
 }
 
-fn failing(code: &str) -> Evidence {
+pub(super) fn failing(code: &str) -> Evidence {
     let mut evidence = good::evidence();
     let (_, damage) = cases::running().into_iter().find(|(case, _)| *case == code).unwrap();
     damage(&mut evidence);

@@ -1,0 +1,74 @@
+//! Advice for gateways that the installer or the chart has set up.
+
+use std::time::Duration;
+
+use antiphon_admin::Setup;
+use antiphon_cli::check::{self, Evidence, show::Checked};
+
+use super::{
+    cases::{self, NOW, first},
+    good,
+    named_hosts::failing,
+    shown::checked_without_answers,
+};
+
+pub(super) fn short(mut evidence: Evidence, setup: Setup) -> String {
+    for asked in &mut evidence.asked {
+        let settings = &mut asked.report.daemon.settings;
+        settings.setup = Some(setup);
+        settings.named_hosts = vec!["b1".into(), "b2".into()];
+    }
+    Checked { answers: check::run(&evidence), ..checked_without_answers() }.short()
+}
+
+#[test]
+fn advice_uses_only_the_words_of_the_setup() {
+    for (setup, foreign) in [(Setup::Installer, "helm"), (Setup::Chart, "--install")] {
+        for (code, damage) in cases::running() {
+            let mut evidence = good::evidence();
+            damage(&mut evidence);
+            let text = short(evidence, setup);
+            // Neither tool sets up sites.
+            let keys =
+                ["[identity] names", "[link] seeds"].into_iter().filter(|_| code != "MEMB-017");
+            for word in keys.chain([foreign]) {
+                assert!(!text.contains(word), "{setup:?}: {text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn silent_peer_may_be_behind_a_cut_line() {
+    for (setup, removal) in [
+        (Setup::Installer, "antiphon config new --install --remove us-1.example.net\n"),
+        (Setup::Chart, "remove us-1.example.net from peers"),
+        (Setup::Manual, "[link] seeds"),
+    ] {
+        let text = short(failing("MEMB-007"), setup);
+        assert!(text.contains("check the line") && text.contains(removal), "{text}");
+        assert!(!text.contains("start"), "{text}");
+    }
+}
+
+#[test]
+fn command_for_another_collective_keeps_the_present_ones() {
+    let text = short(failing("POLI-017"), Setup::Installer);
+    assert!(text.contains("--install --collective mcollective --collective playground"), "{text}");
+}
+
+#[test]
+fn certificate_of_the_gateway_itself_is_renewed_by_the_command() {
+    let mut evidence = good::evidence();
+    first(&mut evidence).daemon.certificate.not_after = NOW + Duration::from_secs(9 * 86_400);
+    assert!(short(evidence.clone(), Setup::Installer).contains("Puppet agent"));
+
+    first(&mut evidence).daemon.trust.own_names = vec!["b1.antiphon".into()];
+
+    let text = short(evidence, Setup::Installer);
+    assert!(
+        text.contains("clean --certname b1.antiphon")
+            && text.contains("--install --renew-certificate"),
+        "{text}"
+    );
+}
