@@ -6,7 +6,8 @@ use antiphon_admin::{Report, usable_gateways};
 use antiphon_core::{GatewayId, GatewayState, MemberView, RegionId};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames, hubs::Hubs,
+    Advice, Check, Evidence, Finding, Outcome, Test, coverage, evidence::accepts_frames,
+    transit::Carriers,
 };
 use crate::{output::human, resource::Total, source::absence};
 
@@ -198,14 +199,14 @@ fn none_usable(evidence: &Evidence) -> Outcome {
     let lost = views.filter(|view| view.absence.is_some());
     let lost: BTreeMap<_, _> = lost.map(|view| (view.region.as_str(), view)).collect();
     let own = evidence.reports().next().map(|report| report.core.region.as_str());
-    let hubs = Hubs::of(evidence);
+    let carriers = Carriers::of(evidence);
     let findings = none.iter().map(|region| {
         let state = lost.get(region).map(|view| format!(", and is {}", absence::describe(view)));
         Finding::problem(format!(
             "region {region} has no working gateway{}",
             state.unwrap_or_default()
         ))
-        .next_if_known(own.and_then(|own| hubs.transit_advice(own, region)))
+        .next_if_known(own.and_then(|own| carriers.transit_advice(own, region)))
     });
     let judged = human::count((evidence.region_names().len() - shut_out.len()) as u64, "region");
     let shut_out = coverage::regions(shut_out).map(|names| format!("the policy shuts out {names}"));

@@ -6,10 +6,11 @@ use antiphon_admin::Fault;
 use antiphon_core::{RegionId, RegionView};
 
 use super::{
-    Advice, Check, Evidence, Finding, Outcome, Test, coverage,
+    Advice, Check, Evidence, Finding, Outcome, Test,
+    backups::{self, linked_regions},
+    coverage,
     evidence::{accepts_frames, percent},
-    hubs::Hubs,
-    quorum,
+    transit::Carriers,
 };
 use crate::{
     output::{CommandLine, human},
@@ -44,14 +45,14 @@ pub(super) const CHECKS: &[Check] = &[
         title: "Every route has a backup",
         meaning: "Only one neighbour leads to a region, and no other could take over at once. When \
                   it fails, nothing is delivered until new routes are computed, or until it is \
-                  back. (Regions with a single gateway are reported by MEMB-012.)",
+                  back. (Regions with a single gateway are reported by MEMB-012.) If transit would give two regions a second route, this is advice, which changes no exit code.",
         next: Advice::run_and(
             "antiphon routes",
             " ",
             "shows the backups; add a gateway or a link, or let a region carry transit ([transit] \
              allow)",
         ),
-        test: Test::Running(second_way),
+        test: Test::Running(backups::second_way),
     },
     Check {
         code: "ROUTE-003",
@@ -60,7 +61,7 @@ pub(super) const CHECKS: &[Check] = &[
                   if their direct links were lost: it lacks a route to one of them. Pairs for \
                   which no third region allows transit do not count.",
         next: Advice::run_and("antiphon topology", " ", "shows which links are missing"),
-        test: Test::Running(detour),
+        test: Test::Running(backups::detour),
     },
     Check {
         code: "ROUTE-004",
@@ -115,7 +116,7 @@ fn reach(evidence: &Evidence) -> Outcome {
     });
     let closed = evidence.closed_regions();
     let observing = observing_transit(evidence, &closed);
-    let hubs = Hubs::of(evidence);
+    let carriers = Carriers::of(evidence);
     let mut in_trial = false;
     let mut findings = Vec::new();
     for (report, region) in lost {
@@ -128,7 +129,7 @@ fn reach(evidence: &Evidence) -> Outcome {
             };
             let routes = CommandLine::new("antiphon routes").value(them);
             let next = Advice::run_line(routes, ", ", "antiphon links");
-            let transit = hubs.transit_advice(ours.as_str(), them.as_str());
+            let transit = carriers.transit_advice(ours.as_str(), them.as_str());
             findings.push(Finding::problem(text).next(transit.unwrap_or(next)));
         } else if !observing.is_empty() && (report.core.observes || only_observes(region)) {
             in_trial = true;
@@ -178,115 +179,6 @@ fn observing_transit<'a>(
         !closed.contains(region) && is_ready && observes
     });
     regions.map(|(region, _)| region).collect()
-}
-
-fn second_way(evidence: &Evidence) -> Outcome {
-    let routes = evidence
-        .other_regions()
-        .filter_map(|(report, region)| Some((report, region, region.route.as_ref()?)));
-    let only = routes.filter(|(_, _, route)| route.next_hops.len() == 1 && route.backup.is_none());
-    // Skips regions with a single working gateway that is the next hop itself. Any other route
-    // would lead through that gateway too, and whether it counts as a backup depends on round trips
-    // only.
-    let single = quorum::with_working(evidence, 1);
-    let only = only.filter(|(_, region, route)| {
-        !(single.contains(region.region.as_str()) && route.next_hops == route.ends)
-    });
-    let findings = only.map(|(report, region, route)| {
-        let (us, them) = (&report.core.gateway, &region.region);
-        let by = human::list(&route.next_hops);
-        Finding::warning(format!(
-            "{us} reaches region {them} only through {by}, and has no backup route"
-        ))
-    });
-    Outcome::of(findings, "every one")
-}
-
-type Pairs<'a> = BTreeSet<(&'a RegionId, &'a RegionId)>;
-
-/// Returns the pairs of regions with a link between them, each pair in both orders.
-fn linked_regions(evidence: &Evidence) -> Pairs<'_> {
-    let ends = evidence.adjacencies();
-    let ends = ends.iter().map(|(member, other)| (&member.region, &other.region));
-    let advertised = ends.filter(|(region, other)| region != other);
-    advertised.chain(ordered_down(evidence)).flat_map(|(a, b)| [(a, b), (b, a)]).collect()
-}
-
-/// Returns the pairs of regions whose links an operator has taken out of use. These links are up
-/// but carry no messages; POLI-015 reports them.
-fn ordered_down(evidence: &Evidence) -> impl Iterator<Item = (&RegionId, &RegionId)> {
-    let orders = evidence.reports().flat_map(|report| &report.core.orders);
-    let held = orders.filter(|view| view.holds && view.order.is_stop);
-    held.filter_map(|view| view.order.stop.link().map(|with| (&view.region, with)))
-}
-
-fn detour(evidence: &Evidence) -> Outcome {
-    let linked = linked_regions(evidence);
-    let transit: BTreeMap<&RegionId, bool> = evidence
-        .reports()
-        .flat_map(|report| report.core.regions.iter().map(|view| (&view.region, view.transit)))
-        .filter(|(region, _)| !evidence.is_spoke(region))
-        .collect();
-    let (regions, closed) = (evidence.region_names(), evidence.closed_regions());
-    if regions.len() < 3 {
-        return Outcome::inapplicable("there is no third region that could help").independent();
-    }
-    // Transit is off unless operators choose it, so its absence is no fault.
-    let carriers: Vec<_> =
-        regions.into_iter().filter(|it| transit.get(it) == Some(&true)).collect();
-    // A region that cannot be dialled has no link with a third one of this kind, and a spoke has
-    // links only with its hubs.
-    let can_link = |end: &RegionId, third: &RegionId| {
-        let is_closed = closed.contains(end) && closed.contains(third);
-        end != third && !is_closed && (!evidence.is_spoke(end) || linked.contains(&(end, third)))
-    };
-    let (pairs, direct): (Vec<_>, Vec<_>) =
-        linked.iter().filter(|(region, other)| region < other).partition(|(region, other)| {
-            carriers.iter().any(|third| can_link(region, third) && can_link(other, third))
-        });
-    let mut neighbours: BTreeMap<&RegionId, Vec<&RegionId>> = BTreeMap::new();
-    for (region, other) in &linked {
-        neighbours.entry(region).or_default().push(other);
-    }
-    let alone =
-        pairs.iter().filter(|(region, other)| !has_detour(region, other, &neighbours, &transit));
-    let findings = alone.map(|(region, other)| {
-        Finding::warning(format!(
-            "no third region would carry the traffic between {region} and {other} if their links failed"
-        ))
-    });
-    let mut good = format!("{} with another route", human::count(pairs.len() as u64, "pair"));
-    if !direct.is_empty() {
-        good += &format!(", {} for which no third region allows transit", direct.len());
-    }
-    Outcome::of(findings, good)
-}
-
-/// Returns true if `to` can be reached from `from` without their direct links, through regions that
-/// allow transit.
-fn has_detour(
-    from: &RegionId,
-    to: &RegionId,
-    neighbours: &BTreeMap<&RegionId, Vec<&RegionId>>,
-    transit: &BTreeMap<&RegionId, bool>,
-) -> bool {
-    let mut seen = BTreeSet::from([from]);
-    let mut next = vec![from];
-    while let Some(here) = next.pop() {
-        for there in neighbours.get(here).into_iter().flatten() {
-            if *there == to && here == from {
-                continue;
-            }
-            if *there == to {
-                return true;
-            }
-            let carries = transit.get(there).copied().unwrap_or(false);
-            if carries && seen.insert(there) {
-                next.push(there);
-            }
-        }
-    }
-    false
 }
 
 fn siblings(evidence: &Evidence) -> Outcome {

@@ -46,6 +46,11 @@ impl Finding {
         Self::new(Severity::Warning, text)
     }
 
+    /// Creates a warning about a setup that works, which changes no exit code.
+    pub(crate) fn advice(text: impl Into<String>) -> Self {
+        Self { is_advice: true, ..Self::warning(text) }
+    }
+
     pub(crate) fn problem(text: impl Into<String>) -> Self {
         Self::new(Severity::Problem, text)
     }
