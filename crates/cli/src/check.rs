@@ -22,6 +22,7 @@ mod events;
 pub mod evidence;
 pub mod facts;
 mod files;
+mod guards;
 pub mod halts;
 mod host;
 mod identity;
@@ -136,6 +137,7 @@ pub const CATEGORIES: &[Category] = &[
             uris::CHECKS,
             renewals::CHECKS,
             room::CHECKS,
+            guards::CHECKS,
         ],
     },
     Category { name: "membership", checks: &[membership::CHECKS, quorum::CHECKS] },

@@ -20,13 +20,16 @@ antiphon check --pre --config gateway.toml      # before a gateway's first start
 | result | meaning | exit code |
 |---|---|---|
 | good | the expected state, which is the title of the check, holds everywhere | 0 |
-| warning | worth a look | 0; 1 with `--strict`, except for [slow DNS](#runt-050) |
+| warning | worth a look | 0; 1 with `--strict`, except for advice: [slow DNS](#runt-050), [transit](#route-002), and [IDENT-032](#ident-032) to IDENT-034 |
 | problem | something does not work | 2 |
 | unknown | no fault was found, but the check could not look at everything; the result names what is missing | 0 |
 | skipped | the check concerns something that this fabric does not use, or needs an option | 0 |
 
 If a gateway does not answer, MEMB-016 warns, and every check that reads its report is unknown. In JSON, `complete` is
 false if any check lacks something, and a skipped check has the state `unknown`.
+
+This page names the keys of `gateway.toml`. If `antiphon config new --install --peer` or the Helm chart has set up a
+gateway, findings about peers, transit and certificates name its options or values instead.
 
 To accept warnings, list their codes in [`[check] accept`](configuration.md#check). What a policy or a revocation
 refuses on purpose is good, with a note.

@@ -6,6 +6,7 @@
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
     time::Duration,
 };
 
@@ -54,6 +55,8 @@ pub struct Evidence {
     pub client: ClientFacts,
     /// The callers of requests that were refused recently, by the id of the request.
     pub callers: BTreeMap<String, String>,
+    /// The copies on this machine that differ from their originals, with these; `None`: not compared.
+    pub stale_copies: Option<Vec<(PathBuf, PathBuf)>>,
     /// Expected number of regions.
     pub expect_regions: Option<u64>,
     /// Expected number of gateways.

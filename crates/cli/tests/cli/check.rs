@@ -66,6 +66,7 @@ fn a_healthy_fabric_passes_every_check() {
             "IDENT-021",
             "IDENT-022",
             "IDENT-031",
+            "IDENT-034",
             "MEMB-017",
             "RUNT-010",
             "E2E-004",

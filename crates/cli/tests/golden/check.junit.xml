@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="antiphon check" tests="153" failures="4" errors="0" skipped="124">
-  <testsuite name="identity" tests="23" failures="0" errors="0" skipped="23">
+<testsuites name="antiphon check" tests="156" failures="4" errors="0" skipped="127">
+  <testsuite name="identity" tests="26" failures="0" errors="0" skipped="26">
     <testcase classname="antiphon.check.identity" name="IDENT-001 Certificates of gateways are renewed in time"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-002 No certificate of a gateway is about to expire"><skipped message="not checked at us-2, which did not answer (the rest: the first expires in 90 days)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-003 All gateways trust the same CAs"><skipped message="not checked at us-2, which did not answer (the rest: 1 CA everywhere)"/></testcase>
@@ -24,6 +24,9 @@
     <testcase classname="antiphon.check.identity" name="IDENT-025 Regions that a URI can add"><skipped message="not checked at us-2, which did not answer (the rest: nothing to note)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-030 Renewed certificates have a known CA"><skipped message="not checked at us-2, which did not answer (the rest: 5 gateways)"/></testcase>
     <testcase classname="antiphon.check.identity" name="IDENT-031 The list has room for revocations"><skipped message="not checked at us-2, which did not answer"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-032 Vouching admits no caller whom the nodes' whitelist refuses"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports one)"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-033 No key of a gateway may sign certificates"><skipped message="not checked at us-2, which did not answer (the rest: no gateway reports one)"/></testcase>
+    <testcase classname="antiphon.check.identity" name="IDENT-034 Copies of certificates follow their originals"><skipped message="needs root on the machine of an installed gateway"/></testcase>
   </testsuite>
   <testsuite name="membership" tests="17" failures="1" errors="0" skipped="11">
     <testcase classname="antiphon.check.membership" name="MEMB-001 Every gateway is active"><skipped message="not checked at us-2, which did not answer (the rest: 6 gateways)"/></testcase>
@@ -141,7 +144,7 @@
     <testcase classname="antiphon.check.runtime" name="RUNT-003 No command was lost inside a gateway"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-004 No message was dropped by a bug"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-005 No message was lost between regions recently"><skipped message="not checked at us-2, which did not answer (the rest: none in five minutes)"/></testcase>
-    <testcase classname="antiphon.check.runtime" name="RUNT-006 Few messages are in doubt"><skipped message="not checked at us-2, which did not answer (the rest: 0 since the start)"/></testcase>
+    <testcase classname="antiphon.check.runtime" name="RUNT-006 Few messages are in doubt"><skipped message="not checked at us-2, which did not answer (the rest: 0 messages)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-007 Clocks agree"><skipped message="not checked at us-2, which did not answer (the rest: 0ms at most)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-008 No clock has jumped within the hour"><skipped message="not checked at us-2, which did not answer (the rest: none)"/></testcase>
     <testcase classname="antiphon.check.runtime" name="RUNT-009 Gateways answer quickly"><skipped message="not checked at us-2, which did not answer (the rest: 4.0ms at most)"/></testcase>

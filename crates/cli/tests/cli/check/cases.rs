@@ -776,6 +776,21 @@ fn runtime() -> Vec<(&'static str, Break)> {
             drop_now(first(evidence), DropReason::NoRoute, Some("us"), subject);
         }),
         ("RUNT-006", |evidence| first(evidence).core.tallies[0].tally.in_doubt = 40),
+        ("RUNT-006", |evidence| {
+            let counts = antiphon_admin::UnitCounts { created: 30, in_doubt: 4 };
+            first(evidence).daemon.troubles.recent_units =
+                Some([("us".parse().unwrap(), counts)].into());
+        }),
+        ("IDENT-032", |evidence| {
+            own_cas(evidence);
+            first(evidence).daemon.trust.vouched[0].bypassed_whitelist =
+                Some(vec!["^alice".to_owned()]);
+        }),
+        ("IDENT-033", |evidence| first(evidence).daemon.trust.may_sign_certificates = true),
+        ("IDENT-034", |evidence| {
+            evidence.stale_copies =
+                Some(vec![("/etc/antiphon/crl.pem".into(), "/etc/puppet/ssl/crl.pem".into())]);
+        }),
         ("RUNT-007", |evidence| evidence.asked[0].here = Some(NOW - Duration::from_secs(9))),
         ("RUNT-008", |evidence| {
             let clock = &mut first(evidence).daemon.troubles.clock;

@@ -217,3 +217,11 @@ fn short_form_names_all_unknown_checks_in_one_line() {
     let [unknown, _totals] = short.lines().collect::<Vec<_>>()[..] else { panic!("{short}") };
     assert!(unknown.contains("LINK-012") && unknown.contains("E2E-003"), "{short}");
 }
+
+#[test]
+fn doubt_of_an_earlier_outage_is_no_finding() {
+    let mut evidence = good::evidence();
+    first(&mut evidence).core.tallies[0].tally.in_doubt = 40;
+    first(&mut evidence).daemon.troubles.recent_units = Some([].into());
+    assert_quiet(&evidence);
+}

@@ -12,7 +12,7 @@ use super::{
     shown::checked_without_answers,
 };
 
-pub(super) fn short(mut evidence: Evidence, setup: Setup) -> String {
+fn short(mut evidence: Evidence, setup: Setup) -> String {
     for asked in &mut evidence.asked {
         let settings = &mut asked.report.daemon.settings;
         settings.setup = Some(setup);
@@ -71,4 +71,32 @@ fn certificate_of_the_gateway_itself_is_renewed_by_the_command() {
             && text.contains("--install --renew-certificate"),
         "{text}"
     );
+}
+
+#[test]
+fn weakened_guards_are_advice_with_the_whole_command() {
+    for (code, cure) in [
+        ("IDENT-032", "antiphon config new --install --apply-whitelist"),
+        ("IDENT-033", "antiphon config new --install --own-certificate"),
+        ("IDENT-034", "systemctl enable --now antiphon-certificates"),
+    ] {
+        assert_eq!(check::exit(&check::run(&failing(code)), true), antiphon_cli::Exit::Good);
+        assert!(short(failing(code), Setup::Installer).contains(cure), "{code}");
+    }
+}
+
+#[test]
+fn transit_is_advised_unless_teams_are_separate() {
+    let mut evidence = good::evidence();
+    for asked in &mut evidence.asked {
+        asked.report.daemon.settings.transit = false;
+        asked.report.core.regions.iter_mut().for_each(|view| view.transit = false);
+    }
+    assert_eq!(check::exit(&check::run(&evidence), true), antiphon_cli::Exit::Good);
+    assert!(short(evidence.clone(), Setup::Installer).contains("--install --transit"));
+    assert!(short(evidence.clone(), Setup::Chart).contains("transit: true"));
+
+    evidence.asked.iter_mut().for_each(|asked| asked.report.daemon.settings.separate_teams = true);
+
+    assert!(!short(evidence, Setup::Installer).contains("transit"));
 }

@@ -1,0 +1,87 @@
+//! Checks that a gateway weakens no guard of Puppet or Choria. These setups work, so all findings
+//! are advice.
+
+use std::collections::BTreeSet;
+
+use super::{Advice, Check, Cure, Evidence, Finding, Outcome, Test};
+use crate::output::human;
+
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        code: "IDENT-032",
+        title: "Vouching admits no caller whom the nodes' whitelist refuses",
+        meaning: "Nodes skip certname_whitelist for requests that a gateway has signed. So callers of \
+                  another region who keep their names are obeyed, although they are not on that \
+                  list. The gateway knows the list from [vouch] node_allow.",
+        next: Advice::hint(
+            "copy [vouch] node_allow to allow in that [[vouch.callers]] entry, and reload",
+        ),
+        test: Test::Running(whitelists),
+    },
+    Check {
+        code: "IDENT-033",
+        title: "No key of a gateway may sign certificates",
+        meaning: "A gateway uses a certificate with pp_cli_auth, usually that of the Puppet Server. \
+                  With its key, the gateway's user can have Puppet's CA sign and revoke any certificate.",
+        next: Advice::hint(
+            "give the gateway a certificate of its own, and delete its copy of that key",
+        ),
+        test: Test::Running(signing_keys),
+    },
+    Check {
+        code: "IDENT-034",
+        title: "Copies of certificates follow their originals",
+        meaning: "A file in /etc/antiphon differs from the one that it was copied from, so the \
+                  gateway misses renewals and revocations. The service antiphon-certificates is not \
+                  running, or refuses the originals. Only root on that machine can compare them.",
+        next: Advice::hint(
+            "run systemctl enable --now antiphon-certificates; if it is running, journalctl -u \
+             antiphon-certificates shows why it copies nothing",
+        ),
+        test: Test::Running(copies),
+    },
+];
+
+fn whitelists(evidence: &Evidence) -> Outcome {
+    let findings = evidence.reports().filter_map(|report| {
+        let entries =
+            report.daemon.trust.vouched.iter().filter(|entry| entry.bypassed_whitelist.is_some());
+        let whitelist = entries.clone().next()?.bypassed_whitelist.as_ref()?;
+        let regions: BTreeSet<_> = entries.flat_map(|entry| &entry.from).collect();
+        let text = format!(
+            "{} admits callers of {} who are not on the nodes' certname_whitelist ({})",
+            report.core.gateway,
+            human::list(regions),
+            human::list(whitelist),
+        );
+        Some(Finding::advice(text).next_if_known(Cure::ApplyWhitelist.at(&report.daemon.settings)))
+    });
+    Outcome::of(findings, "no gateway reports one")
+}
+
+fn signing_keys(evidence: &Evidence) -> Outcome {
+    let signers = evidence.reports().filter(|report| report.daemon.trust.may_sign_certificates);
+    let findings = signers.map(|report| {
+        let gateway = &report.core.gateway;
+        Finding::advice(format!(
+            "the key of {gateway} may sign certificates at Puppet's CA (pp_cli_auth)"
+        ))
+        .next_if_known(Cure::OwnCertificate.at(&report.daemon.settings))
+    });
+    Outcome::of(findings, "no gateway reports one")
+}
+
+fn copies(evidence: &Evidence) -> Outcome {
+    let Some(stale) = &evidence.stale_copies else {
+        return Outcome::inapplicable("needs root on the machine of an installed gateway")
+            .independent();
+    };
+    let findings = stale.iter().map(|(copy, original)| {
+        Finding::advice(format!(
+            "{} stays behind its original, {}",
+            copy.display(),
+            original.display()
+        ))
+    });
+    Outcome::of(findings, "on this machine").independent()
+}
