@@ -1,5 +1,6 @@
 //! Tests that follow `docs/regions.md` under load: `make test-regions`.
 
+mod mended;
 mod named_hosts;
 mod operator;
 mod replace;

@@ -266,6 +266,14 @@ impl Subject {
         self
     }
 
+    /// Adds `pp_cli_auth`, as in the certificate of a Puppet Server.
+    pub fn and_cli_auth(mut self) -> Self {
+        let oid = [1, 3, 6, 1, 4, 1, 34380, 1, 3, 39];
+        let extension = rcgen::CustomExtension::from_oid_content(&oid, b"\x0c\x04true".to_vec());
+        self.params.custom_extensions.push(extension);
+        self
+    }
+
     pub fn for_usages(mut self, usages: &[ExtendedKeyUsagePurpose]) -> Self {
         self.params.extended_key_usages = usages.to_vec();
         self
@@ -281,6 +289,13 @@ impl Subject {
     /// Makes the certificate expire at the beginning of a year.
     pub fn until(mut self, year: i32) -> Self {
         self.params.not_after = date_time_ymd(year, 1, 1);
+        self
+    }
+
+    /// Makes the certificate expire after this number of days.
+    pub fn for_days(mut self, days: u64) -> Self {
+        let end = UnixTime::now().as_secs() + days * 86_400;
+        self.params.not_after = date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(end);
         self
     }
 

@@ -14,10 +14,10 @@ use crate::real::guide::{blocks, settings};
 
 /// The public key in the manual.
 const EXAMPLE_KEY: &str = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a";
-const RELOAD: &str = "antiphon gateway reload";
+pub(super) const RELOAD: &str = "antiphon gateway reload";
 
 /// Returns the file of a gateway that names these machines.
-fn file_of(operator: &Operator, host: &str, named: &[&str]) -> Table {
+pub(super) fn file_of(operator: &Operator, host: &str, named: &[&str]) -> Table {
     let region = &host[..2];
     let peer = if region == "eu" { "us" } else { "eu" };
     let [eu, us] = ["eu", "us"].map(|region| {

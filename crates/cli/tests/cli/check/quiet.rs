@@ -69,7 +69,7 @@ fn ping_interval_of_chorias_broker_is_only_noted() {
 }
 
 #[test]
-fn transit_that_is_off_is_only_noted() {
+fn transit_that_is_off_is_only_advice() {
     for carrier in ["none", "eu"] {
         let mut evidence = good::evidence();
         for report in evidence.asked.iter_mut().map(|asked| &mut asked.report) {
@@ -78,7 +78,8 @@ fn transit_that_is_off_is_only_noted() {
                 view.transit = view.region.as_str() == carrier;
             }
         }
-        assert_quiet(&evidence);
+        assert_eq!(failed(&check::run(&evidence)), ["ROUTE-002"].into());
+        assert_eq!(check::exit(&check::run(&evidence), true), Exit::Good);
         assert!(outcome(&evidence, "ROUTE-003").line().contains("no third region allows transit"));
     }
 }
