@@ -9,3 +9,4 @@ pub(crate) mod hints;
 mod origin_keys;
 pub(crate) mod roster;
 pub(crate) mod routes;
+pub(crate) mod seeds;

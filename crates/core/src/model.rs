@@ -34,6 +34,7 @@ pub mod regions;
 pub(crate) mod release;
 pub(crate) mod return_address;
 pub(crate) mod route;
+pub(crate) mod sites;
 pub(crate) mod snapshot;
 pub(crate) mod spokes;
 pub(crate) mod steady_clock;

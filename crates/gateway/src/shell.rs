@@ -192,8 +192,9 @@ impl Shell {
         self.publish_member();
         self.policy_at_start();
         self.restore_list();
-        self.restore_orders();
+        // The stored roles decide whose lifts count.
         self.restore_regions();
+        self.restore_orders();
         self.follow_vouch_certificate();
         self.drive(Event::Tick);
         let mut busy = Duration::ZERO;

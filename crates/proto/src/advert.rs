@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use antiphon_core::{
     AdvertContent, AdvertDraft, BrokerTroubles, Contact, GatewayId, Incarnation, Offer, OriginKey,
-    Presence, Reach, SpokeReport, Stamp, Topology, policy::Carriers,
+    Presence, Reach, SpokeNotice, SpokeReport, Stamp, Topology, policy::Carriers,
 };
 
 use crate::{
@@ -35,6 +35,7 @@ impl From<&AdvertDraft> for v1::Advert {
                         adjacencies: entries(&report.links),
                         absent: report.absent.iter().map(Into::into).collect(),
                         quiet: report.quiet.iter().map(ToString::to_string).collect(),
+                        patterns: report.patterns.as_ref().map(Into::into),
                     })
                 }
             }),
@@ -77,7 +78,14 @@ impl TryFrom<v1::Advert> for AdvertDraft {
                     let links = adjacencies(report.adjacencies, SPOKE_LINKS_MAX);
                     let links = links.map_err(|error| error.within("spoke_links"))?;
                     let quiet = names("spoke_links.quiet", &report.quiet, SPOKE_LINKS_MAX)?;
-                    AdvertContent::SpokeLinks(Arc::new(SpokeReport { links, absent, quiet }))
+                    let notice = report.patterns.map(SpokeNotice::try_from).transpose()?;
+                    let patterns = notice.map(|notice| notice.spokes);
+                    AdvertContent::SpokeLinks(Arc::new(SpokeReport {
+                        links,
+                        absent,
+                        quiet,
+                        patterns,
+                    }))
                 }
             },
         })

@@ -8,7 +8,8 @@ use antiphon_core::{
 
 use crate::{
     COLLECTIVES_MAX, FieldError,
-    field::{micros, name, names, required},
+    field::{each, micros, name, names, required},
+    hello::endpoint,
     v1,
 };
 
@@ -20,10 +21,16 @@ const CAUSES: [AbsenceCause; 6] = {
 
 impl From<&SpokeNotice> for v1::SpokeNotice {
     fn from(SpokeNotice { spokes, spread }: &SpokeNotice) -> Self {
+        Self { spread_us: micros(*spread), ..spokes.into() }
+    }
+}
+
+impl From<&Spokes> for v1::SpokeNotice {
+    fn from(spokes: &Spokes) -> Self {
         Self {
             regions: spokes.regions.iter().map(ToString::to_string).collect(),
             except: spokes.except.iter().map(ToString::to_string).collect(),
-            spread_us: micros(*spread),
+            spread_us: 0,
         }
     }
 }
@@ -63,6 +70,7 @@ impl From<&ExpectedRegion> for v1::ExpectedRegion {
             absence: it.absence.map(|absence| encode_absence((&it.region, &absence))),
             gateways: it.gateways.iter().map(ToString::to_string).collect(),
             collectives: it.offer.collectives.iter().map(ToString::to_string).collect(),
+            seeds: it.seeds.iter().map(ToString::to_string).collect(),
             hubs: it.hubs.iter().map(ToString::to_string).collect(),
         }
     }
@@ -77,6 +85,9 @@ impl TryFrom<v1::ExpectedRegion> for ExpectedRegion {
         Ok(Self {
             gateways: names("expected.gateways", &it.gateways, COLLECTIVES_MAX)?,
             hubs: names("expected.hubs", &it.hubs, COLLECTIVES_MAX)?,
+            seeds: each("expected.seeds", it.seeds, COLLECTIVES_MAX, |seed| {
+                endpoint("expected.seeds", seed)
+            })?,
             ..Self::absent(region, absence, collectives)
         })
     }

@@ -88,6 +88,9 @@ pub struct RegionSpec {
     /// The gateways that can dial its own. Default: all.
     #[serde(skip_serializing_if = "Reach::is_all")]
     pub reach: Reach,
+    /// True if its configuration declares it a site.
+    #[serde(skip_serializing_if = "is_default")]
+    pub site: bool,
     /// Patterns for the regions that are not meant to reach each other. They make this region a hub.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub spokes: BTreeSet<Pattern>,

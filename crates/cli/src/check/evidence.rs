@@ -296,6 +296,17 @@ impl Evidence {
         others.map(|view| &view.region).chain(own).collect()
     }
 
+    /// Returns those of [`Self::region_names`] that exist not only in a configuration.
+    pub(super) fn joined_regions(&self) -> BTreeSet<&RegionId> {
+        let views = self.reports().flat_map(|report| &report.core.regions);
+        let joined = views.filter(|view| {
+            view.absence
+                .is_none_or(|absence| absence.cause != antiphon_core::AbsenceCause::NeverLinked)
+        });
+        let own = self.reports().map(|report| &report.core.region);
+        joined.map(|view| &view.region).chain(own).collect()
+    }
+
     /// Returns the report of a gateway, if it answered.
     pub(super) fn report_of(&self, gateway: &GatewayId) -> Option<&Report> {
         self.reports().find(|report| report.core.gateway == *gateway)

@@ -367,7 +367,7 @@ pub(super) fn unknown_regions(
     setting: &str,
     of: fn(&Settings) -> Vec<&RegionId>,
 ) -> Outcome {
-    let known = evidence.region_names();
+    let known = evidence.joined_regions();
     let named = reported(evidence).flat_map(|(report, settings)| {
         of(settings).into_iter().map(move |region| (report, region))
     });

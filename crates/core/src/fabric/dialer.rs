@@ -112,6 +112,11 @@ impl Dialer {
         self.seeds.values().filter_map(|seed| seed.answered.as_ref())
     }
 
+    /// Returns the gateway that has last answered at a seed.
+    pub(crate) fn answered_at(&self, seed: &Endpoint) -> Option<&GatewayId> {
+        self.seeds.get(seed)?.answered.as_ref()
+    }
+
     /// Returns true if no gateway has ever answered at one of the seeds.
     pub(crate) fn has_silent_seed(&self) -> bool {
         self.seeds.values().any(|seed| seed.answered.is_none() && !seed.is_ours && !seed.is_barred)

@@ -1,7 +1,8 @@
-//! The other regions that have joined. They stay here after their adverts have expired, so that
-//! messages for them are still counted. `gateway/fabric/expected.rs` supplies the evidence
-//! about their states.
+//! The other regions that have joined, or that the configuration names. They stay here after their
+//! adverts have expired, so that messages for them are still counted. `gateway/fabric/expected.rs`
+//! supplies the evidence about their states.
 
+mod configured;
 mod roles;
 
 use std::{
@@ -14,7 +15,7 @@ pub(crate) use self::roles::Conduct;
 use self::roles::Roles;
 use crate::{
     Absence, AbsenceCause, AdvertDraft, Config, ExpectedRegion, GatewayId, Now, Offer, RegionId,
-    model::expiring_map::ExpiringMap,
+    Spokes, model::expiring_map::ExpiringMap,
 };
 
 const HOUR_SECS: u64 = 3600;
@@ -62,6 +63,11 @@ pub(crate) struct Expected {
     /// True while a hub that this gateway reaches advertises the absence.
     pub(crate) is_claimed: bool,
     is_named: bool,
+    /// True if it has been the region of a seed.
+    was_seed: bool,
+    /// True if only the configuration shows that it exists. Its offer is then assumed.
+    pub(crate) is_only_named: bool,
+    advertised_sites: Spokes,
     /// When this process saw the absence begin. Its date follows a clock that is corrected.
     began: Option<Now>,
     /// When an absent region is given up unless it is a member, on the monotonic clock.
@@ -117,6 +123,7 @@ impl Roster {
         let Some(known) = self.enter(region) else { return false };
         known.offer = new.offer;
         known.is_offer_current = true;
+        known.is_only_named = false;
         known.native = new.native;
         std::mem::replace(&mut known.gateways, new.gateways).is_empty()
     }
@@ -153,10 +160,6 @@ impl Roster {
         }
     }
 
-    pub(crate) fn is_data_centre(&self, region: &RegionId) -> bool {
-        self.roles.is_data_centre(region)
-    }
-
     /// Handles another hub that has a link with a region, and names it as its spoke.
     pub(crate) fn on_named_as_spoke(&mut self, region: &RegionId, hub: RegionId, conduct: Conduct) {
         let Some(expected) = self.regions.get_mut(region) else { return };
@@ -169,22 +172,13 @@ impl Roster {
         }
     }
 
-    /// Notes which regions the configuration names. Returns those that it has ceased to name.
-    pub(crate) fn follow_names(&mut self, named: &BTreeSet<RegionId>) -> Vec<RegionId> {
-        let mut removed = Vec::new();
-        for (region, expected) in &mut self.regions {
-            let was_named = std::mem::replace(&mut expected.is_named, named.contains(region));
-            if was_named && !expected.is_named {
-                removed.push(region.clone());
-            }
-        }
-        removed
-    }
-
     /// Takes the absent spokes that other hubs advertise, each with its hub. Returns those that count.
     pub(crate) fn on_claims(&mut self, absent: Vec<(RegionId, ExpectedRegion)>) -> Claims {
         let mut claims = BTreeMap::new();
         for (hub, ExpectedRegion { region, offer, absence, .. }) in absent {
+            if !self.roles.is_data_centre(&region) {
+                self.remove_if_only_named(&region);
+            }
             let has_room = self.regions.len() < self.regions_max;
             if has_room
                 && !self.regions.contains_key(&region)
@@ -284,8 +278,19 @@ impl Roster {
         if other.is_forgotten() {
             return;
         }
+        self.remove_if_only_named(&other.region);
         let ExpectedRegion {
-            region, gateways, offer, native, hours, hubs, absence, is_named, ..
+            region,
+            gateways,
+            offer,
+            native,
+            hours,
+            hubs,
+            absence,
+            is_named,
+            seeds,
+            advertised_sites,
+            ..
         } = other;
         let absence = Some(absence.unwrap_or(new_absence(AbsenceCause::Unseen, now)));
         let now = now.mono;
@@ -305,6 +310,8 @@ impl Roster {
                 hubs,
                 absence,
                 is_named,
+                was_seed: !seeds.is_empty(),
+                advertised_sites,
                 until,
                 ..Expected::default()
             };
@@ -333,19 +340,22 @@ impl Roster {
 
     /// Returns the regions in the form that survives a restart.
     pub(crate) fn stored(&self, now: Duration) -> impl Iterator<Item = ExpectedRegion> {
-        let forgotten = self.roles.named().filter(|region| !self.regions.contains_key(*region));
-        let expected = self.regions.iter().map(move |(region, it)| {
+        let has_joined =
+            |region: &RegionId| self.get(region).is_some_and(|known| !known.is_only_named);
+        let forgotten = self.roles.named().filter(move |region| !has_joined(region));
+        let joined = self.regions.iter().filter(|(_, known)| !known.is_only_named);
+        let expected = joined.map(move |(region, it)| {
             let left = if it.absence.is_some() { it.until.saturating_sub(now) } else { LOST_FOR };
             ExpectedRegion {
-                region: region.clone(),
                 gateways: it.gateways.clone(),
                 offer: it.offer.clone(),
                 native: it.native.clone(),
                 hours: left.as_secs().div_ceil(HOUR_SECS),
                 hubs: it.hubs.clone(),
                 absence: it.absence,
-                role: None,
                 is_named: it.is_named,
+                advertised_sites: it.advertised_sites.clone(),
+                ..ExpectedRegion::forgotten(region.clone())
             }
         });
         let all = expected.chain(forgotten.cloned().map(ExpectedRegion::forgotten));
@@ -390,13 +400,14 @@ impl Expected {
         let own = Absence { since: began.unwrap_or(before.unwrap_or(new).since), ..new };
         self.absence = Some(claim.copied().filter(|_| !runs(cause)).unwrap_or(own));
         let is_spoke = !self.hubs.is_empty();
-        let has_just_stopped =
-            cause == AbsenceCause::Stopped && before.is_none_or(|before| before.cause != cause);
-        let has_left = !is_spoke && (has_just_stopped || self.gateways.is_empty());
+        // An earlier stop may be a sibling's report about a member whose list is still to arrive.
+        let has_stopped = cause == AbsenceCause::Stopped
+            && (self.was_seed || before.is_none_or(|before| before.cause != cause));
+        let has_left = !is_spoke && (has_stopped || self.gateways.is_empty());
         let is_awaited = !has_left && (has_adverts || now.mono < self.until);
         // A refused certificate can name any region, so that does not count as joining.
         let has_joined = !self.gateways.is_empty() || !self.offer.collectives.is_empty();
-        let is_due = (has_joined || runs(cause)) && is_member;
+        let is_due = (has_joined || self.is_only_named || runs(cause)) && is_member;
         !is_gone && (is_awaited || self.is_claimed || is_due)
     }
 }
@@ -411,138 +422,4 @@ fn runs(cause: AbsenceCause) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::testing::{at, config};
-
-    fn with_region() -> (Roster, RegionId) {
-        let mut roster = Roster::new(2);
-        let region = "us".parse().unwrap();
-        let gateways = ["us-1".parse().unwrap()].into();
-        assert!(roster.on_advertised(&region, Expected { gateways, ..Expected::default() }));
-        (roster, region)
-    }
-
-    #[test]
-    fn only_a_member_is_expected_after_a_stop_or_a_long_loss() {
-        let long = LOST_FOR.as_secs();
-        for (cause, seconds, is_member, is_expected) in [
-            (AbsenceCause::Unreachable, long - 1, false, true),
-            (AbsenceCause::Unreachable, long, false, false),
-            (AbsenceCause::Unreachable, long, true, true),
-            (AbsenceCause::Stopped, 0, false, false),
-            (AbsenceCause::Stopped, long, true, true),
-        ] {
-            let (mut roster, region) = with_region();
-            let signs = Unreached {
-                cause,
-                is_member,
-                is_wanted: true,
-                is_linked: false,
-                has_adverts: false,
-                is_gone: false,
-            };
-            let unreached = [(region.clone(), signs)].into();
-
-            for now in [at(0), at(seconds)] {
-                roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
-            }
-
-            assert_eq!(roster.get(&region).is_some(), is_expected, "{unreached:?} for {seconds} s");
-        }
-    }
-
-    fn lost() -> Unreached {
-        Unreached {
-            cause: AbsenceCause::Unreachable,
-            is_member: false,
-            is_wanted: true,
-            is_linked: false,
-            has_adverts: false,
-            is_gone: false,
-        }
-    }
-
-    /// Returns a roster, a hub in it, and a site that it knows only from the report of that hub.
-    fn with_reported_site() -> (Roster, RegionId, RegionId) {
-        let (mut roster, hub) = with_region();
-        let site: RegionId = "shop".parse().unwrap();
-        let absence = new_absence(AbsenceCause::Unreachable, at(0));
-        let collectives = ["mcollective".parse().unwrap()].into();
-        let report = ExpectedRegion::absent(site.clone(), absence, collectives);
-        roster.on_claims(vec![(hub.clone(), report)]);
-        (roster, hub, site)
-    }
-
-    #[test]
-    fn site_that_only_its_hub_reported_is_expected_while_that_hub_is_lost() {
-        let stopped = || Unreached { cause: AbsenceCause::Stopped, ..lost() };
-        for (case, of_hub, of_site, seconds, is_expected) in [
-            ("hub is lost", Some(lost()), lost(), 60, true),
-            ("hub no longer reports it", None, lost(), 60, false),
-            ("hub is given up", Some(lost()), lost(), LOST_FOR.as_secs(), false),
-            ("hub has left", Some(stopped()), lost(), 60, false),
-            (
-                "member is stopped",
-                Some(Unreached { is_member: true, ..stopped() }),
-                lost(),
-                60,
-                true,
-            ),
-            ("hub is shut out", Some(Unreached { is_wanted: false, ..lost() }), lost(), 60, false),
-            ("site is removed", Some(lost()), Unreached { is_gone: true, ..lost() }, 60, false),
-        ] {
-            let (mut roster, hub, site) = with_reported_site();
-            let mut unreached = BTreeMap::from([(site.clone(), of_site)]);
-            unreached.extend(of_hub.map(|signs| (hub, signs)));
-
-            for now in [at(0), at(seconds)] {
-                roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), now);
-            }
-
-            assert_eq!(roster.get(&site).is_some(), is_expected, "{case}");
-        }
-    }
-
-    #[test]
-    fn site_of_a_lost_hub_is_expected_after_a_restart() {
-        let (before, hub, site) = with_reported_site();
-        let mut roster = Roster::new(2);
-        for stored in before.stored(at(0).mono) {
-            roster.merge(stored, at(0));
-        }
-        let unreached = [(hub, lost()), (site.clone(), lost())].into();
-
-        roster.review(&unreached, &Claims::new(), &config("eu", "eu-1"), at(60));
-
-        assert!(roster.get(&site).is_some_and(|site| site.absence.is_some()));
-    }
-
-    #[test]
-    fn sibling_does_not_bring_back_a_region_that_was_just_forgotten() {
-        let (mut roster, region) = with_region();
-        let stored = roster.stored(at(0).mono).next().unwrap();
-        roster.forget(region.clone(), None, at(0).mono..at(60).mono);
-
-        for (seconds, is_back) in [(59, false), (61, true)] {
-            roster.merge(stored.clone(), at(seconds));
-            assert_eq!(roster.get(&region).is_some(), is_back);
-        }
-    }
-
-    #[test]
-    fn live_site_displaces_a_forgotten_one() {
-        let [hub, live, first, second]: [RegionId; 4] =
-            ["hub", "live", "a", "b"].map(|it| it.parse().unwrap());
-        let mut roster = Roster::new(2);
-        for site in [&first, &second] {
-            let hubs = [hub.clone()].into();
-            roster.merge(ExpectedRegion { hubs, ..ExpectedRegion::forgotten(site.clone()) }, at(0));
-        }
-        assert_eq!(roster.review_sites(|_, _| false), [first, second.clone()].into());
-
-        roster.enter(&live).unwrap().hubs.insert(hub);
-
-        assert_eq!(roster.review_sites(|_, _| false), [second, live].into());
-    }
-}
+mod tests;

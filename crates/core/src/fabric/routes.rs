@@ -133,10 +133,6 @@ impl Routes {
         self.spokes = spokes;
     }
 
-    pub(crate) fn is_spoke(&self, region: &RegionId) -> bool {
-        self.spokes.contains(region)
-    }
-
     pub(crate) fn graph(&self) -> &Graph {
         &self.graph
     }

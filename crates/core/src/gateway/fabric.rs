@@ -18,6 +18,7 @@ pub(crate) mod line;
 pub(crate) mod links;
 pub(crate) mod members;
 pub(crate) mod names;
+mod other_hubs;
 pub(crate) mod peer;
 pub(crate) mod peers;
 pub(crate) mod quiet_sites;

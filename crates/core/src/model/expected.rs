@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{
     advert::Offer,
-    id::{GatewayId, RegionId},
+    id::{Endpoint, GatewayId, RegionId},
+    spokes::Spokes,
 };
 
 /// Limit on the regions in one [`Control::Expected`](crate::Control::Expected).
@@ -39,6 +40,15 @@ pub struct ExpectedRegion {
     /// True if it is in [`Config::named_regions`](crate::Config::named_regions).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_named: bool,
+    /// The seeds at which its gateways have answered.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub seeds: BTreeSet<Endpoint>,
+    /// The patterns that these seeds have sent, if all seeds agree that our region is a site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agreed_sites: Option<Spokes>,
+    /// The patterns for sites that it advertises to data centres.
+    #[serde(default, skip_serializing_if = "Spokes::is_empty")]
+    pub advertised_sites: Spokes,
 }
 
 /// The role of another region, as a gateway has come to know it.
@@ -72,6 +82,9 @@ impl ExpectedRegion {
             absence: None,
             role: None,
             is_named: false,
+            seeds: BTreeSet::new(),
+            agreed_sites: None,
+            advertised_sites: Spokes::default(),
         }
     }
 
@@ -106,6 +119,8 @@ pub enum AbsenceCause {
     Refused,
     /// The hub has lost all its sites at once, so the hub's own line may have failed.
     Together,
+    /// The configuration names it, and this gateway has no other sign of it.
+    NeverLinked,
     /// No working route leads there.
     #[serde(other)]
     Unreachable,

@@ -394,6 +394,8 @@ pub struct HaltSettings<'a> {
     pub policy: &'a Policy,
     /// The spokes of this hub.
     pub spokes: &'a Spokes,
+    /// True if our region is declared a site.
+    pub is_site: bool,
     /// The other regions that are removed or refused.
     pub removed: &'a BTreeSet<RegionId>,
 }

@@ -392,6 +392,9 @@ impl RegionView {
             Some(AbsenceCause::Unseen) => "not reached since this gateway started",
             Some(AbsenceCause::Running) => "its gateways run, but have no broker or no usable link",
             Some(AbsenceCause::Refused) => "its links are refused",
+            Some(AbsenceCause::NeverLinked) => {
+                "it has never linked: install its gateway, or remove the region from the configuration"
+            }
             Some(AbsenceCause::Together) => "all sites were lost within a minute",
             Some(AbsenceCause::Unreachable) | None if self.suspect => {
                 "the links to it do not answer"

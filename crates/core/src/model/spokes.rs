@@ -52,9 +52,17 @@ pub struct SpokeReport {
     /// The spokes that may be away and have stopped answering, although their links are still open.
     #[serde(rename = "/quiet", default, skip_serializing_if = "BTreeSet::is_empty")]
     pub quiet: BTreeSet<RegionId>,
+    /// Its patterns, which also match the spokes that have never joined. 0.4.0 reports none.
+    #[serde(rename = "/patterns", default, skip_serializing_if = "Option::is_none")]
+    pub patterns: Option<Spokes>,
 }
 
 impl Spokes {
+    /// Returns the patterns that match every region.
+    pub(crate) fn all() -> Self {
+        Self { regions: "*".parse().into_iter().collect(), except: BTreeSet::new() }
+    }
+
     /// Returns true if there are no patterns for spokes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -72,11 +80,6 @@ impl Spokes {
     #[must_use]
     pub fn separates(&self, region: &RegionId, other: &RegionId) -> bool {
         region != other && self.contains(region) && self.contains(other)
-    }
-
-    /// Returns true if there are notices, and each of them separates these regions.
-    pub(crate) fn all_separate(notices: &[Self], region: &RegionId, other: &RegionId) -> bool {
-        !notices.is_empty() && notices.iter().all(|spokes| spokes.separates(region, other))
     }
 
     /// Returns the same spokes without the region of the hub that names them.

@@ -19,7 +19,7 @@ use self::{
     matter::{Held, Matter, State, kept},
 };
 use crate::{
-    SUPPLIERS_MAX, Spokes,
+    SUPPLIERS_MAX,
     model::{
         id::RegionId,
         order::{
@@ -27,6 +27,7 @@ use crate::{
             OrderNotes, Stop,
         },
         policy::Policy,
+        sites::Sites,
     },
 };
 
@@ -46,9 +47,7 @@ const DAY_SECONDS: u64 = 24 * 3600;
 #[derive(Debug)]
 pub(crate) struct OrderStore {
     ours: RegionId,
-    spokes: Spokes,
-    sites: BTreeSet<RegionId>,
-    notices: Vec<Spokes>,
+    sites: Sites,
     matters: BTreeMap<Stop, Matter>,
     forwarding: Forwarding,
     /// The time of the last review, since 1970-01-01 UTC. The other fields below are its result.
@@ -75,10 +74,8 @@ impl OrderStore {
     /// Creates the store of a gateway of this region that starts at `unix`.
     pub(crate) fn new(ours: RegionId, unix: Duration) -> Self {
         Self {
+            sites: Sites::none(ours.clone()),
             ours,
-            spokes: Spokes::default(),
-            sites: BTreeSet::new(),
-            notices: Vec::new(),
             matters: BTreeMap::new(),
             forwarding: Forwarding::new(unix),
             unix,
@@ -87,18 +84,13 @@ impl OrderStore {
         }
     }
 
-    pub(crate) fn set_spokes(&mut self, spokes: &Spokes) {
-        self.spokes.clone_from(spokes);
-    }
-
-    /// Takes the spokes of other hubs. Returns true if they have changed.
-    pub(crate) fn set_sites(&mut self, sites: BTreeSet<RegionId>) -> bool {
-        std::mem::replace(&mut self.sites, sites) != self.sites
-    }
-
-    /// Takes the spokes that the seeds of this site name. Returns true if they have changed.
-    pub(crate) fn set_notices(&mut self, notices: &[Spokes]) -> bool {
-        std::mem::replace(&mut self.notices, notices.to_vec()) != notices
+    /// Takes the sites. Returns true if they have changed.
+    pub(crate) fn set_sites(&mut self, sites: &Sites) -> bool {
+        let has_changed = self.sites != *sites;
+        if has_changed {
+            self.sites.clone_from(sites);
+        }
+        has_changed
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -242,13 +234,7 @@ impl OrderStore {
     pub(crate) fn review(&mut self, policy: &Policy, unix: Duration) -> Vec<OrderKey> {
         self.unix = unix;
         self.forwarding.on_clock(unix);
-        let following = Following {
-            ours: &self.ours,
-            policy,
-            spokes: &self.spokes,
-            sites: &self.sites,
-            notices: &self.notices,
-        };
+        let following = Following { ours: &self.ours, policy, sites: &self.sites };
         self.matters.values_mut().for_each(|matter| matter.review(following, unix));
         self.force = self.following(policy);
         let mut checksums = BTreeMap::new();
@@ -338,13 +324,7 @@ impl OrderStore {
     }
 
     fn settings<'a>(&'a self, policy: &'a Policy) -> Following<'a> {
-        Following {
-            ours: &self.ours,
-            policy,
-            spokes: &self.spokes,
-            sites: &self.sites,
-            notices: &self.notices,
-        }
+        Following { ours: &self.ours, policy, sites: &self.sites }
     }
 
     /// Returns the orders about a matter that are in force, the newest last.

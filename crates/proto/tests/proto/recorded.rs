@@ -253,16 +253,11 @@ const AWAY: antiphon_core::Absence = antiphon_core::Absence {
 };
 
 fn expected_region() -> antiphon_core::ExpectedRegion {
+    let collectives = ["mcollective".parse().unwrap()].into();
     antiphon_core::ExpectedRegion {
-        region: "shop-1".parse().unwrap(),
         gateways: ["shop-1-1".parse().unwrap()].into(),
-        offer: Offer { collectives: ["mcollective".parse().unwrap()].into(), ..Offer::default() },
-        native: [].into(),
-        hours: 0,
         hubs: ["dc".parse().unwrap()].into(),
-        absence: Some(AWAY),
-        role: None,
-        is_named: false,
+        ..antiphon_core::ExpectedRegion::absent("shop-1".parse().unwrap(), AWAY, collectives)
     }
 }
 
@@ -423,8 +418,7 @@ fn statements() -> Vec<(&'static str, Statement)> {
     let unrouted = ["ap-1".parse().unwrap()].into();
     let presence = Some(Presence { contact, reach: Reach::Siblings, unrouted, gossips: false });
     let hub = Topology { hub: true, ..topology.clone() };
-    let report =
-        SpokeReport { links: topology.adjacencies.clone(), absent: [].into(), quiet: [].into() };
+    let report = SpokeReport { links: topology.adjacencies.clone(), ..SpokeReport::default() };
     let absent = SpokeReport { absent: vec![expected_region()], ..report.clone() };
     let [spoke_links, absent] = [report, absent].map(|it| AdvertContent::SpokeLinks(it.into()));
     let present = Topology { presence, ..topology.clone() };

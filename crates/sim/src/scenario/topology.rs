@@ -152,6 +152,7 @@ impl Topology {
             seeds,
             peers: peers.transpose()?,
             reach: spec.reach,
+            is_site: spec.site,
             hints: HintsConfig {
                 remote_services: spec.remote,
                 ..hints(&scenario.gateway, spec.monitored)

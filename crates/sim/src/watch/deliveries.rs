@@ -111,7 +111,7 @@ impl World {
         {
             return;
         }
-        if self.gateway(slot).is_none_or(|(gateway, _)| gateway.has_heard_all_seeds()) {
+        if self.gateway(slot).is_none_or(|(gateway, _)| gateway.knows_sites()) {
             self.watch_mut().deliveries.informed.insert(slot);
         } else {
             let region = region.clone();

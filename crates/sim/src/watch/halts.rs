@@ -36,6 +36,8 @@ pub(crate) struct Halts {
     ending: BTreeSet<OrderId>,
     /// The hosts that have had their own policy for halts. Only the model covers them.
     selective: BTreeSet<Slot>,
+    /// The hosts that have learned who the sites are. They must know that until their files are replaced.
+    informed: BTreeSet<Slot>,
     /// The regions that last lost files when no link had carried their latest signatures abroad.
     restored_alone: BTreeSet<RegionId>,
 }
@@ -85,6 +87,7 @@ impl World {
             .flat_map(|view| view.links)
             .any(|link| link.region != region && has_carried_orders(&link));
         let halts = &mut self.watch_mut().halts;
+        halts.informed.remove(&slot);
         halts.seen.retain(|(host, _), _| *host != slot);
         if is_linked {
             halts.restored_alone.remove(&region);
@@ -126,12 +129,35 @@ impl World {
         for (slot, stop) in std::mem::take(&mut self.watch_mut().halts.unsigned) {
             self.violate_halts(slot, &format!("has accepted a halt of {stop} without an effect"));
         }
+        self.note_informed_hosts();
         let given: Vec<_> = self.watch().halts.entries().cloned().collect();
         for (position, halt) in given.iter().enumerate().filter(|(_, it)| it.order.is_stop) {
             for slot in self.slots() {
                 self.inspect_halt(slot, position, halt);
             }
         }
+    }
+
+    /// Notes the hosts whose first start is over: they have heard their peers, and a site all its seeds.
+    fn note_informed_hosts(&mut self) {
+        for slot in self.slots() {
+            let is_site = self.watch().spokes.contains(&self.config(slot).region);
+            let is_informed = self.honest_gateway(slot).is_some_and(|gateway| {
+                gateway.has_compared_list()
+                    && (!is_site || gateway.knows_sites() || gateway.has_heard_all_seeds())
+            });
+            if is_informed {
+                self.watch_mut().halts.informed.insert(slot);
+            }
+        }
+    }
+
+    /// Returns true if a host is in a site, and neither its configuration nor its files can show that.
+    fn is_unaware_site(&self, slot: Slot) -> bool {
+        let config = self.config(slot);
+        self.watch().spokes.contains(&config.region)
+            && !config.is_site
+            && !self.watch().halts.informed.contains(&slot)
     }
 
     fn inspect_halt(&mut self, slot: Slot, position: usize, halt: &OrderEntry) {
@@ -142,12 +168,6 @@ impl World {
         {
             return;
         }
-        // A gateway that has just started carries no requests, and may not know the sites yet. A site
-        // learns them from all its seeds.
-        let is_site = self.watch().spokes.contains(&self.config(slot).region);
-        let knows_sites = self
-            .honest_gateway(slot)
-            .is_some_and(|it| it.has_compared_list() && (!is_site || it.has_heard_all_seeds()));
         let is_ended = effect == OrderEffect::Ended && !self.has_only_namesake(slot, halt);
         let Watch { halts, spokes, .. } = self.watch_mut();
         let is_lifted_by_site = halts.entries().any(|it| {
@@ -164,7 +184,7 @@ impl World {
         } else if seen == Some(Seen::InForce) && is_unchallenged {
             halts.seen.remove(&(slot, position));
             self.violate_halts(slot, &format!("has lost the halt of {stop}"));
-        } else if is_ended && (knows_sites || !is_lifted_by_site) {
+        } else if is_ended && (halts.informed.contains(&slot) || !is_lifted_by_site) {
             halts.seen.insert((slot, position), Seen::Lifted);
         }
     }
@@ -183,10 +203,11 @@ impl World {
                 if [slot, peer].iter().any(|end| self.watch().halts.selective.contains(end)) {
                     continue;
                 }
-                // The halts of a spoke do not reach the other spokes, and its lifts count only there.
+                // The halts of a spoke do not reach the other spokes. It applies its own lifts only
+                // until it has learned its role.
                 let is_lifted = |stop: &Stop| {
                     let mut own = ours.orders.iter().filter(|it| it.region == ours.region);
-                    spokes.contains(&ours.region)
+                    self.is_unaware_site(*slot)
                         && own.any(|it| it.order.stop == *stop && !it.order.is_stop)
                 };
                 let is_shared = |it: &&OrderView| {
@@ -259,6 +280,7 @@ impl World {
             policy: gateway.policy(),
             removed: list.regions().filter(|region| list.is_removed(region)).collect(),
             sites: &self.watch().spokes,
+            is_unaware_site: self.is_unaware_site(slot),
             heard,
         })
     }

@@ -67,14 +67,11 @@ impl World {
         }
         self.restore_list(slot);
         let Files { orders, regions } = std::mem::take(&mut self.process_mut(slot).files);
-        let has_orders = !orders.is_empty();
-        if has_orders {
-            self.handle(slot, Event::OrdersRestored { orders });
-        }
         if !regions.is_empty() {
             self.handle(slot, Event::RegionsRestored { regions });
         }
-        if has_orders {
+        if !orders.is_empty() {
+            self.handle(slot, Event::OrdersRestored { orders });
             // Peers soon supply what the file has lost, so the next regular check would miss that.
             self.inspect_halts();
         }

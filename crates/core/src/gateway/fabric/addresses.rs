@@ -94,6 +94,7 @@ impl Gateway {
         let role = if self.gossip.awaits_seeds(self.now.mono) && !self.has_heard_a_seed() {
             GossipRole::AwaitsSeeds
         } else if self.config.peers.is_some()
+            || self.config.is_site
             || self.fabric.role.is_named_as_spoke(&self.peers, self.region())
         {
             GossipRole::Apart

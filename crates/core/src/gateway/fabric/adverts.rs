@@ -10,10 +10,7 @@ pub(crate) mod sharing;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use self::{
     exchange::{Exchange, Request},
@@ -22,7 +19,7 @@ use self::{
 };
 use crate::{
     Action, Advert, AdvertContent, AdvertDraft, AdvertKey, AdvertKind, Config, Control, GatewayId,
-    GatewayState, Now, RegionId, Route, SUSPECT_COST, Spokes,
+    GatewayState, Now, RegionId, Route, SUSPECT_COST,
     fabric::{
         database::{Database, Taken},
         hints::{GatewayHints, HintStore},
@@ -37,6 +34,7 @@ use crate::{
         },
         task::Task,
     },
+    model::sites::{SeedAgreement, Sites},
 };
 
 /// Least time between two versions of one of our adverts, so that a burst of changes becomes one
@@ -99,7 +97,7 @@ impl Adverts {
 
     pub(crate) fn reconfigure(&mut self, config: &Config) {
         self.refresh = config.periods.advert_refresh;
-        self.sharing.reconfigure(config);
+        self.sharing.sites.reconfigure(config);
         self.database.set_limit(config.limits.gateways_max);
         self.hints.set_limit(config.limits.gateways_max);
     }
@@ -126,8 +124,13 @@ impl Adverts {
         &mut self.database.roster
     }
 
-    pub(crate) fn review_sites(&mut self) -> BTreeSet<RegionId> {
-        self.database.review_sites()
+    pub(crate) const fn sites(&self) -> &Sites {
+        &self.sharing.sites
+    }
+
+    /// Updates the sites of other hubs.
+    pub(crate) fn review_sites(&mut self) {
+        self.sharing.sites.set_of_other_hubs(self.database.review_sites());
     }
 
     pub(crate) const fn task(&self) -> &Task {
@@ -144,9 +147,9 @@ impl Adverts {
         self.task.begin(now)
     }
 
-    /// Takes the notices that make this gateway a spoke. Returns true if they have changed.
-    pub(crate) fn accept_notices(&mut self, accepted: Vec<Spokes>) -> bool {
-        self.sharing.accept(accepted)
+    /// Takes what our seeds agree on. Returns true if the patterns have changed.
+    pub(crate) fn set_agreement(&mut self, agreement: SeedAgreement) -> bool {
+        self.sharing.sites.set_agreement(agreement)
     }
 
     /// Repairs stamps, refusals and the dates of absences after the wall clock has jumped.

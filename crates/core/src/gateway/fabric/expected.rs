@@ -2,15 +2,15 @@
 //! and records take it from here.
 //!
 //! A *member* is expected until an operator removes it: a listed region, one that the configuration
-//! names, or a spoke of this hub. Any other region is expected until it stops in order, or has been
-//! lost for three days.
+//! names or has a seed in, or a spoke of this hub. Any other region is expected until it stops in
+//! order, or has been lost for three days.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Absence, AbsenceCause, Control, EXPECTED_MAX, ExpectedRegion, Gateway, GatewayId, LinkId,
-    RegionId, Topology,
-    fabric::roster::{Conduct, Expected, LINKED_AFTER, Unreached},
+    RegionId, Spokes,
+    fabric::roster::{Expected, LINKED_AFTER, Unreached},
     gateway::fabric::links::send,
 };
 
@@ -25,7 +25,9 @@ impl Gateway {
     /// among them, because they may be lost by then.
     #[must_use]
     pub fn expected_regions(&self) -> Vec<ExpectedRegion> {
-        self.adverts.roster().stored(self.now.mono).collect()
+        let mut regions: Vec<_> = self.adverts.roster().stored(self.now.mono).collect();
+        regions.iter_mut().for_each(|region| self.fabric.role.seeds.store(region));
+        regions
     }
 
     /// Returns the absence of an expected region; `None` if it is reached, or not expected.
@@ -65,7 +67,7 @@ impl Gateway {
         self.region_list().member(region).is_some() && self.is_wanted(region)
     }
 
-    fn is_wanted(&self, region: &RegionId) -> bool {
+    pub(super) fn is_wanted(&self, region: &RegionId) -> bool {
         // A gateway that waits for its list shuts out all regions, but only for the moment.
         let is_shut_out = self.exclusion().is_none() && self.rules.shuts_out(region);
         region != self.region() && !is_shut_out && !self.is_apart(region)
@@ -74,7 +76,18 @@ impl Gateway {
     fn is_member(&self, region: &RegionId) -> bool {
         let is_configured =
             self.config.named_regions.contains(region) || self.config.spokes.contains(region);
-        self.is_listed(region) || (is_configured && self.is_wanted(region))
+        self.is_listed(region)
+            || self.is_configured_data_centre(region)
+            || (is_configured && self.is_wanted(region))
+    }
+
+    /// Returns true if the configuration names a data centre that this gateway is meant to reach, or
+    /// has a seed there.
+    fn is_configured_data_centre(&self, region: &RegionId) -> bool {
+        (self.config.named_regions.contains(region) || self.fabric.role.seeds.has_region(region))
+            && !self.adverts.sites().contains(region)
+            && !self.removed_regions().contains(region)
+            && self.is_wanted(region)
     }
 
     /// Checks that an operator may forget a region.
@@ -90,6 +103,10 @@ impl Gateway {
             Err("the region still has a link: stop its gateways first")
         } else if known.is_some_and(|it| it.is_claimed) {
             Err("its hub still expects it: forget it there first")
+        } else if self.is_configured_data_centre(region) {
+            Err(
+                "the configuration has this region: remove it from [identity] names and [link] seeds",
+            )
         } else {
             Ok(())
         }
@@ -121,6 +138,8 @@ impl Gateway {
         for expected in regions {
             // Our region may have taken the name of another one.
             if expected.region != self.me.region {
+                self.fabric.role.seeds.restore(&expected, &self.config);
+                self.fabric.role.task.wake();
                 self.adverts.roster_mut().merge(expected, self.now);
             }
         }
@@ -134,13 +153,18 @@ impl Gateway {
             return;
         }
         let is_for_all = |it: &ExpectedRegion| {
-            let is_site = !it.hubs.is_empty() || self.config.spokes.contains(&it.region);
+            let is_site = self.adverts.sites().contains(&it.region);
             self.is_listed(&it.region) && !is_site && !it.gateways.is_empty()
         };
         let mut absent = self.expected_regions();
         absent.retain(|it| {
             it.absence.is_some() && self.is_member(&it.region) && (is_sibling || is_for_all(it))
         });
+        // Each gateway hears these patterns from the hubs themselves.
+        for expected in &mut absent {
+            expected.agreed_sites = None;
+            expected.advertised_sites = Spokes::default();
+        }
         if !is_sibling {
             // The receiver ignores the absence, but a message without one is malformed.
             let reduce =
@@ -227,12 +251,18 @@ impl Gateway {
     /// Decides about the state of each region.
     pub(crate) fn review_roster(&mut self) {
         let before = self.absent_spokes();
-        for region in self.adverts.roster_mut().follow_names(&self.config.named_regions) {
+        for region in self.adverts.roster_mut().follow_config(&self.config, &self.fabric.role.seeds)
+        {
             self.on_forget(region);
         }
         self.fabric.routes.table(&self.me.gateway, &self.me.region);
         let claims = self.follow_hubs();
-        self.rules.orders.set_sites(self.adverts.review_sites());
+        self.adverts.review_sites();
+        self.rules.orders.set_sites(self.adverts.sites());
+        self.follow_patterns();
+        let named = self.config.named_regions.iter();
+        let named = named.filter(|region| self.is_configured_data_centre(region)).collect();
+        self.adverts.roster_mut().expect_named(named, &self.config);
         let unreached = self.unreached_regions();
         self.adverts.roster_mut().review(&unreached, &claims, &self.config, self.now);
         if self.absent_spokes() != before {
@@ -282,67 +312,14 @@ impl Gateway {
             AbsenceCause::Running
         } else if self.now.mono < expected.refused_until {
             AbsenceCause::Refused
+        } else if expected.is_only_named {
+            AbsenceCause::NeverLinked
         } else if !expected.gateways.is_empty() && expected.gateways.iter().all(leaves) {
             AbsenceCause::Stopped
         } else {
             // The adverts that showed an orderly stop expire.
             let lasts = |it: &_| matches!(it, AbsenceCause::Stopped | AbsenceCause::Unseen);
             before.filter(lasts).unwrap_or(AbsenceCause::Unreachable)
-        }
-    }
-
-    /// Notes which regions are spokes of other hubs. Returns the absences that these hubs advertise.
-    fn follow_hubs(&mut self) -> BTreeMap<RegionId, Absence> {
-        let (database, table) = (self.adverts.database(), self.fabric.routes.peek(self.region()));
-        let mut linked = BTreeMap::new();
-        let mut absent = Vec::new();
-        for (hub, of, _) in database.topologies().filter(|(.., topology)| topology.hub) {
-            let is_reached =
-                table.and_then(|it| it.gateway(hub)).is_some_and(|it| !it.is_suspect());
-            let is_trusted = is_reached && self.is_wanted(of) && !self.config.spokes.contains(of);
-            let Some(report) = database.spoke_report(hub).filter(|_| is_trusted) else { continue };
-            // A site that has just lost its power still advertises its link with the hub.
-            let off = report.absent.iter().flat_map(|it| database.gateways_of(&it.region));
-            for spoke in report.links.keys().chain(off) {
-                if let Some((region, topology)) = database.topology(spoke)
-                    && topology.adjacencies.contains_key(hub)
-                {
-                    let conduct = self.conduct_of(spoke, topology);
-                    let known = linked.entry((region.clone(), of.clone())).or_insert(conduct);
-                    *known = conduct.max(*known);
-                }
-            }
-            let others = report.absent.iter().filter(|it| {
-                !self.config.spokes.contains(&it.region) && self.is_wanted(&it.region)
-            });
-            absent.extend(others.map(|it| (of.clone(), it.clone())));
-        }
-        let roster = self.adverts.roster_mut();
-        for ((region, hub), conduct) in linked {
-            roster.on_named_as_spoke(&region, hub, conduct);
-        }
-        roster.on_claims(absent)
-    }
-
-    /// Returns the behaviour of a gateway that another hub names as its spoke.
-    fn conduct_of(&self, gateway: &GatewayId, topology: &Topology) -> Conduct {
-        let takes_dials = topology.presence.as_ref().is_none_or(|presence| presence.reach.is_all());
-        if topology.spoke {
-            return Conduct::Agrees;
-        }
-        let Some(peer) = self.peers.get(gateway) else {
-            return Conduct::Unknown;
-        };
-        let listed = self.region_list().member(peer.region());
-        let listed = listed.and_then(|region| region.gateways.get(gateway));
-        let has_address = listed.is_some_and(|listed| listed.address.is_some())
-            || self.members.dialer.answered_seeds().any(|seed| seed == gateway);
-        if self.adverts.sharing().is_our_spoke(peer) {
-            Conduct::Agrees
-        } else if has_address && takes_dials && peer.is_synchronised() {
-            Conduct::ConfiguredPeer
-        } else {
-            Conduct::Peer
         }
     }
 }

@@ -34,13 +34,16 @@ impl Gateway {
     pub(crate) fn on_link_up(&mut self, link: LinkId, hello: Hello, dialed: Option<DialTarget>) {
         self.members.dialing.wake();
         self.fabric.role.task.wake();
-        if let Some(rejection) = self.check_link(&hello) {
+        if let Some(rejection) = self.check_link(&hello, dialed.as_ref()) {
             self.on_rejected(&hello, dialed.as_ref(), rejection);
             return self.actions.push(close(link, rejection));
         }
         self.assign_name(&hello.gateway, &hello.region);
         if let Some(target) = &dialed {
             self.members.dialer.on_linked(target, &hello.gateway);
+        }
+        if let Some(DialTarget::Seed { endpoint }) = &dialed {
+            self.fabric.role.seeds.on_answered(endpoint, &hello.region, &self.config);
         }
         if !self.peers.prefers(&self.me.gateway, &hello, dialed.is_some()) {
             let peer = self.peers.get_mut(&hello.gateway);
@@ -106,14 +109,15 @@ impl Gateway {
     }
 
     /// Returns the reason if a link with this peer has to be rejected. A taken name also raises an alarm.
-    fn check_link(&mut self, hello: &Hello) -> Option<&'static str> {
+    fn check_link(&mut self, hello: &Hello, dialed: Option<&DialTarget>) -> Option<&'static str> {
         let known = self.peers.contains(&hello.gateway);
+        let is_seed = matches!(dialed, Some(DialTarget::Seed { .. }));
         if hello.gateway == self.me.gateway {
             Some("the peer has the same name as this gateway")
         } else if self.name_conflict(&hello.gateway, &hello.region, NameUse::Link).is_some() {
             self.raise_name_alarm(&hello.gateway, &hello.region);
             Some(NAME_TAKEN)
-        } else if self.is_apart(&hello.region) {
+        } else if self.is_apart(&hello.region) && !is_seed {
             Some(BOTH_SPOKES)
         } else if !known && self.peers.len() >= self.config.limits.gateways_max {
             Some("too many peers")

@@ -192,7 +192,10 @@ impl Gateway {
             })
         };
         let named = reports.iter().flat_map(|report| &report.quiet).chain(&ours);
-        named.filter(|site| self.is_known_spoke(site) && !has_other_link(site)).cloned().collect()
+        named
+            .filter(|site| self.adverts.sites().contains(site) && !has_other_link(site))
+            .cloned()
+            .collect()
     }
 
     fn may_be_away(&self, region: &RegionId) -> bool {

@@ -33,15 +33,9 @@ impl Gateway {
         topology.adjacencies.retain(|gateway, _| !is_spoke(gateway));
         topology.silent.retain(|gateway| !is_spoke(gateway));
         let quiet = self.fabric.quiet_sites.quiet();
-        let report = SpokeReport { links, absent: self.report_absent_spokes(), quiet };
+        let patterns = Some(self.config.spokes.clone());
+        let report = SpokeReport { links, absent: self.report_absent_spokes(), quiet, patterns };
         vec![AdvertContent::SpokeLinks(Arc::new(report)), AdvertContent::Topology(topology.into())]
-    }
-
-    /// Returns true if a region is a spoke, according to our configuration, our seeds or any hub.
-    pub(crate) fn is_known_spoke(&self, region: &RegionId) -> bool {
-        self.adverts.sharing().spokes().contains(region)
-            || (self.fabric.routes.is_spoke(region)
-                && !self.adverts.roster().is_data_centre(region))
     }
 
     /// Returns the advertised topology of a gateway with all its known links.

@@ -3,17 +3,14 @@
 //! A hub's configuration names the spokes, and the hub passes on nothing of one spoke to another.
 //! It also sends them a notice. A spoke accepts that only from its seeds, and only if all of them
 //! agree, because otherwise any region could separate two others. It then neither dials other spokes
-//! nor expects them back, and refuses their links.
+//! nor expects them back, and refuses their links. It keeps this role until a seed contradicts it.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     Action, AdvertDraft, AdvertKind, Control, Gateway, GatewayId, LinkId, RegionId, SpokeNotice,
     Spokes,
-    fabric::dialer::Dialer,
+    fabric::seeds::Seeds,
     gateway::{
         fabric::{adverts::sharing::Sharing, links::send, peer::Peer, peers::Peers},
         task::Task,
@@ -32,9 +29,7 @@ pub(super) const BOTH_SPOKES: &str = "both regions are spokes";
 /// This gateway's role among hubs and spokes.
 #[derive(Debug, Default)]
 pub(crate) struct Role {
-    /// The last notice of each gateway of another region that has answered at a seed. Limit: seeds.
-    seeds: BTreeMap<GatewayId, SpokeNotice>,
-
+    pub(crate) seeds: Seeds,
     /// The time over which our own spokes spread their dials.
     spread: Duration,
     /// The task that follows the notices. Depends on them, on links and on the seeds.
@@ -55,7 +50,7 @@ pub(crate) struct SpokeLink {
 impl Role {
     /// Returns true if a seed or a peer names our region as a spoke, even if others do not.
     pub(crate) fn is_named_as_spoke(&self, peers: &Peers, ours: &RegionId) -> bool {
-        let seeds = self.seeds.values().map(|notice| &notice.spokes);
+        let seeds = self.seeds.notices().map(|notice| &notice.spokes);
         let mut named = seeds.chain(peers.values().filter_map(Peer::spokes));
         named.any(|spokes| spokes.contains(ours))
     }
@@ -65,22 +60,6 @@ impl Role {
     pub(crate) fn dial_delay(&self, gateway: &GatewayId) -> Duration {
         let share = u32::try_from(fnv1a(gateway.as_str().as_bytes()) % 1024).unwrap_or_default();
         self.spread * share / 1024
-    }
-
-    /// Keeps the notice of each seed. That of a seed without a link stays as it was.
-    fn review_seed_notices(&mut self, dialer: &Dialer, peers: &Peers, ours: &RegionId) {
-        let answered: BTreeSet<&GatewayId> = dialer.answered_seeds().collect();
-        self.seeds.retain(|gateway, _| answered.contains(gateway));
-        for peer in answered.into_iter().filter_map(|gateway| peers.get(gateway)) {
-            let notice = peer.link().and_then(|link| link.spokes.notice.as_ref());
-            let Some(notice) = notice.filter(|_| peer.region() != ours) else {
-                continue;
-            };
-            // A spoke only repeats what its own seeds have sent.
-            let is_hub = !notice.spokes.contains(peer.region());
-            let notice = if is_hub { notice.clone() } else { SpokeNotice::default() };
-            self.seeds.insert(peer.hello().gateway.clone(), notice);
-        }
     }
 }
 
@@ -115,7 +94,7 @@ impl Gateway {
     /// Returns true if a seed in another region has sent its notice or its digest, or if there is no
     /// such seed.
     pub(crate) fn has_heard_a_seed(&self) -> bool {
-        !self.fabric.role.seeds.is_empty() || self.has_heard_all_seeds()
+        self.fabric.role.seeds.notices().next().is_some() || self.has_heard_all_seeds()
     }
 
     /// Returns true if an advert is not for a spoke, or is left over from a forgotten region or
@@ -123,7 +102,7 @@ impl Gateway {
     pub(crate) fn ignores(&self, draft: &AdvertDraft) -> bool {
         let is_forgotten = self.adverts.roster().has_forgotten(draft, self.now.mono)
             || self.members.has_forgotten(draft, self.now.mono);
-        (self.adverts.sharing().is_spoke() && draft.content.kind() == AdvertKind::SpokeLinks)
+        (self.knows_sites() && draft.content.kind() == AdvertKind::SpokeLinks)
             || self.is_apart(&draft.region)
             || (is_forgotten && !self.peers.contains(&draft.gateway))
     }
@@ -131,11 +110,13 @@ impl Gateway {
     /// Sends a notice over a link if one end is a spoke, or was until now. Returns true if it did.
     pub(crate) fn send_spoke_notice(&mut self, link: LinkId) -> bool {
         let Some(peer) = self.peers.at(link) else { return false };
-        let Role { seeds, spread, .. } = &self.fabric.role;
+        let is_seed =
+            self.members.dialer.answered_seeds().any(|seed| *seed == peer.hello().gateway)
+                && peer.region() != self.region();
         let notice = if self.config.spokes.contains(peer.region()) {
-            SpokeNotice { spokes: self.config.spokes.clone(), spread: *spread }
-        } else if self.adverts.sharing().is_spoke() && !seeds.contains_key(&peer.hello().gateway) {
-            SpokeNotice { spokes: self.adverts.sharing().spokes().clone(), spread: Duration::ZERO }
+            SpokeNotice { spokes: self.config.spokes.clone(), spread: self.fabric.role.spread }
+        } else if self.knows_sites() && !is_seed {
+            SpokeNotice { spokes: self.adverts.sites().patterns().clone(), spread: Duration::ZERO }
         } else {
             SpokeNotice::default()
         };
@@ -180,8 +161,8 @@ impl Gateway {
     /// Applies the spokes of a new configuration.
     pub(crate) fn reconfigure_spokes(&mut self, before: &Spokes) {
         self.fabric.role.task.wake();
+        self.fabric.role.seeds.reconfigure(&self.config);
         if self.config.spokes != *before {
-            self.rules.orders.wake();
             self.announce_spokes();
         }
     }
@@ -209,20 +190,20 @@ impl Gateway {
             return;
         }
         self.gossip.wake();
-        self.fabric.role.review_seed_notices(&self.members.dialer, &self.peers, &self.me.region);
-        let seeds = &self.fabric.role.seeds;
-        let names_us = |notice: &SpokeNotice| notice.spokes.contains(self.region());
-        let spreads = seeds.values().filter(|notice| names_us(notice)).map(|notice| notice.spread);
-        let spread = spreads.max().unwrap_or_default();
-        let is_spoke = self.is_spoke_so_far() && self.has_heard_all_seeds();
-        let notices = seeds.values().filter(|_| is_spoke);
-        let mut accepted: Vec<Spokes> = notices.map(|notice| notice.spokes.clone()).collect();
-        accepted.dedup();
+        self.fabric.role.seeds.follow(|seed| {
+            let peer = self.peers.get(self.members.dialer.answered_at(seed)?)?;
+            peer.link()?.spokes.notice.as_ref()
+        });
+        let notices = self.fabric.role.seeds.notices();
+        let of_hubs = notices.filter(|notice| notice.spokes.contains(self.region()));
+        let spread = of_hubs.map(|notice| notice.spread).max().unwrap_or_default();
         self.members.dialer.set_spread(spread.min(SPREAD_MAX));
-        let was_spoke = self.adverts.sharing().is_spoke();
-        self.rules.orders.set_notices(&accepted);
-        let has_changed = self.adverts.accept_notices(accepted);
-        if self.adverts.sharing().is_spoke() {
+        let was_spoke = self.knows_sites();
+        let has_heard_all = self.has_heard_all_seeds();
+        let agreement = self.fabric.role.seeds.agree(&self.config, has_heard_all);
+        let has_changed = self.adverts.set_agreement(agreement);
+        self.rules.orders.set_sites(self.adverts.sites());
+        if self.knows_sites() {
             self.end_sessions_with_other_spokes();
             self.forget_other_spokes();
         }
@@ -236,21 +217,23 @@ impl Gateway {
         }
     }
 
-    /// Returns true if seeds have answered, and each of them names our region as a spoke. A seed that
-    /// is still silent may contradict them.
-    pub(crate) fn is_spoke_so_far(&self) -> bool {
-        let seeds = &self.fabric.role.seeds;
-        self.config.spokes.is_empty()
-            && !seeds.is_empty()
-            && seeds.values().all(|notice| notice.spokes.contains(self.region()))
+    /// Returns true if our region is a site, and has the patterns of its hubs.
+    #[must_use]
+    pub fn knows_sites(&self) -> bool {
+        self.adverts.sites().has_agreement()
     }
 
-    /// Returns true if each seed has answered, and has sent its notice if it has one. Otherwise the
-    /// fastest seed would decide alone.
+    /// Returns true if our region is a site, or will be one unless a silent seed contradicts.
+    pub(crate) fn may_be_site(&self) -> bool {
+        self.adverts.sites().contains(self.region())
+            || (self.config.spokes.is_empty() && self.fabric.role.seeds.all_name(self.region()))
+    }
+
+    /// Returns true if each seed has answered, and has sent its notice if it has one.
     pub fn has_heard_all_seeds(&self) -> bool {
         let dialer = &self.members.dialer;
-        let is_heard = |seed| self.fabric.role.seeds.contains_key(seed) || self.is_sibling(seed);
-        !dialer.has_silent_seed() && dialer.answered_seeds().all(is_heard)
+        let mut unheard = self.fabric.role.seeds.without_notice();
+        !dialer.has_silent_seed() && !unheard.any(|seed| dialer.answered_at(seed).is_some())
     }
 
     /// Sends new notices. Other adverts may now be shared on their links, so digests follow.
@@ -290,6 +273,6 @@ impl Gateway {
 
     /// Returns true if this is another spoke, which this gateway is not meant to know.
     pub fn is_apart(&self, region: &RegionId) -> bool {
-        self.adverts.sharing().is_other_spoke(region)
+        self.adverts.sites().is_apart(region)
     }
 }

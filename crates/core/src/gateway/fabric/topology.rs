@@ -182,7 +182,7 @@ impl Gateway {
             carriers: Carriers::of(self.policy()),
             presence: Some(self.presence()),
             hub: false,
-            spoke: self.adverts.sharing().is_spoke(),
+            spoke: self.adverts.sites().contains(self.region()),
             troubles: self.local.troubles.clone(),
             broken_connections: self.local.broken_connections,
         }

@@ -48,7 +48,7 @@ impl Gateway {
             gateways,
             regions,
             never_joined,
-            spokes: self.adverts.sharing().spokes().clone(),
+            spokes: self.adverts.sites().patterns().clone(),
             queues: queues.collect(),
             hints: self.hint_views(),
             interest: self.interest_view(),
@@ -318,7 +318,7 @@ impl Gateway {
             suspect: route.is_some_and(Route::is_suspect),
             native: *region != self.me.region && self.local.beacons.is_native(region),
             transit: self.fabric.routes.graph().allows_transit(region),
-            spoke: self.is_known_spoke(region) || self.is_away(region),
+            spoke: self.adverts.sites().contains(region) || self.is_away(region),
             absence: self.absence(region),
             troubles: self.troubles(region),
         }

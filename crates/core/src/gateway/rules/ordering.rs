@@ -87,7 +87,7 @@ impl Gateway {
     /// Returns a region whose halt this gateway may not lift because it is a spoke. It does not wait for
     /// silent seeds: until they answer, a data centre may not know it as a site, and accept its lift.
     fn halting_beyond_spoke(&self, stop: &Stop) -> Option<RegionId> {
-        if !self.is_spoke_so_far() || self.policy().halts != Halts::Shared {
+        if !self.may_be_site() || self.policy().halts != Halts::Shared {
             return None;
         }
         let mut halting = self.rules.orders.store().halting(stop);
@@ -101,6 +101,7 @@ impl Gateway {
             region: self.region(),
             policy: self.policy(),
             spokes: &self.config.spokes,
+            is_site: self.config.is_site,
             removed: self.removed_regions(),
         }
     }
@@ -221,7 +222,6 @@ impl Gateway {
         let before = self.rules.orders.in_force().clone();
         let input = ReviewInput {
             policy: self.rules.policing.policy(),
-            spokes: &self.config.spokes,
             is_linked: self.has_compared_with_other_region(),
             now: Now { unix, ..self.now },
         };

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
-    Action, Now, OrderEntry, OrderGiven, OrderKey, OrderView, RegionId, Spokes, Stop,
-    model::{policy::Policy, steady_clock::SteadyClock},
+    Action, Now, OrderEntry, OrderGiven, OrderKey, OrderView, RegionId, Stop,
+    model::{policy::Policy, sites::Sites, steady_clock::SteadyClock},
     rules::orders::{ActiveOrders, OrderRefusal, OrderStore},
 };
 
@@ -41,8 +41,6 @@ pub(crate) struct OrderState {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReviewInput<'a> {
     pub(crate) policy: &'a Policy,
-    /// The spokes of this hub.
-    pub(crate) spokes: &'a Spokes,
     /// True if this gateway would learn of a lift in another region.
     pub(crate) is_linked: bool,
     /// The time, with the wall clock of [`OrderState::read_clock`].
@@ -92,14 +90,9 @@ impl OrderState {
         self.stale = true;
     }
 
-    /// Takes the spokes of other hubs, whose lifts end only their own halts.
-    pub(crate) fn set_sites(&mut self, sites: BTreeSet<RegionId>) {
+    /// Takes the sites, whose lifts end only their own halts.
+    pub(crate) fn set_sites(&mut self, sites: &Sites) {
         self.stale |= self.store.set_sites(sites);
-    }
-
-    /// Takes the spokes that the seeds of this site name. Their lifts end only their own halts too.
-    pub(crate) fn set_notices(&mut self, notices: &[Spokes]) {
-        self.stale |= self.store.set_notices(notices);
     }
 
     /// Notes the date of an advert that a peer in another region has just made.
@@ -181,8 +174,7 @@ impl OrderState {
 
     /// Works out which orders are in force. Returns the keys that peers have to be offered.
     pub(crate) fn review(&mut self, input: ReviewInput<'_>) -> Vec<OrderKey> {
-        let ReviewInput { policy, spokes, is_linked, now } = input;
-        self.store.set_spokes(spokes);
+        let ReviewInput { policy, is_linked, now } = input;
         let changed = self.store.review(policy, now.unix);
         if is_linked {
             self.store.note_compared();
@@ -226,12 +218,7 @@ mod tests {
     use crate::testing::at;
 
     fn review(state: &mut OrderState, now: Now) -> Vec<OrderKey> {
-        state.review(ReviewInput {
-            policy: &Policy::default(),
-            spokes: &Spokes::default(),
-            is_linked: true,
-            now,
-        })
+        state.review(ReviewInput { policy: &Policy::default(), is_linked: true, now })
     }
 
     /// Returns a state with a halt of a minute, and that halt before it is signed.

@@ -158,7 +158,7 @@ fn a_gateway_reports_at_once_to_its_siblings_that_it_forwards() {
 
 #[test]
 fn named_region_is_expected_after_its_stop_until_its_name_is_removed() {
-    let named_regions = ["eu", "us", "unseen"].map(|name| name.parse().unwrap()).into();
+    let named_regions = ["eu", "us"].map(|name| name.parse().unwrap()).into();
     let mut bench = Bench::with(Config { named_regions, ..config("eu", "eu-1") });
     let mut leaving = topology_of("us-1", "us", "eu-1");
     leaving.draft.stamp.version = 2;
@@ -186,4 +186,69 @@ fn explanation_fails_as_soon_as_the_region_is_lost() {
         assert_eq!(regions.iter().any(crate::RegionView::is_lost), is_lost);
         assert_eq!(bench.gateway.explain(&query, bench.now()).unwrap().is_deliverable(), !is_lost);
     }
+}
+
+fn naming(regions: &[&str]) -> Config {
+    let named_regions = regions.iter().map(|name| name.parse().unwrap()).collect();
+    Config { named_regions, ..config("eu", "eu-1") }
+}
+
+#[test]
+fn named_region_that_never_linked_is_missed_until_its_name_is_removed() {
+    let mut bench = Bench::with(naming(&["eu", "us", "ap"]));
+
+    assert_eq!(ping(&mut bench), [DropReason::NoRoute]);
+    let cause = reach::ask(&bench, &[]).regions["ap"].obstacle.clone().unwrap().cause;
+    assert!(cause.contains("install") && cause.contains("remove"), "{cause}");
+    assert!(bench.gateway.may_forget(&"ap".parse().unwrap()).is_err());
+    assert_eq!(bench.gateway.expected_regions().len(), 1, "only us is stored");
+
+    bench.handle(Event::Reconfigured { config: Box::new(naming(&["eu", "us"])) });
+    assert!(!reach::ask(&bench, &[]).regions.contains_key("ap"));
+}
+
+#[test]
+fn named_region_that_is_shut_out_is_not_expected() {
+    let mut bench = Bench::with(naming(&["ap"]));
+    let shut_out = ["ap".parse().unwrap()].into();
+    let policy = Box::new(crate::policy::Policy { shut_out, ..Default::default() });
+
+    bench.handle(Event::PolicyApplied { policy });
+
+    assert_eq!(bench.gateway.absence(&"ap".parse().unwrap()), None);
+}
+
+#[test]
+fn stored_state_of_a_named_region_replaces_the_assumed_one() {
+    let mut bench = Bench::unlinked(naming(&["us"]));
+
+    bench.handle(Event::RegionsRestored { regions: Bench::new().gateway.expected_regions() });
+
+    let absence = bench.gateway.absence(&"us".parse().unwrap()).unwrap();
+    assert_eq!(absence.cause, crate::AbsenceCause::Unseen);
+}
+
+#[test]
+fn region_of_a_seed_is_expected_after_its_stop_until_the_seed_is_removed() {
+    let endpoint: crate::Endpoint = "us-1:7440".parse().unwrap();
+    let seeded = Config { seeds: vec![endpoint.clone()], ..config("eu", "eu-1") };
+    let mut bench = Bench::with(seeded.clone());
+    // The seed answers with an older incarnation, so the first link is kept.
+    let dialed = Some(DialTarget::Seed { endpoint });
+    bench.handle(Event::LinkUp { link: LinkId(9), peer: hello("us", "us-1", 4), dialed });
+    let mut leaving = topology_of("us-1", "us", "eu-1");
+    leaving.draft.stamp.version = 2;
+    place_of(&mut leaving).state = GatewayState::Draining;
+    hear(&mut bench, vec![leaving]);
+    lose(&mut bench, 1);
+    assert_eq!(collectives_of_us(&restarted(&bench)), None, "a restart without the seed");
+
+    let regions = bench.gateway.expected_regions();
+    let mut bench = Bench::unlinked(seeded);
+    bench.handle(Event::RegionsRestored { regions });
+    bench.wait(30 * DAY);
+    assert_eq!(collectives_of_us(&bench).unwrap(), ["mcollective"]);
+
+    bench.handle(Event::Reconfigured { config: Box::new(config("eu", "eu-1")) });
+    assert_eq!(collectives_of_us(&bench), None);
 }

@@ -281,8 +281,8 @@ fn hub_excuses_only_its_own_spokes() {
 }
 
 /// Returns true if `dc` takes a region for a site, whose lifts end no halts.
-fn is_site_at_dc(net: &mut Net, name: &str) -> bool {
-    net.gateways.get_mut("dc").unwrap().adverts.review_sites().contains(&region(name))
+fn is_site_at_dc(net: &Net, name: &str) -> bool {
+    net.gateways["dc"].adverts.sites().contains(&region(name))
 }
 
 /// Adds `south`, which `dc` knows as a data centre before the hub's pattern matches it.
@@ -306,7 +306,7 @@ fn data_centre_that_stops_does_not_become_the_site_of_another_hub() {
         net.run(15);
         assert_eq!(state(&net, "hub", "south"), "away");
         assert_ne!(state(&net, "dc", "south"), "away");
-        assert!(!is_site_at_dc(&mut net, "south"));
+        assert!(!is_site_at_dc(&net, "south"));
 
         let regions = net.gateways["dc"].expected_regions();
         net.cut("dc");
@@ -314,7 +314,7 @@ fn data_centre_that_stops_does_not_become_the_site_of_another_hub() {
         net.handle("dc", Event::RegionsRestored { regions });
         net.link("hub", "dc");
         net.run(10);
-        assert!(!is_site_at_dc(&mut net, "south"), "after a restart");
+        assert!(!is_site_at_dc(&net, "south"), "after a restart");
     }
 }
 
@@ -329,7 +329,7 @@ fn data_centre_becomes_a_site_if_it_agrees() {
     let link = dc.peers.current_links()[0];
     let message = Control::Adverts { adverts: vec![agreeing], answered: false };
     dc.handle(Event::Link(LinkFact::FromPeer { link, message }), now);
-    assert!(is_site_at_dc(&mut net, "south"));
+    assert!(is_site_at_dc(&net, "south"));
 }
 
 #[test]
@@ -337,7 +337,7 @@ fn site_that_dials_a_data_centre_and_keeps_silent_stays_a_site() {
     let mut net = star(hub);
     net.link("dc", "s1");
     net.run(10);
-    assert!(is_site_at_dc(&mut net, "s1"));
+    assert!(is_site_at_dc(&net, "s1"));
 }
 
 #[test]
@@ -414,4 +414,34 @@ fn clone_raises_an_alarm_but_a_restart_with_an_old_clock_does_not() {
         };
         assert_eq!([dial(2), dial(3)], [false, is_clone]);
     }
+}
+
+#[test]
+fn named_site_is_not_expected_before_it_has_joined() {
+    let name_all =
+        |config: &mut Config| config.named_regions = ["hub", "s1", "s9", "ap"].map(region).into();
+    let mut net = Net::default();
+    net.start("hub", |config| {
+        hub(config);
+        name_all(config);
+    });
+    net.start("s1", |_| {});
+    net.link("hub", "s1");
+    net.run(10);
+    stop(&mut net, "s1");
+    net.run(300);
+    net.start("dc", name_all);
+    net.link("hub", "dc");
+    net.run(10);
+
+    for at in ["hub", "dc"] {
+        let states = ["s1", "s9", "ap"].map(|of| state(&net, at, of));
+        assert_eq!(states, ["away", "unknown", "lost"], "{at}");
+    }
+
+    let regions = net.gateways["dc"].expected_regions();
+    kill(&mut net, "hub");
+    net.start("dc", name_all);
+    net.handle("dc", Event::RegionsRestored { regions });
+    assert_eq!(state(&net, "dc", "s9"), "unknown", "after a restart without the hub");
 }

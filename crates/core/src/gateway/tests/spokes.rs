@@ -193,3 +193,95 @@ fn hub_reports_silence_on_the_link_itself() {
     receive(&mut bench, LINK, Control::Unheard(true));
     assert!(bench.gateway.is_suspect(&"us-1".parse().unwrap()));
 }
+
+/// Returns a gateway that starts with the files of one whose seeds have sent these patterns.
+fn restarted_site(of_hub: &[&str], of_dc: &[&str]) -> Bench {
+    let mut before = site();
+    for (link, region, patterns) in [(LINK, "hub", of_hub), (OTHER, "dc", of_dc)] {
+        let gateway = format!("{region}-1");
+        let adverts = vec![topology_of(&gateway, region, "eu-1"), offer_of(&gateway, region)];
+        receive(&mut before, link, Control::Adverts { adverts, answered: true });
+        notify(&mut before, link, patterns);
+    }
+    let file = serde_json::to_string(&before.gateway.expected_regions()).unwrap();
+    let mut bench = Bench::unlinked(before.gateway.config.clone());
+    bench.handle(Event::RegionsRestored { regions: serde_json::from_str(&file).unwrap() });
+    bench
+}
+
+/// Lets the seed of a region answer without a notice.
+fn contradict(bench: &mut Bench, region: &str) {
+    let dialed = Some(DialTarget::Seed { endpoint: format!("{region}-1:7440").parse().unwrap() });
+    let peer = hello(region, &format!("{region}-1"), 5);
+    bench.handle(Event::LinkUp { link: OTHER, peer, dialed });
+    receive(bench, OTHER, Control::Digest(Vec::new()));
+}
+
+fn reconfigure(bench: &mut Bench, change: impl FnOnce(&mut Config)) {
+    let mut config = Box::new(bench.gateway.config.clone());
+    change(&mut config);
+    bench.handle(Event::Reconfigured { config });
+}
+
+#[test]
+fn site_keeps_its_role_over_a_restart_until_a_seed_contradicts() {
+    let mut bench = restarted_site(&["eu", "ap"], &["eu", "ap"]);
+    assert!(bench.gateway.is_apart(&"ap".parse().unwrap()));
+
+    contradict(&mut bench, "dc");
+
+    assert!(!bench.gateway.may_be_site());
+    assert!(bench.gateway.expected_regions().iter().all(|region| region.agreed_sites.is_none()));
+}
+
+#[test]
+fn role_on_which_the_seeds_disagree_is_not_stored() {
+    assert!(!restarted_site(&["eu", "ap"], &[]).gateway.may_be_site());
+}
+
+#[test]
+fn new_seed_can_contradict_the_stored_patterns_that_match_it() {
+    let mut bench = restarted_site(&["eu", "ap"], &["eu", "ap"]);
+    reconfigure(&mut bench, |config| config.seeds.push("ap-1:7440".parse().unwrap()));
+    assert!(bench.gateway.knows_sites(), "a silent seed changes nothing");
+
+    contradict(&mut bench, "ap");
+
+    assert!(!bench.gateway.may_be_site());
+}
+
+#[test]
+fn declared_site_lifts_no_halt_of_a_hub_until_it_is_promoted() {
+    let mut bench = site();
+    let lift = halt_by_hub(&mut bench);
+
+    for is_site in [true, false] {
+        reconfigure(&mut bench, |config| config.is_site = is_site);
+        assert_eq!(bench.gateway.may_order(&lift).is_err(), is_site);
+    }
+}
+
+#[test]
+fn declared_site_does_not_wait_for_a_silent_seed() {
+    let mut bench = site_with(&[(LINK, "hub")]);
+    reconfigure(&mut bench, |config| config.is_site = true);
+
+    notify(&mut bench, LINK, &["eu", "ap"]);
+
+    assert!(!knows_ap(&bench));
+}
+
+#[test]
+fn halt_that_a_site_has_lifted_returns_when_it_learns_its_role() {
+    let mut bench = site();
+    let order = Box::new(halt_by_hub(&mut bench));
+    let is_halted = |bench: &Bench| bench.gateway.orders().iter().any(|view| view.holds);
+    bench.handle(Event::Ordered { order });
+    assert!(!is_halted(&bench));
+
+    for link in [LINK, OTHER] {
+        notify(&mut bench, link, &["eu"]);
+    }
+
+    assert!(is_halted(&bench));
+}

@@ -1,14 +1,10 @@
 //! The regions whose orders count at one gateway.
 
-use std::collections::BTreeSet;
-
-use crate::{
-    Spokes,
-    model::{
-        id::RegionId,
-        order::{OrderEntry, Stop},
-        policy::{Halts, Policy},
-    },
+use crate::model::{
+    id::RegionId,
+    order::{OrderEntry, Stop},
+    policy::{Halts, Policy},
+    sites::Sites,
 };
 
 /// The settings that decide whose orders count.
@@ -16,12 +12,7 @@ use crate::{
 pub(super) struct Following<'a> {
     pub(super) ours: &'a RegionId,
     pub(super) policy: &'a Policy,
-    /// The spokes of this hub.
-    pub(super) spokes: &'a Spokes,
-    /// The spokes of other hubs.
-    pub(super) sites: &'a BTreeSet<RegionId>,
-    /// The spokes that the seeds of this site name. It is empty at other gateways.
-    pub(super) notices: &'a [Spokes],
+    pub(super) sites: &'a Sites,
 }
 
 impl Following<'_> {
@@ -44,18 +35,14 @@ impl Following<'_> {
         counts && entry.suppliers.iter().all(is_followed)
     }
 
-    /// Returns true if an order can end the halts of other regions here. That of a spoke cannot,
-    /// because it does not reach the other spokes.
-    pub(super) fn lifts_for_all(self, entry: &OrderEntry) -> bool {
-        self.is_shared(&entry.order.stop)
-            && self.follows(entry)
-            && !entry.sources().any(|region| self.is_other_spoke(region))
-    }
-
-    fn is_other_spoke(self, region: &RegionId) -> bool {
-        self.spokes.contains(region)
-            || self.sites.contains(region)
-            || Spokes::all_separate(self.notices, self.ours, region)
+    /// Returns true if an order can end the halt of another region here. That of a site cannot,
+    /// because it does not reach the other sites.
+    pub(super) fn may_lift(self, lift: &OrderEntry, halt: &OrderEntry) -> bool {
+        // A site may have another site's halt from before it knew its role. That site's lift can
+        // no longer arrive, so ours has to count.
+        let is_stranded = self.sites.is_apart(&halt.region);
+        let counts = |region| !self.sites.contains(region) || (region == self.ours && is_stranded);
+        self.is_shared(&lift.order.stop) && self.follows(lift) && lift.sources().all(counts)
     }
 
     /// Returns true if the orders of all regions about this matter count together.

@@ -181,7 +181,7 @@ impl Matter {
             return None;
         }
         let mut lifts =
-            self.entries().filter(|lift| names(lift, halt) && following.lifts_for_all(lift));
+            self.entries().filter(|lift| names(lift, halt) && following.may_lift(lift, halt));
         // Later orders of the lifting region repeat the name, but have other operators.
         if let Some(noted) = &halt.notes.lifted_by
             && lifts.clone().any(|lift| lift.region == noted.id.region)
@@ -241,7 +241,7 @@ impl Matter {
     ) -> bool {
         self.could_hold(halt, unix)
             && following.follows(halt)
-            && !self.entries().any(|lift| names(lift, halt) && following.lifts_for_all(lift))
+            && !self.entries().any(|lift| names(lift, halt) && following.may_lift(lift, halt))
     }
 
     /// Returns true if an order stops its matter wherever no lift of another region counts.

@@ -50,8 +50,8 @@ impl OrderStore {
     /// Returns the halts that are not in force under `policy`, and would be after a change.
     pub(crate) fn returning(&self, policy: &Policy, then: HaltSettings<'_>) -> Vec<OrderView> {
         let before = self.settings(policy);
-        let after =
-            Following { ours: then.region, policy: then.policy, spokes: then.spokes, ..before };
+        let sites = self.sites.under(then);
+        let after = Following { ours: then.region, policy: then.policy, sites: &sites };
         let mut returning = Vec::new();
         for (_, matter) in self.matters.iter().filter(|(stop, _)| stop.is_halt()) {
             let mut seen: BTreeSet<_> =

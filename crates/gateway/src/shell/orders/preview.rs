@@ -29,8 +29,13 @@ impl Shell {
         let refused = core.regions.iter().flat_map(|settings| &settings.refuse);
         let removed = list.regions().filter(|region| list.is_removed(region)).chain(refused);
         let removed = removed.filter(|region| **region != core.region).cloned().collect();
-        let then =
-            HaltSettings { region: &core.region, policy, spokes: &core.spokes, removed: &removed };
+        let then = HaltSettings {
+            region: &core.region,
+            policy,
+            spokes: &core.spokes,
+            is_site: core.is_site,
+            removed: &removed,
+        };
         self.core.returning_halts(then).iter().map(warn_of_return).collect()
     }
 }

@@ -45,6 +45,7 @@ impl Draw {
             gateways: Some(self.chance.within(1..=2)),
             peers: is_closed.then(|| vec![hub.to_owned()]),
             reach: if is_closed { Reach::Siblings } else { Reach::All },
+            site: is_closed && !is_earlier,
             release: is_earlier.then_some(Release::V0_4),
             ..RegionSpec::default()
         }

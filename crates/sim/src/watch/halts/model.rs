@@ -30,6 +30,8 @@ pub(super) struct Observer<'a> {
     pub(super) region: &'a RegionId,
     pub(super) policy: &'a Policy,
     pub(super) sites: &'a Spokes,
+    /// True if the gateway is in a site that is not declared, and has never heard all its seeds.
+    pub(super) is_unaware_site: bool,
     /// The regions that the gateway's list has removed.
     pub(super) removed: BTreeSet<&'a RegionId>,
     pub(super) heard: Vec<Heard<'a>>,
@@ -62,14 +64,13 @@ impl Observer<'_> {
         ends
     }
 
-    /// Returns true if this is a site that has tried to lift another region's halt. That succeeds, for
-    /// the site alone, only while it does not know that it is one.
+    /// Returns true if a first start decides about the effect of this site's lift. Either the site does
+    /// not know its role yet, or it has got the halt from another site at that time.
     pub(super) fn is_undecided(&self) -> bool {
-        self.sites.contains(self.region)
-            && self
-                .own()
-                .flat_map(|command| &command.ends)
-                .any(|ended| ended.region != *self.region)
+        self.own().flat_map(|command| &command.ends).any(|ended| {
+            (self.is_unaware_site && ended.region != *self.region)
+                || self.sites.separates(self.region, &ended.region)
+        })
     }
 
     fn own(&self) -> impl Iterator<Item = &Command> {
