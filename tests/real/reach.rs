@@ -1,6 +1,7 @@
 //! Exit code 0 means that every region got the request, also for a user without admin rights.
 
 mod counted;
+mod expected;
 pub(crate) mod user;
 
 use std::{cell::Cell, fs, path::Path, time::Duration};

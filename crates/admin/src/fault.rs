@@ -9,7 +9,9 @@ mod line;
 
 use std::time::Duration;
 
-use antiphon_core::{Alarm, BucketName, GatewayId, GatewayState, LinkView, RegionId, RegionView};
+use antiphon_core::{
+    Alarm, BucketName, GatewayId, GatewayState, LinkView, NodeLoss, RegionId, RegionView,
+};
 use antiphon_identity::ExpiryStage;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -107,6 +109,8 @@ pub enum Fault<'a> {
     DeadConnection(&'a RegionView),
     /// The broker cluster of this region is split.
     ClusterSplit(&'a RegionView),
+    /// This region has suddenly lost most of its nodes.
+    NodesLost(&'a RegionView, NodeLoss),
     /// An alarm of the state machine, or a subscription that the broker denies.
     Alarm(&'a Alarm),
 }
@@ -128,6 +132,7 @@ impl Fault<'_> {
         "two-clusters",
         "cluster-split",
         "dead-connection",
+        "nodes-lost",
         "duplicate-gateway",
         "misplaced-gateway",
         "origin-unsigned",
@@ -156,6 +161,9 @@ impl Fault<'_> {
             // The gateways of other regions would raise the same alert again.
             Self::DeadConnection(view) => view.ours.then_some("dead-connection"),
             Self::ClusterSplit(view) => view.ours.then_some("cluster-split"),
+            Self::NodesLost(view, loss) => {
+                (view.ours && loss.is_unannounced).then_some("nodes-lost")
+            }
             Self::NotRenewed { .. } => Some("certificate-not-renewed"),
             Self::NotAudited { .. } => Some("audit-log-not-written"),
             Self::AuditDisplaced(_) => Some("audit-log-full"),
@@ -204,7 +212,11 @@ impl Fault<'_> {
     /// Returns true if it is only advice about a setup that works, which changes no exit code.
     #[must_use]
     pub const fn is_advice(&self) -> bool {
-        matches!(self, Self::DnsSlow(SlowLookUp { answered_after: Some(_), .. }))
+        matches!(
+            self,
+            Self::DnsSlow(SlowLookUp { answered_after: Some(_), .. })
+                | Self::NodesLost(_, NodeLoss { is_unannounced: false, .. })
+        )
     }
 
     /// Returns its severity for the gateway that has it.
@@ -217,12 +229,14 @@ impl Fault<'_> {
             // A failing renewal becomes a problem when half of the time that was left has passed.
             Self::NotRenewed { lasted, left, .. } if lasted >= left => Severity::Problem,
             Self::Disagreement(it) if it.is_foreign_list => Severity::Warning,
+            Self::NodesLost(_, loss) if !loss.is_unannounced => Severity::Warning,
             Self::BrokerDown { .. }
             | Self::NotJoined
             | Self::Outdated(_)
             | Self::NoRoute(_)
             | Self::DeadConnection(_)
             | Self::ClusterSplit(_)
+            | Self::NodesLost(..)
             | Self::MonitorSlow(_)
             | Self::Disagreement(_)
             | Self::OwnHaltUnproven(_)

@@ -116,6 +116,9 @@ pub struct TraceQuery {
 pub struct ForgetQuery {
     /// The region.
     pub region: RegionId,
+    /// True if the gateway is in that region, and only stops expecting the nodes that it has lost.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_nodes: bool,
     /// The operator, for the audit log.
     pub by: String,
 }

@@ -105,7 +105,7 @@ pub use model::snapshot::{
 };
 pub use model::spokes::{SPOKE_PATTERNS_MAX, SpokeLinks, SpokeNotice, SpokeReport, Spokes};
 pub use model::tally::{Tally, TallyKey, UnitKind};
-pub use model::troubles::{BrokerPing, BrokerTroubles};
+pub use model::troubles::{BrokerPing, BrokerTroubles, NodeLoss, StoredCensus};
 
 /// The NATS header that marks messages which come out of the fabric. Its value is
 /// `<region>.<gateway>`, the gateway where the message entered the fabric.

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use antiphon_core::{
-    AdvertContent, AdvertDraft, BrokerTroubles, Contact, GatewayId, Incarnation, Offer, OriginKey,
-    Presence, Reach, SpokeNotice, SpokeReport, Stamp, Topology, policy::Carriers,
+    AdvertContent, AdvertDraft, BrokerTroubles, Contact, GatewayId, Incarnation, NodeLoss, Offer,
+    OriginKey, Presence, Reach, SpokeNotice, SpokeReport, Stamp, Topology, policy::Carriers,
 };
 
 use crate::{
@@ -148,6 +148,11 @@ impl From<&BrokerTroubles> for v1::BrokerTroubles {
             lost_gateways: troubles.lost_gateways.iter().map(ToString::to_string).collect(),
             split_servers: troubles.split_servers.iter().cloned().collect(),
             split_gateways: troubles.split_gateways.iter().map(ToString::to_string).collect(),
+            node_loss: troubles.node_loss.map(|loss| v1::NodeLoss {
+                nodes: loss.nodes,
+                since_s: loss.since.as_secs(),
+                unannounced: loss.is_unannounced,
+            }),
         }
     }
 }
@@ -160,6 +165,11 @@ impl TryFrom<v1::BrokerTroubles> for BrokerTroubles {
             lost_gateways: names("lost_gateways", &troubles.lost_gateways, Self::NAMES_MAX)?,
             split_servers: Self::server_names(&troubles.split_servers),
             split_gateways: names("split_gateways", &troubles.split_gateways, Self::NAMES_MAX)?,
+            node_loss: troubles.node_loss.map(|loss| NodeLoss {
+                is_unannounced: loss.unannounced,
+                nodes: loss.nodes,
+                since: Duration::from_secs(loss.since_s),
+            }),
         })
     }
 }

@@ -66,6 +66,7 @@ impl Report {
         for view in &core.regions {
             faults.extend(view.troubles.has_lost_gateway().then_some(Fault::DeadConnection(view)));
             faults.extend(view.troubles.is_split().then_some(Fault::ClusterSplit(view)));
+            faults.extend(view.troubles.node_loss.map(|loss| Fault::NodesLost(view, loss)));
         }
         for (name, status) in &daemon.buckets {
             faults.extend(status.is_stalled().then_some(Fault::BucketStalled(name, status)));

@@ -177,6 +177,15 @@ pub(super) const CHECKS: &[Check] = &[
         ),
         test: Test::Running(splits),
     },
+    Check {
+        code: "BROK-042",
+        title: "No data centre has suddenly lost its nodes",
+        meaning: "Over nine tenths of a data centre's nodes have left its broker without a shutdown \
+                  event, so commands miss them. If its gateways cannot read these events, this is \
+                  only advice, and changes no exit code.",
+        next: Advice::hint("look at the log of a node, and at the firewall before the broker"),
+        test: Test::Running(lost_nodes),
+    },
 ];
 
 fn dead_connections(evidence: &Evidence) -> Outcome {
@@ -194,6 +203,11 @@ fn dead_connections(evidence: &Evidence) -> Outcome {
 fn splits(evidence: &Evidence) -> Outcome {
     let findings = distinct(evidence, |fault| matches!(fault, Fault::ClusterSplit(_)));
     Outcome::of(findings, "no split is known".to_owned())
+}
+
+fn lost_nodes(evidence: &Evidence) -> Outcome {
+    let findings = distinct(evidence, |fault| matches!(fault, Fault::NodesLost(..)));
+    Outcome::of(findings, "no loss is known".to_owned())
 }
 
 /// Returns each selected fault once, although the gateways of all regions report it.

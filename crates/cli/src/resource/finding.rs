@@ -251,8 +251,23 @@ fn describe(fault: &Fault<'_>, settings: &Settings) -> String {
             human::list(&view.troubles.lost_gateways)
         ),
         Fault::ClusterSplit(view) => describe_split(view),
+        Fault::NodesLost(view, loss) => describe_node_loss(view, loss),
         Fault::Alarm(alarm) => describe_alarm(alarm),
     }
+}
+
+fn describe_node_loss(view: &antiphon_core::RegionView, loss: antiphon_core::NodeLoss) -> String {
+    let region = &view.region;
+    let cause = if loss.is_unannounced {
+        "they announced no stop, so check their connections to the broker"
+    } else {
+        "its gateways cannot read shutdown events, so the nodes may have stopped in order"
+    };
+    format!(
+        "region {region} has suddenly lost most of its {} nodes: {cause}. If that is intended, run \
+         in {region}: antiphon region forget {region} --nodes",
+        loss.nodes
+    )
 }
 
 fn describe_split(view: &antiphon_core::RegionView) -> String {

@@ -6,6 +6,7 @@ mod connections;
 pub(crate) mod fair_queue;
 pub(crate) mod joins;
 pub(crate) mod lookups;
+mod node_loss;
 mod observing;
 pub(crate) mod queue_groups;
 mod refusals;

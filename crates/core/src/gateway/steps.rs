@@ -88,6 +88,7 @@ const STEPS: &[Step] = &[
     step(Gateway::update_siblings, When::Task(|it| &it.local.siblings.task)),
     step(Gateway::update_connections, When::Task(|it| &it.local.connections.task)),
     step(Gateway::review_quiet_sites, Due(|it| it.fabric.quiet_sites.next_deadline())),
+    step(Gateway::update_node_loss, When::Task(|it| &it.hints.counting)),
     step(Gateway::advertise, When::Task(|it| it.adverts.task())),
     step(Gateway::update_hints, Due(|it| it.hints.next_deadline(it.adverts.hints()))),
     step(Gateway::update_duplicates, Event),

@@ -42,6 +42,7 @@ mod lost;
 mod names;
 mod native;
 mod node_events;
+mod node_loss;
 mod observe;
 mod orders;
 mod origin;

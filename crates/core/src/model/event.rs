@@ -193,6 +193,15 @@ pub enum Event {
         /// The region.
         region: RegionId,
     },
+    /// An operator no longer expects the nodes of our region that are not connected.
+    ForgetNodes,
+    /// A node of our region has published its shutdown event.
+    NodeStopped {
+        /// The node that the event names.
+        node: crate::IdentityHash,
+    },
+    /// The broker denies shutdown events on the current connection.
+    ShutdownsDenied,
     /// An operator no longer expects a gateway; see [`crate::Gateway::may_forget_gateway`].
     ForgetGateway {
         /// The gateway that is gone.

@@ -9,6 +9,7 @@ use crate::model::{
     advert::Offer,
     id::{Endpoint, GatewayId, RegionId},
     spokes::Spokes,
+    troubles::StoredCensus,
 };
 
 /// Limit on the regions in one [`Control::Expected`](crate::Control::Expected).
@@ -49,6 +50,9 @@ pub struct ExpectedRegion {
     /// The patterns for sites that it advertises to data centres.
     #[serde(default, skip_serializing_if = "Spokes::is_empty")]
     pub advertised_sites: Spokes,
+    /// The nodes that are expected. Only an entry for our own region has them, and nothing else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub census: Option<StoredCensus>,
 }
 
 /// The role of another region, as a gateway has come to know it.
@@ -85,6 +89,7 @@ impl ExpectedRegion {
             seeds: BTreeSet::new(),
             agreed_sites: None,
             advertised_sites: Spokes::default(),
+            census: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Faults of a region's broker that lose messages before any gateway can count them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,32 @@ pub struct BrokerTroubles {
     pub split_servers: BTreeSet<String>,
     /// The gateways that have a broker, but whose siblings cannot reach them through it.
     pub split_gateways: BTreeSet<GatewayId>,
+    /// The sudden loss of most nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_loss: Option<NodeLoss>,
+}
+
+/// The sudden loss of over nine tenths of a data centre's nodes. Of several, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct NodeLoss {
+    /// True if the gateway could read shutdown events. Otherwise the nodes may have stopped in order.
+    pub is_unannounced: bool,
+    /// The number of nodes before the loss.
+    pub nodes: u64,
+    /// The time when it was found, in whole seconds since 1970-01-01 UTC.
+    pub since: Duration,
+}
+
+/// A gateway's knowledge of the number of its region's nodes, in the form that survives a restart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StoredCensus {
+    /// The number of nodes that should be connected; zero if they are too few for a loss.
+    pub nodes: u64,
+    /// The current loss.
+    pub loss: Option<NodeLoss>,
+    /// The time when the last loss ended, since 1970-01-01 UTC.
+    pub ended: Duration,
 }
 
 /// The driver's report about [`Action::PingOnBroker`](crate::Action::PingOnBroker).
@@ -42,7 +68,7 @@ impl BrokerTroubles {
     /// Returns true if no fault is known.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        !self.has_lost_gateway() && !self.is_split()
+        !self.has_lost_gateway() && !self.is_split() && self.node_loss.is_none()
     }
 
     /// Returns true if messages may be going to a dead gateway.
@@ -70,5 +96,6 @@ impl BrokerTroubles {
         self.lost_gateways.extend(other.lost_gateways.iter().cloned());
         self.split_servers.extend(other.split_servers.iter().cloned());
         self.split_gateways.extend(other.split_gateways.iter().cloned());
+        self.node_loss = self.node_loss.max(other.node_loss);
     }
 }

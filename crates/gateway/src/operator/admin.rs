@@ -327,8 +327,13 @@ impl Admin for Service {
             let query: ReloadQuery = read(&body)?;
             body = to_json(&ReloadQuery { by: operator.claiming(&query.by), ..query })?;
         } else if topic == Some(Topic::Forget) {
-            let antiphon_admin::ForgetQuery { region, by } = read(&body)?;
-            self.audit.note(&operator.claiming(&by), "forget", &format!("{region} at {gateway}"));
+            let antiphon_admin::ForgetQuery { region, only_nodes, by } = read(&body)?;
+            let part = if only_nodes { "lost nodes of " } else { "" };
+            self.audit.note(
+                &operator.claiming(&by),
+                "forget",
+                &format!("{part}{region} at {gateway}"),
+            );
         } else if topic == Some(Topic::ForgetGateway) {
             let antiphon_admin::ForgetGatewayQuery { gateway: gone, by, .. } = read(&body)?;
             self.audit.note(

@@ -216,6 +216,15 @@ impl Shell {
             AnyQuestion::Forget(_) if asker != Asker::OwnRegion => {
                 return Err("only a gateway of its region may request this".to_owned());
             }
+            AnyQuestion::Forget(query) if query.only_nodes => {
+                if query.region != self.config.region {
+                    return Err("only the gateways of that region can forget its nodes".to_owned());
+                }
+                tracing::info!("lost nodes forgotten");
+                event = Some(Event::ForgetNodes);
+                self.expected.due = Duration::ZERO;
+                ready(&query, ())
+            }
             AnyQuestion::Forget(query) => {
                 self.core.may_forget(&query.region)?;
                 tracing::info!(region = %query.region, "region forgotten");

@@ -1,13 +1,13 @@
-//! Passes the startup and shutdown events of hosts to the list of nodes, and to the search for
-//! services.
+//! Passes the startup and shutdown events of hosts to the list of nodes, to the search for services,
+//! and to the core's count of nodes.
 //!
 //! The core subscribes to the startup events of nodes. The other subscriptions are the shell's own.
-//! They only save the wait for the next poll, so the broker may deny them.
+//! The gateway works without them, so the broker may deny them.
 
 use std::collections::BTreeMap;
 
 use antiphon_broker::Delivery;
-use antiphon_core::{MARK, STARTUP_SUBJECT, SubscriptionId};
+use antiphon_core::{Event, IdentityHash, MARK, STARTUP_SUBJECT, SubscriptionId};
 use antiphon_wire::lifecycle_identity;
 
 use super::{InterestOut, Shell};
@@ -58,12 +58,15 @@ impl Shell {
                 "the broker denies these events: polls show such changes later"
             );
             self.broker.unsubscribe(id);
+            if subject == SHUTDOWN_SUBJECT {
+                self.drive(Event::ShutdownsDenied);
+            }
         }
     }
 
     /// Notes a message if it announces the start or stop of a host. Events that a gateway has
     /// published are about other regions.
-    pub(super) fn note_lifecycle(&self, delivery: &Delivery) {
+    pub(super) fn note_lifecycle(&mut self, delivery: &Delivery) {
         let is_ours = || !delivery.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(MARK));
         if delivery.subject == STARTUP_SUBJECT && is_ours() {
             self.nodes.starting();
@@ -75,6 +78,7 @@ impl Shell {
             && let Some(node) = lifecycle_identity(&delivery.payload)
         {
             self.nodes.stopping(node.as_str());
+            self.drive(Event::NodeStopped { node: IdentityHash::of(node.as_str()) });
         }
     }
 }

@@ -395,11 +395,16 @@ fn topology() -> impl Strategy<Value = Topology> {
     let carriers = (proptest::option::of(regions()), regions());
     let presence = proptest::option::of(presence());
     let gateways = || btree_set(gateway(), 0..2);
-    let troubles = (gateways(), btree_set("[a-z]{1,9}", 0..2), gateways()).prop_map(
-        |(lost_gateways, split_servers, split_gateways)| antiphon_core::BrokerTroubles {
+    let loss = any::<(bool, u64, u64)>().prop_map(|(is_unannounced, nodes, seconds)| {
+        antiphon_core::NodeLoss { is_unannounced, nodes, since: Duration::from_secs(seconds) }
+    });
+    let loss = proptest::option::of(loss);
+    let troubles = (gateways(), btree_set("[a-z]{1,9}", 0..2), gateways(), loss).prop_map(
+        |(lost_gateways, split_servers, split_gateways, node_loss)| antiphon_core::BrokerTroubles {
             lost_gateways,
             split_servers,
             split_gateways,
+            node_loss,
         },
     );
     let said = (any::<[bool; 6]>(), troubles, 0..3_u32);

@@ -1,4 +1,4 @@
-//! `antiphon region forget`: stops expecting a region that no list has.
+//! `antiphon region forget`: stops expecting a region that no list has, or the nodes that it has lost.
 
 use std::time::Duration;
 
@@ -26,11 +26,14 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Args {
     /// The region
     region: RegionId,
+    /// Forget only the nodes that it has suddenly lost. Ask a gateway of that region
+    #[arg(long)]
+    nodes: bool,
     #[command(flatten)]
     admin: AdminArgs,
 }
 
-pub(super) fn run(Args { region, admin }: &Args) -> Result<Exit, Failure> {
+pub(super) fn run(Args { region, nodes, admin }: &Args) -> Result<Exit, Failure> {
     runtime()?.block_on(async {
         let mut asked = admin.connect().await?;
         let report = asked.report().await?;
@@ -48,9 +51,19 @@ pub(super) fn run(Args { region, admin }: &Args) -> Result<Exit, Failure> {
                 core.gateway
             )));
         }
-        let query = ForgetQuery { region: region.clone(), by: who() };
+        // A gateway of 0.4.0 ignores the option, and would forget another region altogether.
+        if *nodes && *region != core.region {
+            return Err(Failure::usage(anyhow!(
+                "--nodes needs a gateway of {region}, but {} is in {}: run this in {region}",
+                core.gateway,
+                core.region
+            )));
+        }
+        let subject =
+            if *nodes { format!("the loss of nodes in {region}") } else { region.to_string() };
+        let query = ForgetQuery { region: region.clone(), only_nodes: *nodes, by: who() };
         let own = asked.ask(&Target::of(core), &query, TIMEOUT).await?;
-        own.map_err(|why| Failure::usage(anyhow!("cannot forget {region}: {why}")))?;
+        own.map_err(|why| Failure::usage(anyhow!("cannot forget {subject}: {why}")))?;
         let (done, silent) = ask_all(&asked, siblings(&report), |asked, target| {
             let query = query.clone();
             async move { asked.ask(&target, &query, TIMEOUT).await }
@@ -63,7 +76,7 @@ pub(super) fn run(Args { region, admin }: &Args) -> Result<Exit, Failure> {
             ));
         }
         let gateways = human::count(done.len() as u64 + 1, "gateway");
-        message(format_args!("{region} is forgotten by {gateways} of {}", core.region));
+        message(format_args!("{subject} is forgotten by {gateways} of {}", core.region));
         Ok(if silent.is_empty() { Exit::Good } else { Exit::Unanswered })
     })
 }

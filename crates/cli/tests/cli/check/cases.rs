@@ -536,6 +536,10 @@ fn broker() -> Vec<(&'static str, Break)> {
             first(evidence).core.regions[0].troubles.split_servers =
                 ["nats-ap-3".to_owned()].into();
         }),
+        ("BROK-042", |evidence| {
+            let loss = antiphon_core::NodeLoss { is_unannounced: true, nodes: 200, since: NOW };
+            first(evidence).core.regions[0].troubles.node_loss = Some(loss);
+        }),
         ("BROK-011", |evidence| {
             let server = server(evidence);
             (server.error, server.nodes) = (Some("connection refused".to_owned()), None);

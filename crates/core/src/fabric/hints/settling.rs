@@ -23,6 +23,8 @@ pub(crate) struct Settling {
     /// After a disturbance, the time from which a reading may count as complete.
     unsettled_until: Option<Duration>,
     has_connected: bool,
+    /// True if the last reading lacked nearly all nodes.
+    lacks_nodes: bool,
     /// The time from which a single unexpected node may bring a reading forward again.
     hastens_at: Duration,
 }
@@ -41,7 +43,14 @@ pub(crate) struct NodeCounts {
 impl Settling {
     pub(crate) fn new(poll: Duration) -> Self {
         let hastens_at = Duration::ZERO;
-        Self { poll, pause: poll, unsettled_until: None, has_connected: false, hastens_at }
+        Self {
+            poll,
+            pause: poll,
+            unsettled_until: None,
+            has_connected: false,
+            lacks_nodes: false,
+            hastens_at,
+        }
     }
 
     pub(crate) fn set_poll(&mut self, poll: Duration) {
@@ -66,6 +75,15 @@ impl Settling {
         if change >= CHANGE_MIN && change > before / 10 {
             self.disturb(now);
         }
+    }
+
+    /// Notes whether a reading lacks nearly all nodes. They get time to return even if this is the
+    /// first reading, because the broker may have restarted together with the gateway.
+    pub(crate) fn on_lack(&mut self, lacks_nodes: bool, now: Duration) {
+        if lacks_nodes && !self.lacks_nodes && self.is_settled() {
+            self.disturb(now);
+        }
+        self.lacks_nodes = lacks_nodes;
     }
 
     /// Handles the end of a reading that began at this time.

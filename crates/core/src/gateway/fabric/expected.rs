@@ -27,6 +27,10 @@ impl Gateway {
     pub fn expected_regions(&self) -> Vec<ExpectedRegion> {
         let mut regions: Vec<_> = self.adverts.roster().stored(self.now.mono).collect();
         regions.iter_mut().for_each(|region| self.fabric.role.seeds.store(region));
+        regions.extend(self.hints.census.stored().map(|census| ExpectedRegion {
+            census: Some(census),
+            ..ExpectedRegion::forgotten(self.region().clone())
+        }));
         regions
     }
 
@@ -141,6 +145,8 @@ impl Gateway {
                 self.fabric.role.seeds.restore(&expected, &self.config);
                 self.fabric.role.task.wake();
                 self.adverts.roster_mut().merge(expected, self.now);
+            } else if let Some(census) = expected.census {
+                self.hints.census.restore(census, self.now);
             }
         }
     }

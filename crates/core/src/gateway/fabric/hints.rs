@@ -13,8 +13,10 @@ use crate::{
     Action, AdvertContent, CollectiveHints, Config, Gateway, GatewayId, Hints, IdentityHash,
     InterestRead, Now,
     fabric::hints::{
-        Advertised, DuplicateFinder, GatewayHints, HintStore, Layout, Local, NodeCounts, Settling,
+        Advertised, Census, Count, DuplicateFinder, GatewayHints, HintStore, Layout, Local,
+        NodeCounts, Settling,
     },
+    gateway::task::Task,
 };
 
 /// Time between two filters that are built. Building one takes less than a millisecond, so that
@@ -42,6 +44,9 @@ pub(crate) struct Hinting {
 
     /// Identities that other regions have too.
     pub(crate) duplicates: DuplicateFinder,
+    pub(crate) census: Census,
+    /// The task that compares the census with the siblings. Depends on readings and their adverts.
+    pub(crate) counting: Task,
     settling: Settling,
     /// When the current reading began.
     reading: Option<Now>,
@@ -73,6 +78,8 @@ impl Hinting {
             local: Local::new(&config.export, &hints.identities, hints.poll),
 
             duplicates: DuplicateFinder::default(),
+            census: Census::default(),
+            counting: Task::default(),
             settling: Settling::new(hints.poll),
             reading: None,
             outdated: false,
@@ -159,6 +166,7 @@ impl Hinting {
         self.next_read = (up & config.hints.monitors).then_some(now.mono);
         if up {
             self.settling.on_connected(now.mono);
+            self.census.misses_shutdowns = !config.hints.lifecycle;
         } else {
             // Startup events are missed from here on.
             self.local.doubt();
@@ -174,6 +182,9 @@ impl Hinting {
         }
         self.local.reconfigure(export, &hints.identities, hints.poll);
         self.settling.set_poll(hints.poll);
+        if *export != before.export {
+            self.census.discard_counts(now.mono);
+        }
         self.outdated = self.reading.is_some();
         self.next_read = self.next_read.map(|_| now.mono);
         self.dirty = (0..self.layout.len()).collect();
@@ -199,6 +210,7 @@ impl Hinting {
         }
         self.reads = has_to_read();
         if !self.reads {
+            self.counting.wake();
             self.next_read = Some(now.mono + DUTY_CHECK);
             return None;
         }
@@ -228,14 +240,30 @@ impl Hinting {
             self.duplicates.on_name(IdentityHash::of(name), name, now.mono);
         }
         self.duplicates.on_own_nodes(began.mono, now.mono);
+        let largest = reading.collectives.iter().map(|found| found.identities.len()).max();
+        let count = Count { nodes: largest.unwrap_or_default() as u64, at: began.mono };
         self.local.on_read(reading, began);
         let Self { local, settling, .. } = self;
         if let Some(((before, seen), (after, _))) = counts.zip(local.counts()) {
             settling.on_counted(NodeCounts { before, seen, after }, now.mono);
         }
+        let lacks_nodes = is_complete && self.census.lost_from(count.nodes).is_some();
+        settling.on_lack(lacks_nodes, now.mono);
         settling.on_read(began.mono);
+        self.census.on_connected(count.nodes, now);
+        if is_complete && (settling.is_settled() || !lacks_nodes) {
+            self.census.on_count(count, now);
+        }
+        self.counting.wake();
         let poll = config.hints.poll;
-        let longest = if is_complete { poll } else { (poll / 4).max(RETRY_MIN) };
+        let longest = if self.census.loss().is_some() {
+            // Commands fail until a reading shows that the nodes are back.
+            RETRY_MIN
+        } else if is_complete {
+            poll
+        } else {
+            (poll / 4).max(RETRY_MIN)
+        };
         self.next_read = Some(now.mono + settling.next_pause().min(longest));
         self.dirty = (0..self.layout.len()).collect();
         self.touch(now);
@@ -408,6 +436,7 @@ impl Gateway {
     /// Handles the startup event of a node, which our broker delivered.
     pub(crate) fn on_startup(&mut self, payload: &[u8]) {
         if let Some(identity) = lifecycle_identity(payload) {
+            self.hints.census.on_started(IdentityHash::of(identity.as_str()));
             self.hints.on_node_seen(
                 None,
                 identity.as_str(),

@@ -108,6 +108,7 @@ impl Gateway {
         self.local.joining.wake();
         self.local.siblings.task.wake();
         self.local.connections.task.wake();
+        self.hints.counting.wake();
         let alarms = self.local.beacons.review_native(self.adverts.database(), &self.config);
         self.actions.extend(self.alarms.replace(is_about_beacons, alarms));
         self.local.joins.review(self.adverts.database(), self.now.mono);

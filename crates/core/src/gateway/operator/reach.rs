@@ -198,6 +198,13 @@ impl Answering<'_> {
             let overdue = self.gateway.overdue_gateway(&view.region, entered, self.now.mono);
             report.overdue_gateway = overdue.map(ToString::to_string);
         }
+        if let Some(loss) = view.troubles.node_loss.filter(|loss| loss.is_unannounced) {
+            report.nodes = Nodes::Present;
+            report.doubt = Some(format!(
+                "most of its {} nodes have suddenly left its broker: see antiphon status",
+                loss.nodes
+            ));
+        }
         if view.troubles.is_split() {
             report.doubt = Some("its broker cluster is split".to_owned());
         }

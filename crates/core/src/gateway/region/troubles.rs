@@ -62,6 +62,7 @@ impl Gateway {
         };
         self.actions.extend(pings.into_iter().map(|gateway| Action::PingOnBroker { gateway }));
         troubles.split_servers.clone_from(&self.local.troubles.split_servers);
+        troubles.node_loss = self.local.troubles.node_loss;
         if troubles != self.local.troubles {
             self.local.troubles = troubles;
             self.adverts.wake();

@@ -7,7 +7,7 @@ use super::{
 
 /// Answers every reading for a while. Returns the second of each, and whether it left the hints
 /// complete.
-fn readings(bench: &mut Bench, seconds: u64, nodes: usize) -> Vec<(u64, bool)> {
+pub(super) fn readings(bench: &mut Bench, seconds: u64, nodes: usize) -> Vec<(u64, bool)> {
     let start = bench.seconds;
     let mut found = Vec::new();
     for _ in 0..seconds {
@@ -19,14 +19,14 @@ fn readings(bench: &mut Bench, seconds: u64, nodes: usize) -> Vec<(u64, bool)> {
 }
 
 /// Reports a reading with this many nodes. Returns true if the hints are complete.
-fn read(bench: &mut Bench, nodes: usize) -> bool {
+pub(super) fn read(bench: &mut Bench, nodes: usize) -> bool {
     let names: Vec<String> = (0..nodes).map(|number| format!("n{number}.eu")).collect();
     bench.handle(reading(true, &names.iter().map(String::as_str).collect::<Vec<_>>()));
     bench.gateway.hints.has_complete()
 }
 
 /// Returns a gateway that has just read 100 nodes, and next reads after a whole poll.
-fn settled() -> Bench {
+pub(super) fn settled() -> Bench {
     let mut bench = bench();
     assert!(read(&mut bench, 100));
     assert_eq!(readings(&mut bench, 155, 100), [5, 15, 35, 75, 155].map(|at| (at, true)));
