@@ -20,6 +20,7 @@ mod audit;
 mod backlog;
 mod buckets;
 mod connections;
+mod counts;
 mod departed;
 mod duplicates;
 mod entering;

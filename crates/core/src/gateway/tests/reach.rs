@@ -13,8 +13,12 @@ pub(super) fn ask(bench: &Bench, federations: &[&str]) -> ReachAnswer {
 }
 
 pub(super) fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> ReachAnswer {
+    bench.gateway.reach(&question(request, federations), bench.now())
+}
+
+pub(super) fn question(request: Bytes, federations: &[&str]) -> ReachQuestion {
     let head = Transport::decode(request).unwrap().request_head().unwrap();
-    let question = ReachQuestion {
+    ReachQuestion {
         sequence: 0,
         request: head.id,
         listen_ms: None,
@@ -22,16 +26,15 @@ pub(super) fn ask_about(bench: &Bench, request: Bytes, federations: &[&str]) -> 
         intent: Intent::default(),
         wanted_agent: None,
         federations: federations.iter().map(|name| name.parse().unwrap()).collect(),
-    };
-    bench.gateway.reach(&question, bench.now())
+    }
 }
 
-fn from_peer(bench: &mut Bench, message: Control) {
+pub(super) fn from_peer(bench: &mut Bench, message: Control) {
     bench.handle(Event::Link(LinkFact::FromPeer { link: LINK, message }));
 }
 
 /// Publishes the recorded ping, and returns the links on which the gateway pings because of it.
-fn discover(bench: &mut Bench) -> Vec<LinkId> {
+pub(super) fn discover(bench: &mut Bench) -> Vec<LinkId> {
     let (subject, payload) = golden("v1-ping.json", 0);
     let pings = bench.publish(&subject, payload).into_iter().filter_map(|action| match action {
         Action::Link(LinkOrder::Ping { link, .. }) => Some(link),

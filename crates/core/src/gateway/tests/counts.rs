@@ -1,0 +1,134 @@
+//! The count of the replies to a discovery, at both ends.
+
+use antiphon_wire::reach::{Count, ReachQuestion, Senders, Share};
+
+use super::reach::{discover, from_peer, question};
+use super::*;
+use crate::{CountBody, CountMessage, CountQuery, CountReport, Release};
+
+/// The return address of a client beside `us-1`.
+const ADDRESS: &str = "antiphon.return.us.us-1.c.0.mcollective.reply.x.y";
+
+fn counting_question() -> ReachQuestion {
+    ReachQuestion { listen_ms: Some(2000), ..question(golden("v1-ping.json", 0).1, &[]) }
+}
+
+fn sent(actions: &[Action]) -> Vec<CountBody> {
+    let bodies = actions.iter().filter_map(|action| match action {
+        Action::Link(LinkOrder::Control { message: Control::Count(count), .. }) => {
+            Some(count.body.clone())
+        }
+        _ => None,
+    });
+    bodies.collect()
+}
+
+fn receive(bench: &mut Bench, body: CountBody) {
+    let message = CountMessage {
+        from: "us-1".parse().unwrap(),
+        to: "eu-1".parse().unwrap(),
+        limit: 1,
+        request: counting_question().request,
+        age: Duration::from_secs(2),
+        body,
+    };
+    from_peer(bench, Control::Count(Box::new(message)));
+}
+
+/// Orders a count that is due in a second.
+fn order(bench: &mut Bench, address: &str) {
+    let query = CountQuery { address: address.to_owned(), wait: Duration::from_secs(1) };
+    receive(bench, CountBody::Query(query));
+}
+
+/// Asks as a client does. Returns the count of `us`, and the number of queries that were sent.
+fn ask(bench: &mut Bench) -> (Option<Count>, usize) {
+    let question = counting_question();
+    let event = bench.gateway.event_for(&question).unwrap();
+    let queries = sent(&bench.handle(event)).len();
+    (bench.gateway.reach(&question, bench.now()).regions["us"].count.clone(), queries)
+}
+
+fn of_previous_release() -> Bench {
+    let mut settings = config("eu", "eu-1");
+    settings.imitate(Release::V0_4);
+    Bench::with(settings)
+}
+
+#[test]
+fn report_includes_the_replies_that_still_waited_in_the_broker() {
+    let mut bench = Bench::new();
+    order(&mut bench, ADDRESS);
+    let due = bench.wait(1);
+    assert_eq!(sent(&due), []);
+
+    let request = counting_question().request.to_string();
+    let echoed = Federation { request, reply_to: ADDRESS.to_owned(), targets: vec![] };
+    let reply = Transport::decode(golden("v1-ping.json", 1).1).unwrap();
+    bench.publish(REPLY_SUBJECT, reply.edit().federation(Some(&echoed)).finish());
+
+    let reports = sent(&bench.pass(&due));
+    assert!(matches!(&reports[..], [CountBody::Report(report)] if report.senders.nodes == 1));
+}
+
+#[test]
+fn report_admits_a_broken_connection() {
+    let mut bench = Bench::new();
+    order(&mut bench, ADDRESS);
+    bench.handle(Event::BrokerDown);
+
+    let reports = sent(&bench.wait(1));
+    assert!(
+        matches!(&reports[..], [CountBody::Report(report)] if report.unbroken_for.as_secs() == 1)
+    );
+}
+
+#[test]
+fn query_is_ignored_by_the_previous_release_and_for_foreign_replies() {
+    let foreign = ADDRESS.replace("us.us-1", "ap.ap-1");
+    for (mut bench, address) in [(of_previous_release(), ADDRESS), (Bench::new(), &foreign)] {
+        order(&mut bench, address);
+        let due = bench.wait(1);
+        assert_eq!(sent(&bench.pass(&due)), []);
+    }
+}
+
+#[test]
+fn previous_release_orders_no_count() {
+    let mut bench = of_previous_release();
+    discover(&mut bench);
+    assert_eq!(ask(&mut bench), (None, 0));
+}
+
+#[test]
+fn client_learns_the_count_and_the_replies_that_were_refused() {
+    let mut bench = Bench::new();
+    discover(&mut bench);
+    let receipts = vec![Receipt { unit: UnitId(1), count: 1, outcome: Outcome::Delivered }];
+    let to = "eu-1".parse().unwrap();
+    let receipts = Receipts { to, incarnation: Incarnation(1), limit: 3, said_by: None, receipts };
+    from_peer(&mut bench, Control::Receipts(receipts));
+    assert_eq!(ask(&mut bench), (Some(Count::Awaited(Some("us-1".to_owned()))), 1));
+
+    bench.handle(Event::BrokerMoved(BrokerInfo { max_payload: 100, ..broker() }));
+    let mut oversized = reply_frame("us", "eu", 1);
+    let Body::Reply(reply) = &mut oversized.end.body else { unreachable!() };
+    reply.request = counting_question().request.to_string();
+    reply.payload = golden("v1-ping.json", 1).1;
+    bench.frame(0, oversized);
+    let senders = Senders { nodes: 3, checksum: 7 };
+    let long = Duration::from_secs(60);
+    let report = CountReport {
+        incarnation: Incarnation(5),
+        senders,
+        remembered_for: long,
+        unbroken_for: long,
+        member_for: long,
+        has_left: false,
+        siblings: vec![],
+    };
+    receive(&mut bench, CountBody::Report(report));
+
+    let share = Share { gateway: "us-1".to_owned(), senders, refused: 1 };
+    assert_eq!(ask(&mut bench), (Some(Count::Taken(vec![share])), 0));
+}
