@@ -40,13 +40,13 @@ pub use error::IdentityError;
 pub use lifetime::{ExpiryStage, Lifetime};
 pub use names::{CommonName, Names, NamesError, UriRules};
 pub use peer::PeerIdentity;
-pub use pem::{contains_private_key, only_certificates};
+pub use pem::{contains_private_key, only_certificates, only_crls};
 pub use rustls::pki_types::{CertificateDer, UnixTime};
 pub use statement::{
     Context, SignError, Signature, Signer, Statement, StatementVerifier, VerifyError,
 };
 pub use trust::{
-    Authority, Denied, IssuingCa, Lineage, ListedCas, ListedRegion, OtherCas, Purpose, Revocation,
-    Standing, TrustBundle, TrustError, key_of,
+    Authority, CrlUpdateError, Denied, IssuingCa, Lineage, ListedCas, ListedRegion, OtherCas,
+    Purpose, Revocation, Standing, TrustBundle, TrustError, UpdatedCrls, key_of,
 };
 pub use validity::Validity;

@@ -8,10 +8,12 @@ use std::borrow::Cow;
 use antiphon_text::Text;
 use data_encoding::BASE64;
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 
 /// The most certificates that are read from one text.
 pub(crate) const CERTIFICATES_MAX: usize = 256;
+/// The label of a section with a list of revoked certificates.
+pub(crate) const CRL: &str = "X509 CRL";
 
 /// The reason why a PEM text cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +60,14 @@ pub fn only_certificates(text: &[u8]) -> Option<String> {
     certificates(text).ok().map(|chain| encode_certificates(&chain))
 }
 
+/// Returns the CRLs of a text as PEM, without anything else. `None` if a section is damaged.
+#[must_use]
+pub fn only_crls(text: &[u8]) -> Option<String> {
+    let text = decoded(text);
+    let lists = CertificateRevocationListDer::pem_slice_iter(&text);
+    lists.map(|list| Some(encode(CRL, &list.ok()?))).collect()
+}
+
 /// Returns the text in UTF-8 without a byte-order mark. Editors and shells of Windows write UTF-16
 /// and such marks, and the parser would skip the first section after a mark.
 pub(crate) fn decoded(text: &[u8]) -> Cow<'_, [u8]> {
@@ -71,20 +81,15 @@ pub(crate) fn decoded(text: &[u8]) -> Cow<'_, [u8]> {
 
 /// Encodes certificates as PEM text (RFC 7468), without any other text that their file may contain.
 pub(crate) fn encode_certificates(chain: &[CertificateDer<'_>]) -> String {
-    const LINE: usize = 64;
-    let mut text = String::new();
-    for certificate in chain {
-        text.push_str("-----BEGIN CERTIFICATE-----\n");
-        let mut rest = BASE64.encode(certificate);
-        while !rest.is_empty() {
-            let next = rest.split_off(rest.len().min(LINE));
-            text.push_str(&rest);
-            text.push('\n');
-            rest = next;
-        }
-        text.push_str("-----END CERTIFICATE-----\n");
-    }
-    text
+    chain.iter().map(|certificate| encode("CERTIFICATE", certificate)).collect()
+}
+
+/// Encodes one section.
+pub(crate) fn encode(label: &str, der: &[u8]) -> String {
+    /// The bytes that make a line of 64 characters.
+    const LINE_BYTES: usize = 48;
+    let lines: String = der.chunks(LINE_BYTES).map(|line| BASE64.encode(line) + "\n").collect();
+    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
 }
 
 #[expect(

@@ -11,6 +11,10 @@ use rustls::pki_types::pem::PemObject;
 use crate::tls::broker_client_config;
 use crate::{Fingerprint, TrustBundle, key_of, rsa_key};
 
+/// The text after the host name in the certname of a gateway that does not use the agent's
+/// certificate. No default pattern of Choria's callers matches such a name.
+pub const GATEWAY_SUFFIX: &str = ".antiphon";
+
 const TIMEOUT: Duration = Duration::from_secs(30);
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// The most characters of a refusal that an error repeats.

@@ -22,6 +22,7 @@ pub use purpose::Purpose;
 use regions::{FileCas, RegionCas};
 pub use revocation::Revocation;
 use revocation::RevocationLists;
+pub use revocation::update::{CrlUpdateError, UpdatedCrls};
 
 mod chain;
 mod denied;

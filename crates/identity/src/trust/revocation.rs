@@ -1,5 +1,7 @@
 //! Lists of revoked certificates (CRLs, RFC 5280 section 5).
 
+pub(super) mod update;
+
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
