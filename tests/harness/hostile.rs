@@ -251,7 +251,7 @@ impl Driver {
                 self.peers.remove(&link);
                 self.drive(Event::LinkDown { link, reason });
             }
-            LinkEvent::DialFailed { target, failure } => {
+            LinkEvent::DialFailed { target, failure, .. } => {
                 self.drive(Event::DialFailed { target, failure });
             }
             LinkEvent::Fact(fact) => self.drive(Event::Link(fact)),

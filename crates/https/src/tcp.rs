@@ -120,10 +120,12 @@ where
     }
 }
 
-/// Combines the errors of all addresses of a name. The result has the kind of the last one.
+/// Combines the errors of all addresses of a name. The result has the kind of the last one, unless
+/// an address has refused the connection, which shows that the host is up.
 pub(crate) fn of_all(mut failed: Vec<(SocketAddr, Error)>) -> Error {
     let each = failed.iter().map(|(address, error)| format!("{address}: {}", plain(error)));
     let each = each.collect::<Vec<_>>().join("; ");
+    failed.sort_by_key(|(_, error)| error.kind() == ErrorKind::ConnectionRefused);
     match (failed.pop(), failed.is_empty()) {
         (Some((_, error)), true) => error,
         (Some((_, error)), false) => Error::new(error.kind(), each),

@@ -52,10 +52,49 @@ pub struct DialFacts {
     pub refused: bool,
     /// The reason, for people.
     pub reason: String,
+    /// The reason, for programs. Gateways of 0.4.0 do not report it.
+    #[serde(default, skip_serializing_if = "DialCause::is_other")]
+    pub cause: DialCause,
     /// Number of failures in a row.
     pub count: u64,
     /// Time of the latest one, since 1970-01-01 UTC.
     pub last: Duration,
+}
+
+/// The cause of a failed dial, where it has a cure of its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DialCause {
+    /// The name has no address. A running gateway reports this as `Unreachable`.
+    UnknownHost,
+    /// The host refuses the connection. A running gateway reports this as `Unreachable`.
+    NotListening,
+    /// The host does not answer, or the connection broke.
+    Unreachable,
+    /// Another program answers.
+    NotAGateway,
+    /// This gateway does not trust the CA of the peer.
+    OtherCa,
+    /// This gateway knows no region for the names in the peer's certificate.
+    OtherName,
+    /// The peer does not trust the CA of this gateway.
+    OurCaRejected,
+    /// The peer knows no region for the names in this gateway's certificate.
+    OurNameRejected,
+    /// One end claims another region than the other end expects of its certificate.
+    RegionNames,
+    /// The ends belong to different fabrics.
+    FabricNames,
+    /// Any other cause, including those of later releases.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+impl DialCause {
+    fn is_other(&self) -> bool {
+        *self == Self::Other
+    }
 }
 
 impl DialFacts {

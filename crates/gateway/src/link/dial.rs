@@ -113,7 +113,11 @@ impl Dial {
                 }
                 context.report(&error, &self.endpoint.to_string(), None).await;
                 let failure = error.dial_failure();
-                let event = LinkEvent::DialFailed { target: self.target.clone(), failure };
+                let event = LinkEvent::DialFailed {
+                    target: self.target.clone(),
+                    failure,
+                    cause: error.cause(),
+                };
                 context.events.control(event).await;
             }
         }

@@ -1,5 +1,6 @@
 //! The commands that the links take, and the events that they report.
 
+use antiphon_admin::DialCause;
 use antiphon_core::{
     Advert, DialFailure, DialTarget, Endpoint, GatewayId, Hello, LinkFact, LinkId, LinkOrder,
     OriginKey, Relayed,
@@ -89,6 +90,8 @@ pub enum LinkEvent {
         target: DialTarget,
         /// The reason.
         failure: DialFailure,
+        /// The cause, for reports.
+        cause: DialCause,
     },
     /// The result of [`LinkCommand::Try`].
     Tried {

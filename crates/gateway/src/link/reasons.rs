@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use antiphon_admin::DialCause;
 use antiphon_identity::{Credentials, Date, IdentityError, Purpose, UnixTime};
 use rustls::AlertDescription;
 
@@ -47,6 +48,17 @@ pub(super) fn of_alert(alert: AlertDescription) -> String {
         format!("{CERTIFICATE_REJECTED}: TLS alert {alert:?}")
     } else {
         format!("TLS alert {alert:?}")
+    }
+}
+
+/// Returns the cause for a TLS alert of the peer.
+pub(super) fn cause_of_alert(alert: AlertDescription) -> DialCause {
+    if alert == AlertDescription::BadCertificate {
+        DialCause::OurNameRejected
+    } else if ABOUT_TRUST.contains(&alert) {
+        DialCause::OurCaRejected
+    } else {
+        DialCause::Other
     }
 }
 

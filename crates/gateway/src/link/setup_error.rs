@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use antiphon_admin::OUTDATED;
+use antiphon_admin::{DialCause, OUTDATED};
 use antiphon_core::{DialFailure, GatewayId};
 use antiphon_identity::{Credentials, IdentityError, UnixTime};
 use antiphon_proto::v1;
@@ -50,6 +50,8 @@ pub(crate) enum SetupError {
     Rejected {
         /// The reason that the peer gave.
         reason: String,
+        /// The same for programs.
+        cause: DialCause,
     },
 }
 
@@ -84,9 +86,10 @@ impl SetupError {
             return Self::refused(refusal.kind(), refusal.to_string());
         }
         match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-            Some(rustls::Error::AlertReceived(alert)) => {
-                Self::Rejected { reason: reasons::of_alert(*alert) }
-            }
+            Some(rustls::Error::AlertReceived(alert)) => Self::Rejected {
+                reason: reasons::of_alert(*alert),
+                cause: reasons::cause_of_alert(*alert),
+            },
             Some(other) => Self::refused(NOT_TLS, other.to_string()),
             // The text of rustls for this is a paragraph with a URL.
             None if error.kind() == std::io::ErrorKind::UnexpectedEof => {
@@ -98,8 +101,11 @@ impl SetupError {
 
     /// Adds the likely cause if the peer has rejected the dates of our certificate.
     pub(crate) fn with_own_dates(self, own: &Credentials) -> Self {
-        if matches!(&self, Self::Rejected { reason } if reason == reasons::DATES_REJECTED) {
-            return Self::Rejected { reason: reasons::of_dates(own, UnixTime::now()) };
+        if matches!(&self, Self::Rejected { reason, .. } if reason == reasons::DATES_REJECTED) {
+            return Self::Rejected {
+                reason: reasons::of_dates(own, UnixTime::now()),
+                cause: self.cause(),
+            };
         }
         self
     }
@@ -125,7 +131,10 @@ impl SetupError {
         }
         let plain = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
         let shown = |text: &str| text.chars().take(256).map(plain).collect::<String>();
-        Self::Rejected { reason: format!("{}: {}", shown(&refusal.kind), shown(&refusal.detail)) }
+        Self::Rejected {
+            reason: format!("{}: {}", shown(&refusal.kind), shown(&refusal.detail)),
+            cause: disagreement(&refusal.kind),
+        }
     }
 
     /// Converts the error to the refusal that the peer receives.
@@ -134,10 +143,27 @@ impl SetupError {
             Self::Ourselves => (OURSELVES, String::new()),
             Self::Refused { kind, detail } => (*kind, detail.clone()),
             Self::Outdated { gateway } => (VERSION, format!("{gateway} {OUTDATED}")),
-            Self::Unreachable { reason } | Self::Rejected { reason } => ("setup", reason.clone()),
+            Self::Unreachable { reason } | Self::Rejected { reason, .. } => {
+                ("setup", reason.clone())
+            }
             Self::Hung { .. } | Self::Abandoned => ("setup", self.to_string()),
         };
         v1::Refusal { kind: kind.to_owned(), detail }
+    }
+
+    /// Returns the cause, by which commands choose their advice.
+    pub(crate) fn cause(&self) -> DialCause {
+        match self {
+            Self::Refused { kind: "untrusted" | "foreign-ca", .. } => DialCause::OtherCa,
+            Self::Refused { kind: "unknown-region", .. } => DialCause::OtherName,
+            Self::Refused { kind: NOT_TLS, .. } => DialCause::NotAGateway,
+            Self::Refused { kind, .. } => disagreement(kind),
+            Self::Rejected { cause, .. } => *cause,
+            Self::Unreachable { .. } => DialCause::Unreachable,
+            Self::Ourselves | Self::Hung { .. } | Self::Abandoned | Self::Outdated { .. } => {
+                DialCause::Other
+            }
+        }
     }
 
     /// Converts the error to the result of a dial.
@@ -173,6 +199,15 @@ impl SetupError {
             | Self::Abandoned
             | Self::Rejected { .. } => None,
         }
+    }
+}
+
+/// Returns the cause for a kind of refusal that means the same at both ends.
+fn disagreement(kind: &str) -> DialCause {
+    match kind {
+        "region-mismatch" => DialCause::RegionNames,
+        "wrong-fabric" => DialCause::FabricNames,
+        _ => DialCause::Other,
     }
 }
 

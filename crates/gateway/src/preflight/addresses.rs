@@ -1,7 +1,8 @@
 //! Tests the addresses that the gateway listens on or dials.
 
-use std::{collections::VecDeque, net::SocketAddr, time::Duration};
+use std::{collections::VecDeque, io::ErrorKind, net::SocketAddr, time::Duration};
 
+use antiphon_admin::DialCause;
 use antiphon_core::Endpoint;
 use antiphon_errors::with_sources;
 use antiphon_https::{Duplex, dns::LOOK_UP_TIMEOUT, tcp};
@@ -44,6 +45,8 @@ pub struct SeedResult {
     /// The gateway that answers, or the reason why no gateway of the fabric does; `None` if that
     /// was not tested.
     pub answer: Option<Result<String, String>>,
+    /// The cause, if the test has failed.
+    pub cause: DialCause,
     /// True if no connection was possible. False if something answers, even if it is not a gateway
     /// of the fabric.
     pub silent: bool,
@@ -108,6 +111,7 @@ async fn test_seed(config: &Config, seed: Endpoint) -> SeedResult {
         None => {
             if let Err(why) = resolve(&seed).await {
                 result.unresolved = Some(why);
+                result.cause = DialCause::UnknownHost;
                 return result;
             }
             let place = (seed.host(), seed.port());
@@ -115,11 +119,19 @@ async fn test_seed(config: &Config, seed: Endpoint) -> SeedResult {
                 Ok(greeted) => greeted,
                 Err(error) => {
                     result.silent = true;
+                    result.cause = if error.kind() == ErrorKind::ConnectionRefused {
+                        DialCause::NotListening
+                    } else {
+                        DialCause::Unreachable
+                    };
                     Err(GreetError::Local(error.to_string()))
                 }
             }
         }
     };
+    if let Err(GreetError::Refused(error)) = &greeted {
+        result.cause = error.cause();
+    }
     result.answer = Some(greeted.map_err(|error| match error {
         GreetError::Refused(error) => match config.link.tls.credentials() {
             Ok(own) => {

@@ -39,10 +39,11 @@ impl Shell {
                 }
                 self.drive(Event::LinkDown { link, reason });
             }
-            LinkEvent::DialFailed { target, failure } => {
+            LinkEvent::DialFailed { target, failure, cause } => {
                 let endpoint = self.endpoint_of(&target).to_string();
                 let now = self.clock.now().unix;
-                let news = self.state.troubles.dial_failed(&target, &endpoint, &failure, now);
+                let news =
+                    self.state.troubles.dial_failed(&target, &endpoint, &failure, cause, now);
                 self.log_failed_dial(&endpoint, &failure, news);
                 // The peer may have opened a link in the meantime.
                 if let DialTarget::Member { gateway, .. } = &target

@@ -87,6 +87,7 @@ mod tests {
             endpoint: "us-1.example.net:7440".to_owned(),
             refused: false,
             reason: "connection refused".to_owned(),
+            cause: antiphon_admin::DialCause::Unreachable,
             count: 1,
             last: NOW,
         };

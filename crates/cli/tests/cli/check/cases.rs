@@ -76,6 +76,7 @@ pub(crate) fn dial(report: &mut Report, gateway: Option<&str>, refused: bool) {
         endpoint: "us-1.example.net:7440".to_owned(),
         refused,
         reason: "connect: no answer".to_owned(),
+        cause: antiphon_admin::DialCause::Other,
         count: 4,
         last: NOW,
     });

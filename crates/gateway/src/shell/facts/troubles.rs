@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use antiphon_admin::{ClockFacts, DialFacts, RefusalFacts, TroubleFacts};
+use antiphon_admin::{ClockFacts, DialCause, DialFacts, RefusalFacts, TroubleFacts};
 use antiphon_core::{DialFailure, DialTarget, GatewayId, Hello, Incarnation, Now};
 
 use crate::link::reasons::ANSWERED_ITSELF;
@@ -110,6 +110,7 @@ impl Troubles {
         target: &DialTarget,
         endpoint: &str,
         failure: &DialFailure,
+        cause: DialCause,
         now: Duration,
     ) -> News {
         let target = Target::of(target);
@@ -136,7 +137,7 @@ impl Troubles {
             Target::Member(gateway) => Some(gateway.clone()),
         };
         let (endpoint, count) = (endpoint.to_owned(), count + 1);
-        let facts = DialFacts { gateway, endpoint, refused, reason, count, last: now };
+        let facts = DialFacts { gateway, endpoint, refused, reason, cause, count, last: now };
         self.dials.insert(target, facts);
         if is_known { News::Known } else { News::New }
     }
@@ -288,7 +289,13 @@ mod tests {
     }
 
     fn fail(troubles: &mut Troubles, failure: &DialFailure) -> News {
-        troubles.dial_failed(&seed(), "us-1.example.net:7440", failure, seconds(9))
+        troubles.dial_failed(
+            &seed(),
+            "us-1.example.net:7440",
+            failure,
+            DialCause::Other,
+            seconds(9),
+        )
     }
 
     #[test]
@@ -341,7 +348,13 @@ mod tests {
         let mut troubles = Troubles::default();
         let (gateway, endpoint) = ("eu-2".parse().unwrap(), "lb.example.net:7440".parse().unwrap());
         let sibling = DialTarget::Member { gateway, endpoint };
-        troubles.dial_failed(&sibling, "lb.example.net:7440", &DialFailure::Ourselves, seconds(9));
+        troubles.dial_failed(
+            &sibling,
+            "lb.example.net:7440",
+            &DialFailure::Ourselves,
+            DialCause::Other,
+            seconds(9),
+        );
         assert_eq!(troubles.facts().dials[0].reason, ANSWERED_ITSELF);
     }
 
